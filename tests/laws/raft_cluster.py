@@ -1,4 +1,4 @@
-"""A group on an unreliable network and disks that keep only what was saved."""
+"""A Raft group with an unreliable network and crashes, for property tests."""
 
 from dataclasses import dataclass, field, replace
 from enum import Enum
@@ -17,7 +17,7 @@ PROMPT = {MessageKind.APP, MessageKind.HEARTBEAT, MessageKind.SNAP}
 
 
 class Crash(Enum):
-    """Where in the duties of a Ready the power fails."""
+    """The point in processing a Ready at which the node crashes."""
 
     BEFORE_SAVE = "before anything is saved; prompt messages are out"
     AFTER_SAVE = "saved, but nothing else is sent or applied"
@@ -56,7 +56,7 @@ class Disk:
 
 
 class Cluster:
-    """All nodes, the messages under way, and the watch over them."""
+    """All nodes, the messages in flight and the invariant checker."""
 
     def __init__(self, config: RaftConfig, voters: int, joiners: int) -> None:
         self._config = config
@@ -112,7 +112,7 @@ class Cluster:
             return
 
     def work(self, node: int, crash: Crash | None = None) -> None:
-        """Let a node do its duties, or crash while it does."""
+        """Process a node's Ready, optionally crashing partway."""
         machine, disk = self.machines[node], self.disks[node]
         if not machine.has_ready():
             return
@@ -162,7 +162,7 @@ class Cluster:
             disk.snapshot = machine.compact(disk.applied, disk.data, keep_tail)
 
     def talk(self, island: set[int], rounds: int) -> None:
-        """Let some work and hear each other; what is for others stays under way."""
+        """Run the nodes of `island`; messages to or from others stay in flight."""
         for _ in range(rounds):
             for node in sorted(island):
                 self.work(node)
@@ -190,7 +190,7 @@ class Cluster:
             del self.messages[position % len(self.messages)]
 
     def heal(self, rounds: int) -> None:
-        """Let everything work as it should for some ticks."""
+        """Run all nodes without faults for some ticks."""
         for _ in range(rounds):
             for node in self.machines:
                 self.tick(node)
@@ -203,16 +203,16 @@ class Cluster:
                 self.observe()
 
     def assert_agreement(self) -> None:
-        """One leads, and all whom it knows have applied the same."""
+        """Assert that a leader exists and its members applied the same entries."""
         states = [machine.status() for machine in self.machines.values()]
         leader = max(
             (state for state in states if state.role is Role.LEADER),
             key=lambda state: state.term,
             default=None,
         )
-        assert leader is not None, "nobody leads though all is well"
+        assert leader is not None, "no leader after healing"
         assert leader.commit == leader.last_index, "entries stay uncommitted"
         for node in leader.progress:
             disk = self.disks[node]
-            assert disk.applied == leader.commit, f"{node} lags though all is well"
+            assert disk.applied == leader.commit, f"{node} lags after healing"
             assert disk.data == self.disks[leader.id].data, f"{node} differs"

@@ -1,4 +1,4 @@
-"""Laws of the fencer, whatever devices do and whoever dies meanwhile."""
+"""Property tests of the fencer under arbitrary device results and node losses."""
 
 from collections import Counter, deque
 
@@ -78,7 +78,7 @@ def levels(draw: st.DrawFn, names: tuple[str, ...]) -> tuple[Level, ...]:
 
 @st.composite
 def sites(draw: st.DrawFn) -> Site:
-    """Build a site whose switches do whatever they like."""
+    """Build a site whose switches return arbitrary results."""
     own = draw(devices())
     names = tuple(each.name for each in own)
     site = Site(
@@ -95,7 +95,7 @@ def sites(draw: st.DrawFn) -> Site:
 
 
 def _has_complete_level(site: Site, entry: Entry) -> bool:
-    """Judge by what the switches answered alone, not by the plan."""
+    """Return whether the recorded agent results show a complete level."""
     own = {each.name: each for each in site.devices}
     named = [e.devices for e in site.levels if e.node == entry.target]
     groups = named or [(each,) for each in own]
@@ -106,7 +106,7 @@ def _has_complete_level(site: Site, entry: Entry) -> bool:
 
 
 def _did(site: Site, entry: Entry, device: Device, *, is_alone: bool) -> bool:
-    """Tell whether one device did its part, and was seen off where it can tell."""
+    """Return whether one device did its part, and was seen off where it can tell."""
     reboots = entry.action is FenceAction.REBOOT and is_alone
     expected = (
         FenceAction.REBOOT
@@ -127,8 +127,7 @@ def _did(site: Site, entry: Entry, device: Device, *, is_alone: bool) -> bool:
 
 
 @given(sites(), ACTIONS)
-def test_success_means_a_complete_level(site: Site, action: FenceAction) -> None:
-    """Every device of one level did it, and what can tell says it is off."""
+def test_success_implies_a_complete_level(site: Site, action: FenceAction) -> None:
     site.submit(request(action=action))
     site.run()
 
@@ -138,10 +137,9 @@ def test_success_means_a_complete_level(site: Site, action: FenceAction) -> None
 
 
 @given(sites(), st.lists(st.tuples(st.sampled_from([1, 4]), ACTIONS), max_size=5))
-def test_a_device_is_never_called_while_it_is_busy(
+def test_busy_device_is_never_called(
     site: Site, wanted: list[tuple[int, FenceAction]]
 ) -> None:
-    """However many fencings want it, and whatever they want."""
     for number, (target, action) in enumerate(wanted):
         site.submit(request(f"r{number}", target=target, action=action))
         site.run(until=site.now + 0.7)
@@ -151,10 +149,7 @@ def test_a_device_is_never_called_while_it_is_busy(
 
 
 @given(sites(), ACTIONS)
-def test_no_device_is_called_more_often_than_allowed(
-    site: Site, action: FenceAction
-) -> None:
-    """At most its tries for each level it stands in; a question more each."""
+def test_calls_stay_within_the_retry_limit(site: Site, action: FenceAction) -> None:
     site.submit(request(action=action))
     site.run()
 
@@ -169,8 +164,7 @@ def test_no_device_is_called_more_often_than_allowed(
 
 
 @given(sites(), ACTIONS)
-def test_a_fencing_ends_within_its_chain(site: Site, action: FenceAction) -> None:
-    """The printed sum is a promise, but for the steps of a device that is asked."""
+def test_fencing_ends_within_its_timeout_chain(site: Site, action: FenceAction) -> None:
     view = preview_target(site.fencer.registry, node(1), action)
     asking = 2 * SETTINGS.status if site.devices else 0.0
 
@@ -195,7 +189,6 @@ def test_a_fencing_ends_within_its_chain(site: Site, action: FenceAction) -> Non
 def test_every_request_is_answered_once(
     site: Site, story: list[tuple[str, int, FenceAction, float]]
 ) -> None:
-    """Also when nodes are lost and found, and people vouch in between."""
     asked = []
     for number, (what, target, action, pause) in enumerate(story):
         match what:
@@ -220,8 +213,7 @@ def test_every_request_is_answered_once(
 
 
 @given(sites(), st.integers(2, 5))
-def test_a_node_is_never_fenced_twice_without_a_pause(site: Site, times: int) -> None:
-    """No fence loops: the cluster waits at least the first back-off."""
+def test_repeated_fencing_waits_for_the_backoff(site: Site, times: int) -> None:
     for number in range(times):
         site.submit(request(f"r{number}"))
         site.run()

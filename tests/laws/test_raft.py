@@ -1,4 +1,4 @@
-"""Laws of the replicated log that hold whatever network, disks and clocks do."""
+"""Property tests: Raft stays safe under any schedule of faults."""
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -27,7 +27,7 @@ changes = st.builds(
 
 
 class Schedule(RuleBasedStateMachine):
-    """A group at the mercy of a schedule; its invariants hold after each step."""
+    """Runs random steps on a group and checks the invariants after each."""
 
     voters = SIZE
     cluster: Cluster
@@ -63,89 +63,70 @@ class Schedule(RuleBasedStateMachine):
 
     @rule(node=anyone, ticks=st.integers(1, 2 * ELECTION_TICKS))
     def time_passes(self, node: int, ticks: int) -> None:
-        """Clocks run as they like."""
         for _ in range(ticks):
             self.cluster.tick(node)
 
     @rule(nodes=st.lists(anyone, min_size=1, max_size=5))
     def nodes_work(self, nodes: list[int]) -> None:
-        """Save, send, apply."""
         for node in nodes:
             self.cluster.work(node)
 
     @rule(node=anyone, crash=st.sampled_from(Crash))
     def node_crashes_at_work(self, node: int, crash: Crash) -> None:
-        """Lose what was not saved, and never send what was not sent."""
         self.cluster.work(node, crash)
 
     @rule(node=anyone)
     def node_restarts(self, node: int) -> None:
-        """Between two duties."""
         self.cluster.restart(node)
 
     @rule(places=st.lists(positions, min_size=1, max_size=5))
     def messages_arrive(self, places: list[int]) -> None:
-        """In any order."""
         for place in places:
             self.cluster.deliver(place)
 
     @rule(place=positions)
     def message_arrives_twice(self, place: int) -> None:
-        """Now, and once more at any later time."""
         self.cluster.deliver(place, keep=True)
 
     @rule(place=positions)
     def message_is_lost(self, place: int) -> None:
-        """Without a word."""
         self.cluster.lose(place)
 
     @rule(node=anyone)
-    def somebody_proposes(self, node: int) -> None:
-        """At whatever node."""
+    def propose(self, node: int) -> None:
         self.cluster.propose(node)
 
     @rule(node=anyone, island=islands, rounds=st.integers(1, 4))
-    def somebody_rises_on_an_island(
-        self, node: int, island: set[int], rounds: int
-    ) -> None:
-        """Without reason, and only some can hear it for a while."""
+    def campaign_in_partition(self, node: int, island: set[int], rounds: int) -> None:
         self.cluster.machines[node].campaign()
         self.cluster.talk({*island, node}, rounds)
 
     @rule(node=anyone, island=islands, rounds=st.integers(1, 3))
-    def somebody_proposes_on_an_island(
-        self, node: int, island: set[int], rounds: int
-    ) -> None:
-        """Maybe a majority is there, maybe not."""
+    def propose_in_partition(self, node: int, island: set[int], rounds: int) -> None:
         self.cluster.propose(node)
         self.cluster.talk({*island, node}, rounds)
 
     @rule(node=anyone, island=islands, rounds=st.integers(1, 3))
-    def somebody_reads_on_an_island(
-        self, node: int, island: set[int], rounds: int
-    ) -> None:
-        """Where maybe nobody knows what the others have committed."""
+    def read_in_partition(self, node: int, island: set[int], rounds: int) -> None:
         self.cluster.read(node)
         self.cluster.talk({*island, node}, rounds)
 
     @rule()
-    def all_under_way_is_lost(self) -> None:
-        """Start anew with whatever everybody has on disk."""
+    def drop_all_messages(self) -> None:
         self.cluster.messages.clear()
 
     @rule(node=anyone, to=anyone)
-    def somebody_hands_over(self, node: int, to: int) -> None:
-        """To whomever."""
+    def transfer_leadership(self, node: int, to: int) -> None:
         self.cluster.machines[node].transfer(to)
 
     @rule(node=anyone)
-    def somebody_forgets_the_leader(self, node: int) -> None:
-        """For whatever reason."""
+    def forget_leader(self, node: int) -> None:
         self.cluster.machines[node].forget_leader()
 
     @rule(node=anyone, peer=anyone, is_snapshot=st.booleans())
-    def transport_complains(self, node: int, peer: int, *, is_snapshot: bool) -> None:
-        """Rightly or wrongly."""
+    def report_delivery_failure(
+        self, node: int, peer: int, *, is_snapshot: bool
+    ) -> None:
         if is_snapshot:
             self.cluster.machines[node].report_snapshot(peer, ok=False)
         else:
@@ -157,8 +138,7 @@ class Schedule(RuleBasedStateMachine):
         self.cluster.compact(node, keep_tail)
 
     @rule()
-    def all_is_well_for_a_moment(self) -> None:
-        """One round in which everything works."""
+    def run_one_healthy_round(self) -> None:
         self.cluster.heal(1)
 
     @invariant()
@@ -184,8 +164,7 @@ class ChangingSchedule(Schedule):
     voters = 3
 
     @rule(node=anyone, change=changes)
-    def somebody_changes_the_electorate(self, node: int, change: ConfChange) -> None:
-        """In any way, sensible or not."""
+    def change_configuration(self, node: int, change: ConfChange) -> None:
         self.cluster.change(node, change)
 
 
@@ -199,10 +178,9 @@ acknowledged = st.dictionaries(st.integers(1, 6), st.integers(0, 8))
 
 
 @given(incoming=electorates, outgoing=electorates, acked=acknowledged)
-def test_committed_is_what_a_majority_of_each_side_has(
+def test_commit_index_matches_brute_force(
     incoming: frozenset[int], outgoing: frozenset[int], acked: dict[int, int]
 ) -> None:
-    """The largest index that enough voters have; found here by trying each."""
 
     def is_on_enough_disks(voters: frozenset[int], index: int) -> bool:
         count = sum(acked.get(voter, 0) >= index for voter in voters)
@@ -224,10 +202,9 @@ def test_committed_is_what_a_majority_of_each_side_has(
     outgoing=electorates,
     votes=st.dictionaries(st.integers(1, 6), st.booleans()),
 )
-def test_vote_is_pending_only_while_the_silent_can_still_decide_it(
+def test_vote_is_pending_only_while_missing_votes_matter(
     incoming: frozenset[int], outgoing: frozenset[int], votes: dict[int, bool]
 ) -> None:
-    """Won if won even with all the silent against; lost if lost with all for."""
 
     def is_won_if_silent_say(answer: bool) -> bool:  # noqa: FBT001  # Named.
         return all(
@@ -242,10 +219,9 @@ def test_vote_is_pending_only_while_the_silent_can_still_decide_it(
 
 
 @given(first=electorates.filter(bool), data=st.data())
-def test_two_majorities_of_one_electorate_share_a_voter(
+def test_disjoint_voters_cannot_both_win(
     first: frozenset[int], data: st.DataObject
 ) -> None:
-    """So no two candidates of a term both win."""
     ayes = data.draw(st.frozensets(st.sampled_from(sorted(first))))
 
     one = quorum.majority_vote(first, {voter: voter in ayes for voter in first})
@@ -255,8 +231,7 @@ def test_two_majorities_of_one_electorate_share_a_voter(
 
 
 @given(change=changes, context=st.binary(max_size=20))
-def test_a_change_is_read_as_it_was_written(change: ConfChange, context: bytes) -> None:
-    """Whatever it holds; all nodes of all versions must see the same."""
+def test_conf_change_round_trips(change: ConfChange, context: bytes) -> None:
     written = ConfChange(
         changes=change.changes, transition=change.transition, context=context
     )

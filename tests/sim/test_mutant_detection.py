@@ -1,6 +1,6 @@
-"""The judge can convict: a deliberate bug breaks the law that forbids it.
+"""The checkers catch a sample of mutants that fail quickly.
 
-A handful that fall quickly; `python -m clusterd.sim --mutants` tries the whole list.
+`python -m clusterd.sim --mutants` runs all of them.
 """
 
 import pytest
@@ -35,8 +35,7 @@ def _first_conviction(name: str) -> RunResult | None:
         ("guard-forgets-starving", {"at-most-one"}),
     ],
 )
-def test_a_deliberate_bug_is_convicted(mutant: str, laws: set[str]) -> None:
-    """A judge that acquits everybody acquits nobody."""
+def test_mutant_violates_the_expected_invariant(mutant: str, laws: set[str]) -> None:
     result = _first_conviction(mutant)
 
     assert result is not None

@@ -1,4 +1,4 @@
-"""The commands of the scenarios for quorums and for voter changes."""
+"""Commands of the quorum and configuration-change scenarios."""
 
 from collections.abc import Iterator, Mapping
 
@@ -13,7 +13,7 @@ from tests.golden.raft.interaction import read_changes
 
 
 def committed(step: Step) -> list[str]:
-    """Return the drawn indexes and what is committed."""
+    """Return the diagram of acknowledged indexes and the commit index."""
     incoming, outgoing = step.ids("cfg"), _outgoing(step)
     words = _by_voter(step, step.options.get("idx", ()))
     acked = {voter: int(word) for voter, word in words.items() if word != "_"}
@@ -53,14 +53,14 @@ def _draw(voters: list[int], acked: Mapping[int, int]) -> Iterator[str]:
 
 
 class Changes:
-    """Carries out the voter changes of one scenario."""
+    """Applies the configuration changes of one scenario."""
 
     def __init__(self) -> None:
         self._electorate = TrackerConfig(conf_state=ConfState(), progress={})
         self._round = 0
 
     def run(self, step: Step) -> list[str]:
-        """Carry out one change and return the electorate, or the error."""
+        """Apply one change and return the configuration, or the error."""
         try:
             self._electorate = self._change(step)
         except InvalidConfChangeError as error:

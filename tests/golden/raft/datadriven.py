@@ -1,7 +1,7 @@
-"""Reads scenarios: a command, input lines, a dashed line, what must come out.
+"""Parse datadriven scenario files: command, input, `----`, expected output.
 
-The format of cockroachdb/datadriven, as etcd-io/raft uses it. Expected output
-ends at an empty line; between two double dashed lines it may hold empty lines.
+This is the format of cockroachdb/datadriven, as etcd-io/raft uses it. Expected output
+ends at an empty line, unless it is enclosed in double `----` lines.
 """
 
 import re
@@ -95,9 +95,9 @@ def _expected(lines: Iterator[tuple[int, str]]) -> Iterator[str]:
 
 
 def rewrite(path: Path, shown: dict[int, list[str]]) -> None:
-    """Write what came out, by line of the command, in place of what was expected.
+    """Replace the expected output with `shown`, keyed by the command's line.
 
-    Only for scenarios without double dashed lines.
+    This does not support double `----` lines.
     """
     lines = iter(enumerate(path.read_text(encoding="utf-8").splitlines(), start=1))
     written, at = [], 0

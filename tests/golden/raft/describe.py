@@ -1,4 +1,4 @@
-"""Draws messages, Readys and logs the way the scenarios of etcd-io/raft do."""
+"""Format messages, Readys and logs as the scenarios of etcd-io/raft do."""
 
 from collections.abc import Iterable, Iterator, Mapping
 
@@ -29,12 +29,12 @@ def _escape(char: str) -> str:
 
 
 def changes(steps: Iterable[Change]) -> str:
-    """Draw voter changes: `v1 l2 r3`."""
+    """Formatvoter changes: `v1 l2 r3`."""
     return " ".join(f"{step.kind.value}{step.node}" for step in steps)
 
 
 def entry(it: Entry) -> str:
-    """Draw one entry: `1/3 EntryNormal "data"`."""
+    """Formatone entry: `1/3 EntryNormal "data"`."""
     head = f"{it.term}/{it.index} Entry{it.kind.value}"
     if it.kind is EntryKind.NORMAL:
         return f"{head} {quote(it.data)}"
@@ -42,7 +42,7 @@ def entry(it: Entry) -> str:
 
 
 def conf_state(it: ConfState) -> str:
-    """Draw the electorate of a snapshot."""
+    """Formatthe configuration of a snapshot."""
     return (
         f"Voters:{_ids(it.voters)} VotersOutgoing:{_ids(it.voters_outgoing)}"
         f" Learners:{_ids(it.learners)} LearnersNext:{_ids(it.learners_next)}"
@@ -55,7 +55,7 @@ def _ids(ids: Iterable[int]) -> str:
 
 
 def snapshot(it: Snapshot) -> str:
-    """Draw a snapshot without its data."""
+    """Formata snapshot without its data."""
     return f"Index:{it.index} Term:{it.term} ConfState:{conf_state(it.conf_state)}"
 
 
@@ -65,7 +65,7 @@ def _target(node: int) -> str:
 
 
 def message(it: Message) -> Iterator[str]:
-    """Draw a message, over several lines if it is long."""
+    """Formata message, over several lines if it is long."""
     head = f"{_target(it.sender)}->{_target(it.to)} Msg{it.kind.value}"
     head += f" Term:{it.term} Log:{it.log_term}/{it.index}"
     head += f" Rejected (Hint: {it.reject_hint})" if it.reject else ""
@@ -89,13 +89,13 @@ def message(it: Message) -> Iterator[str]:
 
 
 def hard_state(it: HardState) -> str:
-    """Draw what is saved besides entries."""
+    """Formata hard state."""
     vote = f" Vote:{it.vote}" if it.vote else ""
     return f"Term:{it.term}{vote} Commit:{it.commit}"
 
 
 def ready(it: Ready) -> Iterator[str]:
-    """Draw everything a caller has to do."""
+    """Formata Ready."""
     if not it:
         yield "<empty Ready>"
         return
@@ -122,7 +122,7 @@ def ready(it: Ready) -> Iterator[str]:
 
 
 def progress(peers: Mapping[int, PeerStatus]) -> Iterator[str]:
-    """Draw what a leader knows of each member."""
+    """Formateach member's progress."""
     for node, it in sorted(peers.items()):
         line = f"{node}: State{it.state.value} match={it.match} next={it.next}"
         line += " learner" if it.is_learner else ""

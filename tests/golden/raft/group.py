@@ -1,4 +1,4 @@
-"""A few nodes, their disks and the messages between them, for the scenarios."""
+"""A Raft group for the scenarios: nodes, disks and messages in flight."""
 
 from collections import deque
 from collections.abc import Iterator
@@ -27,7 +27,7 @@ THREADS = {APPEND_THREAD: "append", APPLY_THREAD: "apply"}
 
 
 def slowest(sides: int) -> int:
-    """Give the longest election timeout: nobody rises unless told to."""
+    """Return the longest election timeout, so that no node campaigns by itself."""
     return sides - 1
 
 
@@ -63,7 +63,7 @@ class Disk:
 
 
 class Node:
-    """One machine with its disk and an application that glues records together."""
+    """A Raft machine, its disk, and an application that concatenates entries."""
 
     def __init__(self, config: RaftConfig, start: Snapshot) -> None:
         """Begin with a snapshot, as all nodes of a new group do."""
@@ -79,7 +79,7 @@ class Node:
         """What the two storage threads have to do, if there are any."""
 
     def handle_ready(self) -> Ready:
-        """Do what the machine wants, or note it for the threads, and return it."""
+        """Process the next Ready, or queue it for the storage threads; return it."""
         ready = self.machine.ready()
         if self.config.async_storage_writes:
             for message in ready.messages:
@@ -149,13 +149,13 @@ class Group:
         self.nodes[config.id] = Node(config, start)
 
     def process_ready(self, node: int) -> Iterator[str]:
-        """Let one node do what it wants, and draw that."""
+        """Process one node's Ready and format it."""
         ready = self.nodes[node].handle_ready()
         self.messages.extend(m for m in ready.messages if m.to not in THREADS)
         yield from describe.ready(ready)
 
     def process_thread(self, node: int, thread: int) -> Iterator[str]:
-        """Let a storage thread of one node do one piece of work, and draw that."""
+        """Let a storage thread of one node do one piece of work, and format that."""
         work = self.nodes[node].process(thread)
         if work is None:
             yield f"no {THREADS[thread]} work to perform"
@@ -170,7 +170,7 @@ class Group:
     def deliver(
         self, to: int, kind: MessageKind | None = None, *, drop: bool = False
     ) -> Iterator[str]:
-        """Deliver or drop what is under way to one node, and draw that."""
+        """Deliver or drop what is under way to one node, and format that."""
         taken = [m for m in self.waiting(to, kind) if not (drop and _is_local(m))]
         self.messages = [each for each in self.messages if each not in taken]
         for message in taken:
@@ -191,7 +191,7 @@ class Group:
         ]
 
     def stabilize(self, nodes: list[int]) -> Iterator[str]:
-        """Let nodes work and talk until nothing more happens among them."""
+        """Process Readys and messages until these nodes are idle."""
         is_busy = True
         while is_busy:
             is_busy = False

@@ -1,4 +1,4 @@
-"""The commands of the scenarios for whole groups, one function per verb."""
+"""Commands of the interaction scenarios, one method each."""
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
@@ -68,7 +68,7 @@ class Interaction:
         yield from shown or ["no messages"]
 
     def process_ready(self, step: Step) -> Iterator[str]:
-        """Let nodes do what they want."""
+        """Process the Ready of each node."""
         yield from _each(step, self.group.process_ready, "handling Ready")
 
     def process_append_thread(self, step: Step) -> Iterator[str]:
@@ -143,13 +143,13 @@ class Interaction:
         yield from ()
 
     def set_randomized_election_timeout(self, step: Step) -> Iterator[str]:
-        """Load the dice, until they are cast again."""
+        """Set a node's election timeout until it is next reset."""
         machine = self.group.nodes[int(step.words[0])].machine
         machine._replica.election_timeout = int(step.option("timeout"))
         yield from ()
 
     def transfer_leadership(self, step: Step) -> Iterator[str]:
-        """Let a leader hand over."""
+        """Request a leadership transfer."""
         leader, to = int(step.option("from")), int(step.option("to"))
         self.group.nodes[leader].machine.transfer(to)
         yield from ()
@@ -160,7 +160,7 @@ class Interaction:
         yield from ()
 
     def send_snapshot(self, step: Step) -> Iterator[str]:
-        """Send a snapshot nobody asked for."""
+        """Send an unsolicited snapshot."""
         sender, to = step.numbers()
         node = self.group.nodes[sender]
         message = Message(
@@ -180,23 +180,23 @@ class Interaction:
         yield from ()
 
     def report_snapshot(self, step: Step) -> Iterator[str]:
-        """Tell a node how the delivery of a snapshot ended (own verb)."""
+        """Tell a node how the delivery of a snapshot ended (not in etcd)."""
         node, peer = step.numbers()
         self.group.nodes[node].machine.report_snapshot(peer, ok=step.flag("ok"))
         yield from ()
 
     def duplicate_msgs(self, step: Step) -> Iterator[str]:
-        """Let all that is under way to a node arrive a second time (own verb)."""
+        """Let all that is under way to a node arrive a second time (not in etcd)."""
         self.group.messages += self.group.waiting(int(step.words[0]))
         yield from ()
 
     def reverse_msgs(self, _step: Step) -> Iterator[str]:
-        """Let all that is under way arrive last to first (own verb)."""
+        """Let all that is under way arrive last to first (not in etcd)."""
         self.group.messages.reverse()
         yield from ()
 
     def read_index(self, step: Step) -> Iterator[str]:
-        """Ask for the index a read must wait for (own verb)."""
+        """Ask for the index a read must wait for (not in etcd)."""
         node, context = step.words
         self.group.nodes[int(node)].machine.read_index(context.encode())
         yield from ()

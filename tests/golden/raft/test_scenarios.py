@@ -1,9 +1,7 @@
-"""Replays text scenarios: our own, and those of etcd-io/raft if they are at hand.
+"""Replay Raft scenario files: our own and, optionally, those of etcd-io/raft.
 
-    pytest tests/golden/raft --raft-scenarios DIR
-    pytest tests/golden/raft --accept    (then review the diff)
-
-Log lines of the foreign scenarios are left aside: they carry no meaning.
+Pass `--raft-scenarios DIR` for etcd's files, whose log lines are ignored. `--accept`
+rewrites the expected output of our own; review the diff.
 """
 
 import re
@@ -35,10 +33,9 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     metafunc.parametrize("scenario", paths, ids=names)
 
 
-def test_group_reacts_as_the_scenario_says(
+def test_output_matches_scenario(
     scenario: Path, request: pytest.FixtureRequest
 ) -> None:
-    """Every message, save, commit and role is as written down."""
     run, steps = _runner(scenario), read(scenario)
 
     shown = {step.line: run(step) for step in steps}

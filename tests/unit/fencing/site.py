@@ -1,7 +1,7 @@
-"""A pretend site: nodes, power switches and virtual time around a real `Fencer`.
+"""A test site: fake power switches and virtual time around a real `Fencer`.
 
-A switch answers after `seconds`, as `Switch.script` says for each call in turn, and
-else as the powered state of its machines. Laws and unit tests share it.
+A switch responds after `seconds`, with the results set by `Site.script` or else
+according to the power state. Unit and property tests share it.
 """
 
 from collections import deque
@@ -90,7 +90,7 @@ def request(
 
 @dataclass
 class Site:
-    """Feeds the fencer and performs what it wants, at virtual instants."""
+    """Feeds the fencer and performs its effects in virtual time."""
 
     devices: tuple[Device, ...] = ()
     levels: tuple[Level, ...] = ()
@@ -136,11 +136,11 @@ class Site:
         self.scripts[device, action] = deque(answers)
 
     def set_alive(self, *numbers: int) -> None:
-        """Tell who is alive."""
+        """Set the nodes that can run agents."""
         self.feed(Peers(alive=frozenset(node(each) for each in numbers), here=node(2)))
 
     def submit(self, asked: Request | None = None) -> None:
-        """Ask for a fencing."""
+        """Request a fencing."""
         self.feed(Submit(request=asked if asked is not None else request()))
 
     def feed(self, what: Input) -> None:
@@ -166,7 +166,7 @@ class Site:
         return [f"{each.device} {each.instruction.action.value}" for each in self.calls]
 
     def succeeded(self) -> bool:
-        """Tell whether the only fencing succeeded."""
+        """Return whether the only fencing succeeded."""
         return self.result().state is FencingState.SUCCEEDED
 
     def _next(self) -> float | None:

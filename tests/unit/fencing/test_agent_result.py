@@ -1,4 +1,4 @@
-"""What the end of an agent means."""
+"""Interpretation of fence agent results."""
 
 import pytest
 
@@ -26,10 +26,9 @@ from clusterd.model.fencing import FenceAction
         (FenceAction.OFF, None, False),
     ],
 )
-def test_only_zero_is_success_and_two_for_a_status(
+def test_success_is_exit_zero_or_two_for_status(
     action: FenceAction, status: int | None, *, succeeded: bool
 ) -> None:
-    """FENCE.md, actions and exit codes."""
     assert has_succeeded(action, Answer(status=status)) is succeeded
 
 
@@ -37,8 +36,7 @@ def test_only_zero_is_success_and_two_for_a_status(
     ("status", "state"),
     [(0, Power.ON), (2, Power.OFF), (1, Power.UNKNOWN), (None, Power.UNKNOWN)],
 )
-def test_a_status_is_on_off_or_unknown(status: int | None, state: Power) -> None:
-    """Never guessed: killed is unknown."""
+def test_status_is_on_off_or_unknown(status: int | None, state: Power) -> None:
     assert power(Answer(status=status)) is state
 
 
@@ -48,17 +46,15 @@ def test_a_status_is_on_off_or_unknown(status: int | None, state: Power) -> None
         (Answer(error="no agent"), "no agent"),
         (Answer(status=1, stderr="login\n  failed"), "exit code 1: login failed"),
         (Answer(status=1, stdout="said here"), "exit code 1: said here"),
-        (Answer(timed_out=True, duration=20.2), "no answer within 20 s, killed"),
+        (Answer(timed_out=True, duration=20.2), "timed out after 20 s and was killed"),
         (Answer(), "killed"),
     ],
 )
-def test_a_complaint_is_one_line(answer: Answer, text: str) -> None:
-    """For the history and for people."""
+def test_failure_is_described_in_one_line(answer: Answer, text: str) -> None:
     assert describe_failure(answer) == text
 
 
-def test_a_complaint_is_bounded_and_keeps_the_end() -> None:
-    """The last words say why."""
+def test_failure_description_keeps_the_end_of_long_output() -> None:
     text = describe_failure(Answer(status=1, stderr="x" * 5000 + " refused"))
 
     assert len(text) < 400

@@ -1,4 +1,4 @@
-"""No fence loops."""
+"""The backoff between fencings of one node."""
 
 from clusterd.fencing.backoff import Backoff
 from clusterd.fencing.settings import Settings
@@ -9,13 +9,11 @@ DONE = FencingState.SUCCEEDED
 SETTINGS = Settings(backoff_first=10.0, backoff_longest=60.0, backoff_window=600.0)
 
 
-def test_the_first_fencing_waits_for_nothing() -> None:
-    """A failure is answered at once."""
+def test_first_fencing_is_not_delayed() -> None:
     assert Backoff().not_before(node(1), 5.0, SETTINGS) == 5.0
 
 
-def test_the_wait_doubles_up_to_a_limit() -> None:
-    """Counted from the end of the last."""
+def test_delay_doubles_up_to_the_limit() -> None:
     backoff = Backoff()
     waits = []
     for _ in range(5):
@@ -25,24 +23,21 @@ def test_the_wait_doubles_up_to_a_limit() -> None:
     assert waits == [10.0, 20.0, 40.0, 60.0, 60.0]
 
 
-def test_what_is_long_ago_does_not_count() -> None:
-    """A node that fails once a week is no loop."""
+def test_fencings_outside_the_window_do_not_count() -> None:
     backoff = Backoff()
     backoff.record(node(1), 100.0, DONE)
 
     assert backoff.not_before(node(1), 700.0, SETTINGS) == 700.0
 
 
-def test_each_node_has_its_own() -> None:
-    """A rack that fails is fenced at once."""
+def test_backoff_is_per_node() -> None:
     backoff = Backoff()
     backoff.record(node(1), 100.0, DONE)
 
     assert backoff.not_before(node(2), 100.0, SETTINGS) == 100.0
 
 
-def test_forgiven_failures_do_not_count_and_successes_still_do() -> None:
-    """New devices say nothing of a node that reboots in a circle."""
+def test_clearing_failures_keeps_successes() -> None:
     backoff = Backoff()
     backoff.record(node(1), 100.0, FencingState.FAILED)
     backoff.record(node(2), 100.0, DONE)
@@ -53,20 +48,18 @@ def test_forgiven_failures_do_not_count_and_successes_still_do() -> None:
     assert backoff.not_before(node(2), 100.0, SETTINGS) == 110.0
 
 
-def test_the_reason_says_how_long_how_often_and_what_to_do() -> None:
-    """It stands in the history and in `status`."""
+def test_reason_gives_delay_count_and_hint() -> None:
     backoff = Backoff()
     backoff.record(node(1), 90.0, DONE)
     backoff.record(node(1), 100.0, DONE)
 
     assert backoff.reason(node(1), 101.0, SETTINGS) == (
-        "held back 19 s: node1 was the target of a fencing 2 times in the last "
-        "10 min; `clusterctl node fence node1` does it at once"
+        "fencing delayed by 19 s: node1 was a fencing target 2 times in the last "
+        "10 min; `clusterctl node fence node1` skips the delay"
     )
 
 
-def test_thousands_of_fencings_do_not_overflow() -> None:
-    """A fencer lives for years."""
+def test_many_fencings_do_not_overflow() -> None:
     backoff = Backoff()
     for second in range(5000):
         backoff.record(node(1), second / 100, DONE)
@@ -74,8 +67,7 @@ def test_thousands_of_fencings_do_not_overflow() -> None:
     assert backoff.not_before(node(1), 50.0, SETTINGS) <= 50.0 + 60.0
 
 
-def test_what_was_withdrawn_was_no_attempt() -> None:
-    """The node came back by itself."""
+def test_withdrawn_fencing_does_not_count() -> None:
     backoff = Backoff()
     backoff.record(node(1), 100.0, FencingState.WITHDRAWN)
 

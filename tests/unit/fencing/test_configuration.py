@@ -1,4 +1,4 @@
-"""The whole configuration to what the fencer is told."""
+"""Extraction of the fencing configuration."""
 
 from clusterd.fencing.configuration import read_fencing_config
 from clusterd.fencing.settings import Settings
@@ -28,7 +28,6 @@ def _device(name: str, *, meta: Meta | None = None, **params: str) -> Primitive:
 
 
 def test_devices_levels_and_settings_are_read() -> None:
-    """With what the agents say about themselves."""
     configuration = Configuration(
         resources=(
             _device("ipmi", pcmk_host_list="node1"),
@@ -57,8 +56,7 @@ def test_devices_levels_and_settings_are_read() -> None:
     assert wanted.errors == ()
 
 
-def test_what_cannot_be_read_spoils_nothing_else() -> None:
-    """The other device still fences."""
+def test_invalid_device_or_level_is_skipped_with_an_error() -> None:
     configuration = Configuration(
         resources=(_device("bad", pcmk_off_timeout="soon"), _device("good")),
         fencing_levels=(FencingLevel(level=1, devices=(ResourceName("good"),)),),
@@ -71,8 +69,7 @@ def test_what_cannot_be_read_spoils_nothing_else() -> None:
     assert "pcmk_off_timeout" in wanted.errors[0]
 
 
-def test_a_stopped_device_is_disabled() -> None:
-    """target-role=Stopped: not to be used by anybody."""
+def test_stopped_device_is_disabled() -> None:
     stopped = _device("ipmi", meta=Meta(target_role=Role.STOPPED))
 
     wanted = read_fencing_config(Configuration(resources=(stopped,)), {}, nodes=NODES)
@@ -80,8 +77,7 @@ def test_a_stopped_device_is_disabled() -> None:
     assert wanted.configure.devices == ()
 
 
-def test_only_two_nodes_alone_race_each_other() -> None:
-    """With three one side has the majority, and waiting would only cost time."""
+def test_priority_delay_applies_only_to_two_nodes() -> None:
     configuration = Configuration(properties=Properties(priority_fencing_delay=15.0))
 
     two = read_fencing_config(configuration, {}, nodes=NODES)

@@ -1,4 +1,4 @@
-"""How long one waits before shooting."""
+"""Device delays and the priority fencing delay."""
 
 import pytest
 
@@ -20,10 +20,9 @@ from tests.unit.fencing.site import node, switch
         (Delay(base=1.0, per_node={"node4": 3.0}), 1.0, 1.0),
     ],
 )
-def test_the_wait_lies_between_base_and_maximum(
+def test_delay_is_between_base_and_maximum(
     delay: Delay, lowest: float, highest: float
 ) -> None:
-    """A maximum below the base cuts the base. FENCE.md 2."""
     device = switch("a", delay=delay)
 
     low = delay_of(device, FenceAction.OFF, node(1), lambda sides: 0)
@@ -33,8 +32,7 @@ def test_the_wait_lies_between_base_and_maximum(
     assert longest_delay(device, FenceAction.OFF, node(1)) == highest
 
 
-def test_nothing_but_off_and_reboot_is_delayed() -> None:
-    """To switch on hurts nobody."""
+def test_only_off_and_reboot_are_delayed() -> None:
     device = switch("a", delay=Delay(base=5.0))
 
     assert delay_of(device, FenceAction.ON, node(1), lambda sides: 0) == 0.0
@@ -44,14 +42,12 @@ def test_nothing_but_off_and_reboot_is_delayed() -> None:
 PRIORITIES = {node(1): 10, node(2): 1}
 
 
-def test_the_node_that_matters_most_is_shot_later() -> None:
-    """So its half wins a race of two halves."""
+def test_highest_priority_node_is_fenced_later() -> None:
     assert priority_delay(node(1), PRIORITIES, 15.0) == 15.0
     assert priority_delay(node(2), PRIORITIES, 15.0) == 0.0
 
 
-def test_of_equals_only_one_is_shot_later() -> None:
-    """Without any difference both would be shot."""
+def test_priority_tie_delays_only_the_first_name() -> None:
     equal = {node(2): 3, node(1): 3}
 
     assert priority_delay(node(1), equal, 15.0) == 15.0

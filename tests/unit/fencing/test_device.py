@@ -1,4 +1,4 @@
-"""What a device does when it is asked for something it cannot do."""
+"""`Device`: action fallbacks, aliases and retries."""
 
 import pytest
 
@@ -24,23 +24,20 @@ from tests.unit.fencing.site import node, switch
         ),
     ],
 )
-def test_a_reboot_is_what_the_agent_can_do_for_it(
+def test_effective_reboot_depends_on_the_agents_actions(
     device: Device, done: FenceAction
 ) -> None:
-    """Agents without reboot switch off; another word may take its place."""
     assert device.effective_action(FenceAction.REBOOT) is done
 
 
-def test_a_reboot_done_as_off_has_the_limit_of_off() -> None:
-    """FENCE.md 2."""
+def test_reboot_done_as_off_uses_the_off_timeout() -> None:
     device = switch("a", actions=("off",), timeouts={FenceAction.OFF: 7.0})
 
     assert device.timeout_of(FenceAction.REBOOT) == 7.0
     assert device.timeout_of(FenceAction.ON) is None
 
 
-def test_a_node_is_known_under_its_alias_whatever_the_case() -> None:
-    """Host maps are written by people."""
+def test_host_map_lookup_ignores_case() -> None:
     device = switch("a", host_map={"node1": "7"})
 
     assert device.alias(NodeName("NODE1")) == "7"
@@ -50,7 +47,6 @@ def test_a_node_is_known_under_its_alias_whatever_the_case() -> None:
 
 
 def test_every_action_is_tried_at_least_once() -> None:
-    """`pcmk_off_retries=0` does not mean never."""
     device = switch("a", tries={FenceAction.OFF: 0})
 
     assert device.tries_of(FenceAction.OFF) == 1

@@ -1,4 +1,4 @@
-"""The harmless test of every device from every node."""
+"""The reachability check of fence devices."""
 
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.device_check import check_calls, check_results
@@ -9,8 +9,7 @@ from tests.unit.fencing.site import DONE, OFF, REFUSED, Site, node, switch
 ALIVE = frozenset({node(1), node(2), node(3)})
 
 
-def test_every_device_is_asked_from_every_node_but_the_target() -> None:
-    """Nothing is switched: status, or monitor where there is none."""
+def test_each_device_is_checked_from_each_node_but_the_target() -> None:
     site = Site((switch("a"), switch("b", actions=("off", "monitor"))))
     registry = site.fencer.registry
     view = preview_target(registry, node(1), FenceAction.OFF)
@@ -29,8 +28,7 @@ def test_every_device_is_asked_from_every_node_but_the_target() -> None:
     assert calls[2].target is None
 
 
-def test_the_results_say_who_cannot_reach_what() -> None:
-    """A call without an answer has not passed."""
+def test_results_report_each_device_and_node() -> None:
     site = Site((switch("a"), switch("b", actions=("off", "monitor"))))
     registry = site.fencer.registry
     view = preview_target(registry, node(1), FenceAction.OFF)
@@ -47,5 +45,5 @@ def test_the_results_say_who_cannot_reach_what() -> None:
         (True, "reachable, off"),
         (False, "exit code 1: refused"),
         (True, "reachable"),
-        (False, "no answer"),
+        (False, "no response"),
     ]

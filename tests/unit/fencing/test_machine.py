@@ -1,4 +1,4 @@
-"""The fencer as a whole, at a pretend site."""
+"""The `Fencer` against fake power switches."""
 
 from itertools import pairwise
 
@@ -21,8 +21,7 @@ from tests.unit.fencing.site import (
 )
 
 
-def test_a_reboot_by_one_device_is_one_call() -> None:
-    """The plain case, told to whoever asked."""
+def test_reboot_with_one_device_is_one_call() -> None:
     site = Site((switch("ipmi"),))
 
     site.submit()
@@ -33,8 +32,7 @@ def test_a_reboot_by_one_device_is_one_call() -> None:
     assert site.result().delegate == "node2 with ipmi"
 
 
-def test_off_is_believed_only_if_the_status_agrees() -> None:
-    """A lying switch is the end of "at most one"."""
+def test_off_fails_if_status_reports_on() -> None:
     site = Site((switch("liar"),))
     site.script("liar", FenceAction.STATUS, DONE, DONE)
 
@@ -42,11 +40,10 @@ def test_off_is_believed_only_if_the_status_agrees() -> None:
     site.run()
 
     assert not site.succeeded()
-    assert "says `on`" in site.result().detail
+    assert "reports `on`" in site.result().detail
 
 
-def test_off_is_asked_for_its_status_again_before_it_counts_as_a_lie() -> None:
-    """Some supplies need a moment to fall."""
+def test_status_is_retried_before_off_fails() -> None:
     site = Site((switch("slow"),))
     site.script("slow", FenceAction.STATUS, DONE, OFF)
 
@@ -57,8 +54,7 @@ def test_off_is_asked_for_its_status_again_before_it_counts_as_a_lie() -> None:
     assert site.call_names() == ["slow off", "slow status", "slow status"]
 
 
-def test_off_is_not_believed_if_the_status_cannot_be_had() -> None:
-    """No answer is no proof."""
+def test_off_fails_if_status_fails() -> None:
     site = Site((switch("mute"),))
     site.script("mute", FenceAction.STATUS, REFUSED, REFUSED)
 
@@ -66,11 +62,10 @@ def test_off_is_not_believed_if_the_status_cannot_be_had() -> None:
     site.run()
 
     assert not site.succeeded()
-    assert "not believed, though `off` was reported as done" in site.result().detail
+    assert "`off` reported success but could not be verified" in site.result().detail
 
 
-def test_no_further_try_is_begun_with_little_time_left() -> None:
-    """All tries share one limit; 30 % of it is needed for another one."""
+def test_no_retry_with_little_time_left() -> None:
     limits = {FenceAction.REBOOT: 10.0}
     soon = Site((switch("ipmi", timeouts=limits),), seconds=5.0)
     late = Site((switch("ipmi", timeouts=limits),), seconds=6.5)
@@ -83,8 +78,7 @@ def test_no_further_try_is_begun_with_little_time_left() -> None:
     assert len(late.calls) == 1
 
 
-def test_a_reachable_target_is_not_the_one_who_calls() -> None:
-    """It would end itself before it can answer."""
+def test_reachable_target_does_not_run_the_agent() -> None:
     site = Site((switch("ipmi"),), alive=(1, 2, 3))
     site.script("ipmi", FenceAction.REBOOT, REFUSED)
 
@@ -94,8 +88,7 @@ def test_a_reachable_target_is_not_the_one_who_calls() -> None:
     assert [each.node for each in site.calls] == [node(2), node(3)]
 
 
-def test_what_cannot_tell_its_status_is_believed() -> None:
-    """There is nothing better to ask."""
+def test_off_is_trusted_without_status_support() -> None:
     site = Site((switch("mute", actions=("off", "on")),))
 
     site.submit(request(action=FenceAction.OFF))
@@ -105,8 +98,7 @@ def test_what_cannot_tell_its_status_is_believed() -> None:
     assert site.succeeded()
 
 
-def test_an_agent_without_reboot_switches_off_and_leaves_it_off() -> None:
-    """FENCE.md 3.6: no `on` follows."""
+def test_agent_without_reboot_only_switches_off() -> None:
     site = Site((switch("scsi", actions=("on", "off", "status")),))
 
     site.submit()
@@ -116,8 +108,7 @@ def test_an_agent_without_reboot_switches_off_and_leaves_it_off() -> None:
     assert site.succeeded()
 
 
-def test_two_supplies_are_both_off_before_either_is_on_again() -> None:
-    """A machine with two supplies survives one reboot after the other."""
+def test_two_supplies_are_both_off_before_either_is_on() -> None:
     site = Site((switch("a"), switch("b")), (level(1, "a", "b"),))
 
     site.submit()
@@ -128,8 +119,7 @@ def test_two_supplies_are_both_off_before_either_is_on_again() -> None:
     assert site.succeeded()
 
 
-def test_the_node_counts_as_fenced_before_it_is_switched_on_again() -> None:
-    """Services need not wait for the boot of what is certainly off."""
+def test_fencing_succeeds_before_power_on() -> None:
     site = Site((switch("a"), switch("b")), (level(1, "a", "b"),))
 
     site.submit()
@@ -138,8 +128,7 @@ def test_the_node_counts_as_fenced_before_it_is_switched_on_again() -> None:
     assert site.finished_at[0] <= site.times[site.call_names().index("a on")]
 
 
-def test_a_failed_on_is_told_and_changes_nothing() -> None:
-    """The node is harmless; that it stays off is for people."""
+def test_failed_power_on_is_only_logged() -> None:
     site = Site((switch("a"), switch("b")), (level(1, "a", "b"),))
     site.script("a", FenceAction.ON, REFUSED, REFUSED)
 
@@ -150,8 +139,7 @@ def test_a_failed_on_is_told_and_changes_nothing() -> None:
     assert any(each.startswith("not-switched-on") for each in site.notes)
 
 
-def test_a_level_fails_if_one_device_of_it_fails() -> None:
-    """Half a power cut is none."""
+def test_level_fails_if_one_device_fails() -> None:
     site = Site((switch("a"), switch("b")), (level(1, "a", "b"),))
     site.script("b", FenceAction.OFF, REFUSED, REFUSED)
 
@@ -164,8 +152,7 @@ def test_a_level_fails_if_one_device_of_it_fails() -> None:
     )
 
 
-def test_the_next_level_is_tried_when_the_first_fails() -> None:
-    """Topology: in order, until one succeeds as a whole."""
+def test_next_level_is_tried_after_a_failure() -> None:
     site = Site((switch("ipmi"), switch("pdu")), (level(1, "ipmi"), level(2, "pdu")))
     site.script("ipmi", FenceAction.REBOOT, MUTE)
 
@@ -176,8 +163,7 @@ def test_the_next_level_is_tried_when_the_first_fails() -> None:
     assert site.result().delegate == "node2 with pdu"
 
 
-def test_a_second_try_comes_from_another_node() -> None:
-    """Perhaps it is the path, not the switch."""
+def test_retry_runs_on_another_node() -> None:
     site = Site((switch("ipmi"),))
     site.script("ipmi", FenceAction.REBOOT, REFUSED)
 
@@ -188,8 +174,7 @@ def test_a_second_try_comes_from_another_node() -> None:
     assert site.succeeded()
 
 
-def test_a_try_that_took_its_whole_time_is_the_last() -> None:
-    """The limit is for all tries together."""
+def test_no_retry_after_a_timeout() -> None:
     site = Site((switch("ipmi"),))
     site.script("ipmi", FenceAction.REBOOT, MUTE, DONE)
 
@@ -197,11 +182,10 @@ def test_a_try_that_took_its_whole_time_is_the_last() -> None:
     site.run()
 
     assert site.call_names() == ["ipmi reboot"]
-    assert "no answer within 60 s, killed" in site.result().detail
+    assert "timed out after 60 s and was killed" in site.result().detail
 
 
-def test_equal_requests_are_one_fencing_and_two_answers() -> None:
-    """Two coordinators' clients or a person and the cluster want the same."""
+def test_equal_requests_are_merged() -> None:
     site = Site((switch("ipmi"),))
 
     site.submit(request("r1"))
@@ -212,8 +196,7 @@ def test_equal_requests_are_one_fencing_and_two_answers() -> None:
     assert site.finished[0].requests == ("r1", "r2")
 
 
-def test_another_action_on_the_same_node_waits_for_its_turn() -> None:
-    """Reboot and off at once would leave the node in either state."""
+def test_different_action_on_the_same_node_waits() -> None:
     site = Site((switch("a"), switch("b")))
 
     site.submit(request("r1"))
@@ -224,8 +207,7 @@ def test_another_action_on_the_same_node_waits_for_its_turn() -> None:
     assert [each.requests for each in site.finished] == [("r1",), ("r2",)]
 
 
-def test_two_nodes_on_one_device_are_fenced_one_after_the_other() -> None:
-    """Power switches hang when two log in at once."""
+def test_two_targets_on_one_device_are_serialized() -> None:
     site = Site((switch("pdu"),))
 
     site.submit(request("r1", target=1))
@@ -236,8 +218,7 @@ def test_two_nodes_on_one_device_are_fenced_one_after_the_other() -> None:
     assert len(site.finished) == 2
 
 
-def test_two_nodes_on_two_devices_are_fenced_at_once() -> None:
-    """One slow device must not hold up the others."""
+def test_two_targets_on_two_devices_run_in_parallel() -> None:
     first = switch("a", check=HostCheck.STATIC_LIST, hosts=frozenset({"node1"}))
     other = switch("b", check=HostCheck.STATIC_LIST, hosts=frozenset({"node4"}))
     site = Site((first, other))
@@ -248,8 +229,7 @@ def test_two_nodes_on_two_devices_are_fenced_at_once() -> None:
     assert site.call_names() == ["a reboot", "b reboot"]
 
 
-def test_a_device_that_stays_busy_is_not_waited_for_for_ever() -> None:
-    """The queue has a limit too: the cluster's fencing-timeout."""
+def test_wait_for_a_busy_device_times_out() -> None:
     long = switch("pdu", timeouts={FenceAction.REBOOT: 500.0})
     site = Site((long,))
     site.script("pdu", FenceAction.REBOOT, MUTE)
@@ -258,11 +238,10 @@ def test_a_device_that_stays_busy_is_not_waited_for_for_ever() -> None:
     site.submit(request("r2", target=4))
     site.run(until=165.0)
 
-    assert "busy too long with `reboot` for node1" in site.result().detail
+    assert "busy with `reboot` for node1" in site.result().detail
 
 
-def test_an_unknown_node_is_refused_with_the_known_ones() -> None:
-    """A typo must not fence somebody else."""
+def test_unknown_target_is_refused() -> None:
     site = Site((switch("ipmi"),))
 
     site.submit(request(target=9))
@@ -271,8 +250,7 @@ def test_an_unknown_node_is_refused_with_the_known_ones() -> None:
     assert site.calls == []
 
 
-def test_without_a_device_the_way_out_is_named() -> None:
-    """The operator learns what is left to do."""
+def test_error_without_devices_suggests_confirm_off() -> None:
     site = Site()
 
     site.submit()
@@ -280,8 +258,7 @@ def test_without_a_device_the_way_out_is_named() -> None:
     assert "clusterctl node confirm-off node1" in site.result().detail
 
 
-def test_disabled_fencing_refuses_the_cluster_but_not_the_operator() -> None:
-    """Who asks by name means it."""
+def test_disabled_fencing_refuses_only_the_cluster() -> None:
     site = Site((switch("ipmi"),), settings=Settings(enabled=False))
 
     site.submit()
@@ -292,8 +269,7 @@ def test_disabled_fencing_refuses_the_cluster_but_not_the_operator() -> None:
     assert states == [FencingState.FAILED, FencingState.SUCCEEDED]
 
 
-def test_a_list_decides_and_is_believed_for_a_while() -> None:
-    """dynamic-list: asked once, used twice within a minute."""
+def test_list_result_is_cached() -> None:
     device = switch("vms", actions=("off", "list"), check=HostCheck.DYNAMIC_LIST)
     site = Site((device,), listing="1,node1\n2,NODE4\n")
 
@@ -305,8 +281,7 @@ def test_a_list_decides_and_is_believed_for_a_while() -> None:
     assert site.call_names() == ["vms list", "vms off", "vms off"]
 
 
-def test_who_is_not_on_the_list_is_not_fenced_by_it() -> None:
-    """The device does not know it."""
+def test_target_missing_from_the_list_is_not_fenced() -> None:
     device = switch("vms", actions=("off", "list"), check=HostCheck.DYNAMIC_LIST)
     site = Site((device,), listing="1,node4\n")
 
@@ -314,11 +289,10 @@ def test_who_is_not_on_the_list_is_not_fenced_by_it() -> None:
     site.run()
 
     assert site.call_names() == ["vms list"]
-    assert "none of vms can do `off` to node1" in site.result().detail
+    assert "(vms) can perform `off` on node1" in site.result().detail
 
 
-def test_a_device_whose_first_list_fails_is_asked_for_the_status() -> None:
-    """FENCE.md 2: for good, unless the check was configured."""
+def test_failed_first_list_falls_back_to_status() -> None:
     device = switch(
         "vms", actions=("off", "list", "status"), check=HostCheck.DYNAMIC_LIST
     )
@@ -332,8 +306,7 @@ def test_a_device_whose_first_list_fails_is_asked_for_the_status() -> None:
     assert site.succeeded()
 
 
-def test_a_status_check_that_fails_rules_the_device_out() -> None:
-    """Exit 1: it does not know the node, or cannot be reached."""
+def test_failed_status_check_excludes_the_device() -> None:
     site = Site((switch("a", check=HostCheck.STATUS), switch("b")))
     site.script("a", FenceAction.STATUS, REFUSED)
 
@@ -343,8 +316,7 @@ def test_a_status_check_that_fails_rules_the_device_out() -> None:
     assert site.call_names() == ["a status", "b reboot"]
 
 
-def test_the_delay_of_the_device_and_of_the_request_add_up() -> None:
-    """The node that matters more gets its head start on top."""
+def test_device_and_request_delays_add_up() -> None:
     site = Site((switch("ipmi", delay=Delay(base=3.0)),))
 
     site.submit(request(delay=2.0))
@@ -353,8 +325,7 @@ def test_the_delay_of_the_device_and_of_the_request_add_up() -> None:
     assert site.times == [105.0]
 
 
-def test_a_node_that_comes_back_in_the_delay_is_spared() -> None:
-    """No agent was called: nothing has happened to it."""
+def test_withdrawal_during_the_delay_cancels_the_fencing() -> None:
     site = Site((switch("ipmi", delay=Delay(base=3.0)),))
     site.submit()
 
@@ -365,8 +336,7 @@ def test_a_node_that_comes_back_in_the_delay_is_spared() -> None:
     assert site.result().detail == "node1 is heard again"
 
 
-def test_what_has_begun_cannot_be_withdrawn() -> None:
-    """The switch may already have fallen: only the end tells."""
+def test_withdrawal_after_the_call_is_ignored() -> None:
     site = Site((switch("ipmi"),))
     site.submit()
 
@@ -376,8 +346,7 @@ def test_what_has_begun_cannot_be_withdrawn() -> None:
     assert site.succeeded()
 
 
-def test_a_human_word_ends_what_hangs() -> None:
-    """confirm-off: success by a human; the agent is killed."""
+def test_confirmation_ends_a_hanging_fencing() -> None:
     site = Site((switch("ipmi"),))
     site.script("ipmi", FenceAction.REBOOT, MUTE)
     site.submit()
@@ -389,8 +358,7 @@ def test_a_human_word_ends_what_hangs() -> None:
     assert [each.run for each in site.killed] == [site.calls[0].run]
 
 
-def test_a_human_word_needs_no_question() -> None:
-    """Vouched before anybody asked: it stands in the history."""
+def test_confirmation_without_a_request_is_recorded() -> None:
     site = Site()
 
     site.feed(Confirm(target=node(1), by="alice"))
@@ -399,8 +367,7 @@ def test_a_human_word_needs_no_question() -> None:
     assert site.result().delegate == "a human: alice"
 
 
-def test_a_human_word_does_not_switch_on() -> None:
-    """To be off is no success of `on`."""
+def test_confirmation_does_not_complete_unfencing() -> None:
     site = Site((switch("ipmi"),))
     site.submit(request(action=FenceAction.ON))
 
@@ -413,8 +380,7 @@ def test_a_human_word_does_not_switch_on() -> None:
     ]
 
 
-def test_a_node_fenced_again_is_fenced_later_and_the_reason_is_said() -> None:
-    """No fence loops."""
+def test_repeated_fencing_is_delayed_and_logged() -> None:
     site = Site((switch("ipmi"),))
     site.submit(request("r1"))
     site.run()
@@ -422,13 +388,12 @@ def test_a_node_fenced_again_is_fenced_later_and_the_reason_is_said() -> None:
     site.submit(request("r2"))
     site.run()
 
-    assert "held back 10 s" in site.notes[-1]
+    assert "delayed by 10 s" in site.notes[-1]
     assert "once in the last 60 min" in site.notes[-1]
     assert site.times == [100.0, 111.0]
 
 
-def test_every_further_fencing_waits_twice_as_long() -> None:
-    """10, 20, 40 seconds after the end of the one before."""
+def test_each_further_fencing_doubles_the_delay() -> None:
     site = Site((switch("ipmi"),), seconds=0.0)
     for number in range(4):
         site.submit(request(f"r{number}"))
@@ -438,8 +403,7 @@ def test_every_further_fencing_waits_twice_as_long() -> None:
     assert waits == [10.0, 20.0, 40.0]
 
 
-def test_an_operator_is_never_held_back() -> None:
-    """A person joins a fencing that waits: it goes on at once."""
+def test_operator_request_skips_the_backoff() -> None:
     site = Site((switch("ipmi"),), seconds=0.0)
     site.submit(request("r1"))
     site.run()
@@ -452,8 +416,7 @@ def test_an_operator_is_never_held_back() -> None:
     assert site.finished[1].requests == ("r2", "r3")
 
 
-def test_new_devices_forgive_old_failures() -> None:
-    """Whoever mended the configuration does not wait for the back-off."""
+def test_device_change_clears_failed_attempts() -> None:
     site = Site(seconds=0.0)
     site.submit(request("r1"))
     site.run()
@@ -466,8 +429,7 @@ def test_new_devices_forgive_old_failures() -> None:
     assert site.times == [100.0]
 
 
-def test_a_new_coordinator_knows_of_earlier_fencings() -> None:
-    """The back-off outlives the coordinator: it is in the log."""
+def test_new_coordinator_loads_the_backoff_from_the_log() -> None:
     site = Site((switch("ipmi"),))
     past = Fencing(
         number=7,
@@ -485,8 +447,7 @@ def test_a_new_coordinator_knows_of_earlier_fencings() -> None:
     assert site.times == [106.0]
 
 
-def test_the_target_shoots_itself_only_if_nobody_else_is_left() -> None:
-    """FENCE.md 3.3."""
+def test_target_fences_itself_as_a_last_resort() -> None:
     site = Site((switch("ipmi"),), alive=(1,))
 
     site.submit()
@@ -494,17 +455,15 @@ def test_the_target_shoots_itself_only_if_nobody_else_is_left() -> None:
     assert site.calls[0].node == node(1)
 
 
-def test_nobody_there_is_a_failure_that_says_so() -> None:
-    """A coordinator alone with a dead node can at least say it."""
+def test_fencing_fails_without_a_node_to_run_the_agent() -> None:
     site = Site((switch("ipmi"),), alive=())
 
     site.submit()
 
-    assert "no node is there to call its agent" in site.result().detail
+    assert "no node is available to run the agent" in site.result().detail
 
 
-def test_a_caller_that_is_lost_costs_a_try_and_no_time() -> None:
-    """The next try comes from another node, a pause later."""
+def test_lost_caller_is_retried_on_another_node() -> None:
     site = Site((switch("ipmi"),))
     site.script("ipmi", FenceAction.REBOOT, MUTE)
     site.submit()
@@ -518,8 +477,7 @@ def test_a_caller_that_is_lost_costs_a_try_and_no_time() -> None:
     assert site.succeeded()
 
 
-def test_a_caller_that_never_answers_is_given_up() -> None:
-    """Its limit and a grace: then it is told to kill, and its word is late."""
+def test_unresponsive_caller_is_abandoned() -> None:
     site = Site((switch("ipmi"),))
     site.submit()
     site.pending.clear()
@@ -531,8 +489,7 @@ def test_a_caller_that_never_answers_is_given_up() -> None:
     assert len(site.killed) == 1
 
 
-def test_a_late_answer_is_nothing() -> None:
-    """It belongs to a fencing that is over."""
+def test_late_result_is_ignored() -> None:
     site = Site((switch("ipmi"),))
     site.submit()
     site.run()
@@ -543,8 +500,7 @@ def test_a_late_answer_is_nothing() -> None:
     assert len(site.finished) == 1
 
 
-def test_unfencing_asks_every_device_that_unfences() -> None:
-    """All of them must give back what off took."""
+def test_unfencing_uses_all_unfencing_devices() -> None:
     fabric = ("on", "off", "status")
     site = Site(
         (
@@ -563,8 +519,7 @@ def test_unfencing_asks_every_device_that_unfences() -> None:
     assert site.succeeded()
 
 
-def test_a_test_of_one_device_asks_that_device_alone() -> None:
-    """`fencing test NODE --device D` goes past the topology."""
+def test_named_device_overrides_the_topology() -> None:
     site = Site((switch("a"), switch("b")), (level(1, "a"),))
 
     site.submit(request(only="b", origin=Origin.OPERATOR))
@@ -573,17 +528,15 @@ def test_a_test_of_one_device_asks_that_device_alone() -> None:
     assert site.call_names() == ["b reboot"]
 
 
-def test_a_test_of_an_unknown_device_names_the_known_ones() -> None:
-    """A typo."""
+def test_unknown_device_error_lists_the_devices() -> None:
     site = Site((switch("a"),))
 
     site.submit(request(only="c"))
 
-    assert site.result().detail == "no fence device is named `c`; there are a"
+    assert site.result().detail == "unknown fence device `c`; configured devices: a"
 
 
-def test_a_higher_priority_is_asked_first() -> None:
-    """Without topology every capable device is an alternative."""
+def test_higher_priority_device_is_tried_first() -> None:
     site = Site((switch("a"), switch("b", priority=5)))
 
     site.submit()
@@ -592,8 +545,7 @@ def test_a_higher_priority_is_asked_first() -> None:
     assert site.call_names() == ["b reboot"]
 
 
-def test_a_changed_configuration_does_not_disturb_what_is_under_way() -> None:
-    """It goes on as it was begun."""
+def test_reconfiguration_does_not_affect_a_running_fencing() -> None:
     site = Site((switch("ipmi"),))
     site.submit()
 
@@ -603,17 +555,15 @@ def test_a_changed_configuration_does_not_disturb_what_is_under_way() -> None:
     assert site.succeeded()
 
 
-def test_a_device_nobody_can_ask_is_no_candidate() -> None:
-    """The question fails at once, and the next device is taken."""
+def test_device_that_cannot_be_queried_is_excluded() -> None:
     site = Site((switch("a", check=HostCheck.STATUS),), alive=())
 
     site.submit()
 
-    assert "none of a can do `reboot` to node1" in site.result().detail
+    assert "(a) can perform `reboot` on node1" in site.result().detail
 
 
-def test_a_configuration_is_looked_at_again_while_a_node_is_held_back() -> None:
-    """A shorter back-off counts at once."""
+def test_reconfiguration_recomputes_the_backoff() -> None:
     site = Site((switch("ipmi"),), seconds=0.0)
     site.submit(request("r1"))
     site.run()
@@ -626,8 +576,7 @@ def test_a_configuration_is_looked_at_again_while_a_node_is_held_back() -> None:
     assert site.times == [100.0, 102.0]
 
 
-def test_an_equal_question_is_asked_once_for_all() -> None:
-    """Ten nodes lost at once: one list."""
+def test_concurrent_fencings_share_one_query() -> None:
     device = switch("vms", actions=("off", "list"), check=HostCheck.DYNAMIC_LIST)
     site = Site((device,), listing="node1 node3 node4")
 

@@ -1,4 +1,4 @@
-"""Configured parameters to a device."""
+"""Parsing of fence device parameters and agent metadata."""
 
 import pytest
 
@@ -17,8 +17,7 @@ def _read(traits: AgentTraits | None = None, /, **params: str) -> Device:
     return read_device(ResourceName("ipmi"), "fence_ipmilan", params, known)
 
 
-def test_everything_pacemaker_knows_is_understood() -> None:
-    """An imported configuration keeps its behaviour."""
+def test_pacemaker_parameters_are_parsed() -> None:
     device = _read(
         ip="192.0.2.1",
         pcmk_host_map="node1:1;node2:2",
@@ -39,8 +38,7 @@ def test_everything_pacemaker_knows_is_understood() -> None:
     assert device.tries == {FenceAction.OFF: 4}
 
 
-def test_the_delay_may_differ_by_node() -> None:
-    """One device for two nodes: the second shot comes later."""
+def test_delay_base_may_be_per_node() -> None:
     device = _read(pcmk_delay_base="Node1:5s;node2:0")
 
     assert device.delay == Delay(per_node={"node1": 5.0, "node2": 0.0})
@@ -61,10 +59,9 @@ def test_the_delay_may_differ_by_node() -> None:
         ),
     ],
 )
-def test_how_hosts_are_found_follows_from_what_is_there(
+def test_host_check_defaults_from_parameters_and_actions(
     params: dict[str, str], actions: set[str], check: HostCheck
 ) -> None:
-    """FENCE.md 2, pcmk_host_check."""
     device = _read(AgentTraits(actions=frozenset(actions)), **params)
 
     assert device.check is check
@@ -75,34 +72,31 @@ def test_how_hosts_are_found_follows_from_what_is_there(
     ("params", "message"),
     [
         ({"pcmk_hots_map": "x"}, "did you mean `pcmk_host_map`"),
-        ({"pcmk_cycle_action": "x"}, "`pcmk_cycle_action`: there is no such"),
+        ({"pcmk_cycle_action": "x"}, "`pcmk_cycle_action`: unknown parameter"),
         ({"pcmk_host_check": "dynamic"}, "static-list, dynamic-list, status, none"),
         ({"pcmk_host_map": "node1"}, "`node1` is not NODE:PORT"),
-        ({"pcmk_delay_base": "soon"}, "`pcmk_delay_base`: `soon` is no time"),
+        ({"pcmk_delay_base": "soon"}, "`pcmk_delay_base`: `soon` is not a duration"),
         ({"pcmk_delay_base": "node1:"}, "5s, or NODE:5s;NODE:0"),
-        ({"pcmk_off_timeout": "-1"}, "a time such as 30s"),
+        ({"pcmk_off_timeout": "-1"}, "for example 30s"),
         ({"pcmk_off_retries": "many"}, "a number of tries"),
     ],
 )
-def test_what_cannot_be_meant_is_refused_with_a_hint(
+def test_invalid_parameter_is_refused_with_a_hint(
     params: dict[str, str], message: str
 ) -> None:
-    """A typo is found out now, not when the node must be off."""
     with pytest.raises(DeviceParameterError, match=message) as caught:
         _read(**params)
 
     assert str(caught.value).startswith("fence device `ipmi`: `pcmk_")
 
 
-def test_the_name_of_the_port_is_the_agents_unless_configured() -> None:
-    """plug, else port, else nothing."""
+def test_host_argument_defaults_from_the_agent() -> None:
     assert _read(AgentTraits(host_argument="port")).host_argument == "port"
     assert _read(pcmk_host_argument="uuid").host_argument == "uuid"
     assert _read(pcmk_host_argument="none").host_argument is None
 
 
-def test_provides_unfencing_is_as_good_as_metadata() -> None:
-    """The meta attribute of older configurations."""
+def test_provides_unfencing_enables_unfencing() -> None:
     device = read_device(
         ResourceName("disk"), "fence_scsi", {}, provides="unfencing", priority=3
     )
@@ -111,14 +105,12 @@ def test_provides_unfencing_is_as_good_as_metadata() -> None:
     assert device.priority == 3
 
 
-def test_a_watchdog_is_no_device() -> None:
-    """The leases know which nodes have one: there is no time to be configured."""
+def test_watchdog_agent_is_refused() -> None:
     with pytest.raises(DeviceParameterError, match="--watchdog"):
         read_device(ResourceName("w"), "fence_watchdog", {})
 
 
-def test_metadata_tells_actions_and_the_name_of_the_port() -> None:
-    """`enable` and `disable` are other words of fabric agents."""
+def test_metadata_gives_actions_and_host_argument() -> None:
     metadata = AgentMetadata(
         name=IPMI,
         parameters=(Parameter(name="port"), Parameter(name="ip")),

@@ -1,4 +1,4 @@
-"""What may be asked."""
+"""Validation of fencing requests."""
 
 import pytest
 
@@ -10,14 +10,13 @@ from tests.unit.fencing.site import node
 @pytest.mark.parametrize(
     ("action", "reason", "message"),
     [
-        (FenceAction.STATUS, "why", "`status` is no fencing"),
+        (FenceAction.STATUS, "why", "`status` is not a fencing action"),
         (FenceAction.OFF, "", "needs a reason"),
     ],
 )
-def test_a_request_is_a_fencing_and_has_a_reason(
+def test_request_needs_a_fencing_action_and_a_reason(
     action: FenceAction, reason: str, message: str
 ) -> None:
-    """The history can always tell why."""
     with pytest.raises(ValueError, match=message):
         Request(
             number="r1", target=node(1), action=action, requested_by="x", reason=reason

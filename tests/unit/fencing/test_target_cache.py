@@ -1,4 +1,4 @@
-"""What devices told about whom they can fence."""
+"""`TargetCache`: the cached `list` results of fence devices."""
 
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.device import HostCheck
@@ -17,8 +17,7 @@ def _can(cache: TargetCache, number: int = 1) -> bool:
     return cache.can_fence(LISTING, node(number), frozenset())
 
 
-def test_a_list_is_asked_for_again_when_it_is_old() -> None:
-    """After a minute."""
+def test_expired_list_is_queried_again() -> None:
     cache = TargetCache()
     cache.record_list(LISTING, _listed("node1"), 100.0)
 
@@ -26,8 +25,7 @@ def test_a_list_is_asked_for_again_when_it_is_old() -> None:
     assert cache.needed_query(LISTING, node(1), 160.0, 60.0) is not None
 
 
-def test_a_later_failure_leaves_the_old_list_in_force() -> None:
-    """A device that is down for a moment has not forgotten its machines."""
+def test_failed_refresh_keeps_the_old_list() -> None:
     cache = TargetCache()
     cache.record_list(LISTING, _listed("node1"), 100.0)
 
@@ -37,8 +35,7 @@ def test_a_later_failure_leaves_the_old_list_in_force() -> None:
     assert cache.needed_query(LISTING, node(1), 210.0, 60.0) is None
 
 
-def test_a_configured_list_check_never_becomes_a_status_check() -> None:
-    """The user said so."""
+def test_configured_list_check_does_not_fall_back_to_status() -> None:
     device = switch(
         "vms",
         actions=("list", "status"),
@@ -56,8 +53,7 @@ def test_a_configured_list_check_never_becomes_a_status_check() -> None:
     )
 
 
-def test_the_list_may_hold_the_alias_instead_of_the_name() -> None:
-    """Hypervisors list what they call their machines."""
+def test_list_may_contain_the_alias() -> None:
     device = switch(
         "vms", check=HostCheck.DYNAMIC_LIST, host_map={"node1": "Customer-7"}
     )
@@ -68,8 +64,7 @@ def test_the_list_may_hold_the_alias_instead_of_the_name() -> None:
     assert cache.can_fence(device, node(1), frozenset())
 
 
-def test_a_changed_device_is_asked_anew() -> None:
-    """It may be another machine by now."""
+def test_changed_device_is_queried_again() -> None:
     cache = TargetCache()
     cache.record_list(LISTING, _listed("node1"), 100.0)
 

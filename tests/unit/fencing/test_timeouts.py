@@ -1,4 +1,4 @@
-"""Which limit every step has, and whether it fits."""
+"""The steps of a fencing level and their derived timeouts."""
 
 import pytest
 
@@ -25,16 +25,14 @@ def _steps(chain: Chain) -> list[tuple[str, float]]:
     return [(f"{e.level} {e.device or '-'} {e.what}", e.seconds) for e in chain.links]
 
 
-def test_a_device_without_limits_gets_the_whole_of_a_level() -> None:
-    """As if nothing had been derived: Pacemaker's default too."""
+def test_single_device_gets_the_whole_timeout() -> None:
     chain = _chain((switch("a"),))
 
     assert _steps(chain) == [("1 a reboot (up to 2 tries)", 60.0)]
     assert chain.overrun is None
 
 
-def test_delays_and_questions_are_taken_off_first() -> None:
-    """What is left is shared by the calls without a limit of their own."""
+def test_delays_and_status_checks_are_subtracted_first() -> None:
     slow = switch("a", delay=Delay(base=5.0))
     fixed = switch("b", timeouts={FenceAction.OFF: 12.0, FenceAction.STATUS: 3.0})
     chain = _chain((slow, fixed), action=FenceAction.OFF, delay=10.0)
@@ -51,24 +49,21 @@ def test_delays_and_questions_are_taken_off_first() -> None:
     assert chain.overrun is None
 
 
-def test_switching_on_again_does_not_count() -> None:
-    """The node is harmless before."""
+def test_power_on_steps_do_not_count() -> None:
     chain = _chain((switch("a"), switch("b")))
 
     assert [each.counts for each in chain.links] == [True] * 4 + [False] * 2
     assert chain.total == 60.0
 
 
-def test_every_level_has_the_whole_limit() -> None:
-    """And the request's delay is waited for once."""
+def test_each_level_gets_the_whole_timeout() -> None:
     chain = _chain((switch("a"),), (switch("b"),), delay=20.0)
 
     assert [each.total for each in chain.tiers] == [60.0, 60.0]
     assert _steps(chain)[-1] == ("2 b reboot (up to 2 tries)", 60.0)
 
 
-def test_a_chain_that_does_not_fit_says_what_would() -> None:
-    """Configured longer than the cluster waits."""
+def test_overrun_names_the_needed_timeout() -> None:
     chain = _chain((switch("a", timeouts={FenceAction.REBOOT: 120.0}),))
 
     assert chain.overrun == (
@@ -77,16 +72,14 @@ def test_a_chain_that_does_not_fit_says_what_would() -> None:
     )
 
 
-def test_a_share_too_short_for_any_switch_does_not_fit() -> None:
-    """A delay of nearly a minute leaves the agent no time."""
+def test_share_below_the_minimum_is_an_overrun() -> None:
     chain = _chain((switch("a", delay=Delay(base=59.0)),))
 
     assert chain.tiers[0].limits[0].timeout == 3.0
     assert chain.overrun is not None
 
 
-def test_questions_are_asked_at_once_and_come_first() -> None:
-    """The longest one counts."""
+def test_queries_run_first_and_in_parallel() -> None:
     listing = switch(
         "a", check=HostCheck.DYNAMIC_LIST, timeouts={FenceAction.LIST: 25.0}
     )
@@ -94,8 +87,8 @@ def test_questions_are_asked_at_once_and_come_first() -> None:
     chain = _chain((listing,), (asking,))
 
     assert _steps(chain)[:2] == [
-        ("0 a ask whether it knows the node (list)", 25.0),
-        ("0 b ask whether it knows the node (status)", 10.0),
+        ("0 a check that it can fence the node (list)", 25.0),
+        ("0 b check that it can fence the node (status)", 10.0),
     ]
     assert chain.total == 25.0 + 60.0 + 60.0
 
@@ -103,10 +96,9 @@ def test_questions_are_asked_at_once_and_come_first() -> None:
 @pytest.mark.parametrize("delay", [0.0, 7.0, 30.0])
 @pytest.mark.parametrize("count", [1, 2, 3])
 @pytest.mark.parametrize("action", [FenceAction.OFF, FenceAction.REBOOT])
-def test_derived_limits_use_the_level_up_and_no_more(
+def test_derived_timeouts_add_up_to_the_level_timeout(
     delay: float, count: int, action: FenceAction
 ) -> None:
-    """The law of the shares, where nothing is configured too long."""
     devices = tuple(switch(name) for name in "abc"[:count])
     settings = Settings(timeout=120.0)
     chain = _chain(devices, action=action, delay=delay, settings=settings)
@@ -115,8 +107,7 @@ def test_derived_limits_use_the_level_up_and_no_more(
     assert chain.overrun is None
 
 
-def test_a_question_never_takes_longer_than_a_level() -> None:
-    """With a very short fencing-timeout."""
+def test_query_timeout_is_capped_by_the_level_timeout() -> None:
     assert query_timeout(switch("a"), FenceAction.LIST, Settings(timeout=4.0)) == 4.0
 
 
@@ -129,13 +120,11 @@ def _words(action: FenceAction, *devices: Device) -> list[str]:
     ]
 
 
-def test_one_device_reboots_by_itself() -> None:
-    """The agent's own reboot verifies its off part."""
+def test_single_device_reboots_directly() -> None:
     assert _words(FenceAction.REBOOT, switch("a")) == ["reboot a"]
 
 
-def test_several_devices_switch_off_first_and_on_afterwards() -> None:
-    """The emulated reboot."""
+def test_reboot_with_several_devices_is_off_then_on() -> None:
     assert _words(FenceAction.REBOOT, switch("a"), switch("b")) == [
         "off a verified",
         "off b verified",
@@ -145,7 +134,6 @@ def test_several_devices_switch_off_first_and_on_afterwards() -> None:
 
 
 def test_some_devices_stay_off_after_an_emulated_reboot() -> None:
-    """Meant to (pcmk_reboot_action=off), unable to, or unfencing."""
     devices = (
         switch("meant", action_overrides={FenceAction.REBOOT: "off"}),
         switch("unable", actions=("off", "status")),
@@ -159,6 +147,5 @@ def test_some_devices_stay_off_after_an_emulated_reboot() -> None:
     ]
 
 
-def test_verification_can_be_switched_off() -> None:
-    """For devices whose status is slower than their switch."""
+def test_verification_can_be_disabled() -> None:
     assert _words(FenceAction.OFF, switch("a", verify=False)) == ["off a"]

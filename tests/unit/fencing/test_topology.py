@@ -1,4 +1,4 @@
-"""Levels, and who is asked without them."""
+"""Fencing levels, and device selection without them."""
 
 import pytest
 
@@ -31,8 +31,7 @@ def _tiers(
     return _names(found)
 
 
-def test_levels_are_walked_in_order_of_their_numbers() -> None:
-    """However they were written."""
+def test_levels_are_sorted_by_index() -> None:
     devices = (switch("a"), switch("b"))
 
     assert _tiers(FenceAction.OFF, devices, level(2, "a"), level(1, "b")) == [
@@ -41,21 +40,18 @@ def test_levels_are_walked_in_order_of_their_numbers() -> None:
     ]
 
 
-def test_a_level_with_a_device_that_cannot_is_left_out() -> None:
-    """Half of a level is no level."""
+def test_level_with_an_incapable_device_is_skipped() -> None:
     devices = (switch("a"), switch("b"))
     levels = (level(1, "a", "b"), level(2, "b"))
 
     assert _tiers(FenceAction.OFF, devices, *levels, unable=("a",)) == [["b"]]
 
 
-def test_a_level_with_an_unknown_device_is_left_out() -> None:
-    """It was deleted, or never was."""
+def test_level_with_an_unknown_device_is_skipped() -> None:
     assert _tiers(FenceAction.OFF, (switch("a"),), level(1, "a", "b")) == []
 
 
-def test_the_exact_name_wins_over_a_pattern_and_that_over_an_attribute() -> None:
-    """FENCE.md 3, topology."""
+def test_name_beats_pattern_and_pattern_beats_attribute() -> None:
     by_name = level(1, "a")
     by_pattern = Level(index=1, devices=(B,), pattern="^node[0-9]$")
     by_attribute = Level(index=1, devices=(A, B), attribute="rack", value="r1")
@@ -72,8 +68,7 @@ def test_the_exact_name_wins_over_a_pattern_and_that_over_an_attribute() -> None
     assert topology.levels_of(NodeName("other")) == ()
 
 
-def test_a_bad_pattern_matches_nobody() -> None:
-    """One broken level must not stop the fencing of others."""
+def test_invalid_pattern_never_matches() -> None:
     topology = Topology((Level(index=1, devices=(A,), pattern="("),))
 
     assert topology.levels_of(node(1)) == ()
@@ -91,16 +86,12 @@ def test_a_bad_pattern_matches_nobody() -> None:
         ),
     ],
 )
-def test_a_level_that_could_not_be_walked_is_refused(
-    fields: dict[str, object], message: str
-) -> None:
-    """At the door, not in the night."""
+def test_invalid_level_is_refused(fields: dict[str, object], message: str) -> None:
     with pytest.raises(ValueError, match=message):
-        Level(**fields)  # type: ignore[arg-type]  # The bad cases are the point.
+        Level(**fields)  # type: ignore[arg-type]  # Invalid on purpose.
 
 
-def test_without_topology_each_device_is_an_alternative() -> None:
-    """Higher priority first, then by name."""
+def test_devices_without_topology_are_alternatives_by_priority() -> None:
     devices = (
         switch("b"),
         switch("a"),
@@ -110,23 +101,20 @@ def test_without_topology_each_device_is_an_alternative() -> None:
     assert _tiers(FenceAction.OFF, devices) == [["c"], ["a"], ["b"]]
 
 
-def test_who_does_not_know_the_action_is_not_asked() -> None:
-    """fence_rcd_serial has no off."""
+def test_device_without_the_action_is_skipped() -> None:
     devices = (switch("a", actions=("reboot",)), switch("b", actions=("off",)))
 
     assert _tiers(FenceAction.OFF, devices) == [["b"]]
     assert _tiers(FenceAction.REBOOT, devices) == [["a"], ["b"]]
 
 
-def test_to_unfence_all_devices_that_do_so_must() -> None:
-    """Two fabrics: one alone gives back half a disk."""
+def test_unfencing_needs_all_unfencing_devices() -> None:
     devices = (switch("a", unfences=True), switch("b", unfences=True), switch("c"))
 
     assert _tiers(FenceAction.ON, devices) == [["a", "b"]]
 
 
-def test_a_static_list_is_asked_through_the_check() -> None:
-    """`can_fence` decides, not the topology."""
+def test_host_check_applies_within_a_level() -> None:
     device = switch("a", check=HostCheck.STATIC_LIST)
 
     assert _tiers(FenceAction.OFF, (device,), level(1, "a"), unable=("a",)) == []

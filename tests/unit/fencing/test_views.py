@@ -1,4 +1,4 @@
-"""What `fencing status` and `fencing test` show."""
+"""Fencing previews, configuration errors and warnings."""
 
 from clusterd.fencing.device import HostCheck
 from clusterd.fencing.settings import Settings
@@ -17,8 +17,7 @@ def _pair() -> tuple[Level, ...]:
     return level(1, "ipmi"), level(2, "pdu")
 
 
-def test_a_look_ahead_calls_nobody() -> None:
-    """`--dry-run`: also devices that would have to be asked are shown."""
+def test_preview_calls_no_agent() -> None:
     device = switch("vms", actions=("off", "list"), check=HostCheck.DYNAMIC_LIST)
     site = Site((device,))
 
@@ -29,8 +28,7 @@ def test_a_look_ahead_calls_nobody() -> None:
     assert site.calls == []
 
 
-def test_a_node_nobody_can_fence_is_a_problem() -> None:
-    """A typo in a host list is found before the night."""
+def test_node_without_a_device_is_reported() -> None:
     device = switch(
         "ipmi", check=HostCheck.STATIC_LIST, hosts=frozenset({"node1", "nod2"})
     )
@@ -40,14 +38,13 @@ def test_a_node_nobody_can_fence_is_a_problem() -> None:
 
     problems = {each.target: each.problem for each in targets}
     assert problems[node(1)] is None
-    assert "none of ipmi can do `reboot` to node2" in (problems[node(2)] or "")
+    assert "(ipmi) can perform `reboot` on node2" in (problems[node(2)] or "")
     assert configuration_warnings(site.fencer.registry) == (
-        "ipmi: `nod2` in its hosts is no node of the cluster",
+        "ipmi: `nod2` in its host list or map is not a cluster node",
     )
 
 
-def test_one_device_can_be_looked_at_alone() -> None:
-    """`fencing test NODE --device D --dry-run`."""
+def test_preview_can_be_limited_to_one_device() -> None:
     site = Site((switch("ipmi"), switch("pdu")), _pair())
 
     view = preview_target(site.fencer.registry, node(1), FenceAction.OFF, only="pdu")
@@ -55,8 +52,7 @@ def test_one_device_can_be_looked_at_alone() -> None:
     assert {each.device for each in view.chain.links} == {"pdu"}
 
 
-def test_a_configuration_whose_chain_does_not_fit_is_refused() -> None:
-    """And a level that names nothing."""
+def test_overrun_and_unknown_device_are_errors() -> None:
     site = Site(
         (switch("ipmi", timeouts={FenceAction.REBOOT: 100.0}),),
         (level(1, "ipmi"), level(2, "pud")),
@@ -64,14 +60,13 @@ def test_a_configuration_whose_chain_does_not_fit_is_refused() -> None:
 
     found = configuration_errors(site.configuration(), FenceAction.REBOOT)
 
-    assert found[0] == "fencing level 2 names `pud`, which is no fence device"
+    assert found[0] == "fencing level 2 names `pud`, which is not a fence device"
     assert found[1].startswith("level 1 needs up to 100 s to fence node1")
-    assert found[2].endswith("(2 more nodes alike)")
+    assert found[2].endswith("(2 more nodes affected)")
     assert len(found) == 3
 
 
-def test_two_nodes_without_a_delay_are_warned_about() -> None:
-    """The commonest way to lose both."""
+def test_two_nodes_without_a_delay_get_a_warning() -> None:
     site = Site((switch("ipmi"),))
     pair = frozenset({node(1), node(2)})
     site.feed(site.configuration(nodes=pair))
@@ -81,5 +76,5 @@ def test_two_nodes_without_a_delay_are_warned_about() -> None:
     site.feed(site.configuration(nodes=pair))
     delayed = configuration_warnings(site.fencer.registry)
 
-    assert "both shoot at once" in bare[0]
+    assert "fence each other at the same time" in bare[0]
     assert delayed == ()

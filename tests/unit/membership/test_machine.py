@@ -1,4 +1,4 @@
-"""Renewals, their answers, and what they prove."""
+"""`MembershipMachine`: renewals, acknowledgements, silence and refusals."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -47,8 +47,7 @@ def answers(outgoing: list[Outgoing]) -> list[bool]:
     return [o.message.granted for o in outgoing if isinstance(o.message, RenewAck)]
 
 
-def test_renewals_go_to_every_other_member_once_a_heartbeat() -> None:
-    """Each voter must be asked: any majority of them makes the lease."""
+def test_renewals_go_to_all_peers_once_per_heartbeat() -> None:
     machine = a_machine()
 
     first, at_once, later = machine.tick(0.0), machine.tick(0.05), machine.tick(0.1)
@@ -58,16 +57,14 @@ def test_renewals_go_to_every_other_member_once_a_heartbeat() -> None:
     assert [each.to for each in later] == [N2, N3]
 
 
-def test_before_the_boot_is_known_nothing_is_renewed() -> None:
-    """Without a runner the node could carry nothing out."""
+def test_no_renewal_before_the_boot_id_is_known() -> None:
     machine = a_machine(boot="")
 
     assert machine.tick(1.0) == []
     assert machine.deadline() is None
 
 
-def test_after_a_stall_one_renewal_is_sent_not_all_that_were_missed() -> None:
-    """The time of sending is what counts; old times are worth nothing."""
+def test_missed_renewals_are_skipped_after_a_stall() -> None:
     machine = a_machine()
     machine.tick(0.0)
 
@@ -75,8 +72,7 @@ def test_after_a_stall_one_renewal_is_sent_not_all_that_were_missed() -> None:
     assert machine.tick(5.05) == []
 
 
-def test_a_voter_grants_the_open_session() -> None:
-    """The answer echoes what was asked, so that the sender can date it."""
+def test_voter_grants_the_current_session() -> None:
     machine = a_machine()
 
     (out,) = machine.receive(N2, a_renewal(), 1.0)
@@ -87,24 +83,21 @@ def test_a_voter_grants_the_open_session() -> None:
     )
 
 
-def test_a_voter_refuses_another_session() -> None:
-    """A session that ended or is not known yet gives no right to anything."""
+def test_voter_refuses_another_session() -> None:
     machine = a_machine([a_member(N1), a_member(N2, session=2)])
 
     assert answers(machine.receive(N2, a_renewal(session=1), 1.0)) == [False]
     assert answers(machine.receive(N2, a_renewal(session=3), 1.0)) == [False]
 
 
-def test_a_voter_refuses_from_the_moment_it_appended_the_eviction() -> None:
-    """Waiting for the commit would let a majority acknowledge what is evicted."""
+def test_voter_refuses_once_the_eviction_is_appended() -> None:
     machine = a_machine()
     machine.refuse({(N2, 1): 7})
 
     assert answers(machine.receive(N2, a_renewal(), 1.0)) == [False]
 
 
-def test_a_refusal_is_told_only_when_a_crash_cannot_undo_it() -> None:
-    """A voter that lost the entry would acknowledge the evicted session again."""
+def test_refusal_is_reported_only_when_durable() -> None:
     machine = a_machine()
     machine.refuse({(N2, 1): 7}, saved_to=6)
     early = machine.tick(1.0)[0].message
@@ -118,23 +111,20 @@ def test_a_refusal_is_told_only_when_a_crash_cannot_undo_it() -> None:
     assert answers(machine.receive(N2, a_renewal(), 2.0)) == [False]
 
 
-def test_a_voter_refuses_a_lost_member() -> None:
-    """Its session is closed for good."""
+def test_voter_refuses_a_lost_member() -> None:
     machine = a_machine([a_member(N1), a_member(N2, state=MemberState.LOST)])
 
     assert answers(machine.receive(N2, a_renewal(), 1.0)) == [False]
 
 
-def test_nobody_speaks_for_others() -> None:
-    """The certificate names the sender; another name in the message is a lie."""
+def test_message_with_a_false_sender_is_ignored() -> None:
     machine = a_machine()
 
     assert machine.receive(N3, a_renewal(sender=N2), 1.0) == []
     assert machine.silence(N2, 1.0) == {N1: 1.0}
 
 
-def test_an_acknowledgement_counts_from_the_sending() -> None:
-    """Counted from its receipt, a delayed answer would prolong the lease."""
+def test_acknowledgement_counts_from_the_send_time() -> None:
     machine = a_machine()
     machine.tick(0.0)
 
@@ -144,8 +134,7 @@ def test_an_acknowledgement_counts_from_the_sending() -> None:
     assert machine.acked == {N1: 0.0, N2: 0.0}
 
 
-def test_an_older_acknowledgement_takes_nothing_away() -> None:
-    """Messages overtake each other."""
+def test_reordered_acknowledgement_does_not_go_back() -> None:
     machine = a_machine()
     machine.tick(1.0)
     machine.tick(2.0)
@@ -158,11 +147,7 @@ def test_an_older_acknowledgement_takes_nothing_away() -> None:
     assert machine.acked[N2] == 2.0
 
 
-def test_an_answer_to_an_earlier_life_counts_for_nothing() -> None:
-    """Its instant is one of another clock, perhaps days ahead: a lease without end.
-
-    Who stood still while this node was booted answers then what it had in its mail.
-    """
+def test_acknowledgement_from_before_a_reboot_is_ignored() -> None:
     machine = a_machine()
     machine.tick(0.0)
 
@@ -172,8 +157,7 @@ def test_an_answer_to_an_earlier_life_counts_for_nothing() -> None:
     assert N2 not in machine.acked
 
 
-def test_refusals_and_foreign_sessions_are_no_acknowledgements() -> None:
-    """Only what was granted to the present session counts."""
+def test_refusals_and_other_sessions_are_not_acknowledgements() -> None:
     machine = a_machine()
     for session, granted in ((1, False), (2, True)):
         ack = RenewAck(
@@ -184,8 +168,7 @@ def test_refusals_and_foreign_sessions_are_no_acknowledgements() -> None:
     assert machine.acked == {}
 
 
-def test_a_new_session_begins_without_acknowledgements() -> None:
-    """Those of the old one were given to what may be somebody else's by now."""
+def test_new_session_starts_without_acknowledgements() -> None:
     machine = a_machine()
     machine.tick(0.0)
 
@@ -194,8 +177,7 @@ def test_a_new_session_begins_without_acknowledgements() -> None:
     assert machine.acked == {}
 
 
-def test_silence_is_what_each_witness_says_itself() -> None:
-    """A node that is cut off must not take old words of others for silence."""
+def test_reported_silence_is_not_aged() -> None:
     machine = a_machine()
     machine.receive(N3, a_renewal(sender=N3, heard={N2: 0.2}), 1.0)
 
@@ -204,16 +186,14 @@ def test_silence_is_what_each_witness_says_itself() -> None:
     assert silence == {N1: 1.5, N3: 0.2}
 
 
-def test_the_word_of_a_silent_witness_is_void() -> None:
-    """What it knew is older than the loss time."""
+def test_report_of_a_silent_observer_is_ignored() -> None:
     machine = a_machine()
     machine.receive(N3, a_renewal(sender=N3, heard={N2: 0.2}), 1.0)
 
     assert machine.silence(N2, 1.0 + LOSS + 0.1) == {N1: 1.0 + LOSS + 0.1}
 
 
-def test_the_last_acknowledgement_is_what_refusing_voters_report() -> None:
-    """On the asking node's clock; the evicted node is a voter like any other."""
+def test_last_acks_come_from_refusing_voters() -> None:
     lost = Member(
         name=N2,
         raft_id=2,
@@ -234,8 +214,7 @@ def test_the_last_acknowledgement_is_what_refusing_voters_report() -> None:
     assert found == pytest.approx({N1: 1.0, N2: 2.4, N3: 2.3})
 
 
-def test_a_refusal_of_an_earlier_eviction_proves_nothing() -> None:
-    """The voter may have acknowledged the session that followed."""
+def test_refusal_for_an_earlier_eviction_is_ignored() -> None:
     lost = Member(
         name=N2, raft_id=2, address="", session=2, state=MemberState.LOST, evicted_at=9
     )
@@ -246,8 +225,7 @@ def test_a_refusal_of_an_earlier_eviction_proves_nothing() -> None:
     assert N3 not in machine.last_acks(lost, 3.5)
 
 
-def test_a_voter_that_restarted_may_have_acknowledged_until_then() -> None:
-    """It cannot know better, so it reports its own start."""
+def test_restarted_voter_reports_its_start_as_last_ack() -> None:
     identity = Identity(name=N1, raft_id=1, instance="i2", version="1")
     machine = MembershipMachine(identity, BEAT, LOSS, 40.0)
     lost = a_member(N2, state=MemberState.LOST)
@@ -256,8 +234,7 @@ def test_a_voter_that_restarted_may_have_acknowledged_until_then() -> None:
     assert machine.last_acks(lost, 50.0) == {N1: 40.0}
 
 
-def test_an_evicted_nodes_own_vote_has_a_last_acknowledgement_too() -> None:
-    """As coordinator it must not take itself for a voter that never said yes."""
+def test_evicted_node_reports_its_own_last_ack() -> None:
     machine = a_machine()
     machine.tick(2.0)
     lost = a_member(N1, state=MemberState.LOST)
@@ -266,8 +243,7 @@ def test_an_evicted_nodes_own_vote_has_a_last_acknowledgement_too() -> None:
     assert machine.last_acks(lost, 2.5) == {N1: 2.0}
 
 
-def test_a_renewal_tells_what_the_voter_refuses_and_since_when() -> None:
-    """That is how the coordinator learns the last moment of an evicted node."""
+def test_renewal_carries_refusals_and_their_age() -> None:
     machine = a_machine()
     machine.receive(N2, a_renewal(), 1.0)
     machine.refuse({(N2, 1): 7})
@@ -279,11 +255,7 @@ def test_a_renewal_tells_what_the_voter_refuses_and_since_when() -> None:
     assert message.heard[N2] == 0.5
 
 
-def test_a_machine_that_was_replaced_is_not_heard_under_its_old_name() -> None:
-    """It may be switched on again: its acks are not those of the voter of now.
-
-    Nor may its word that it has let go of everything free what the new one runs.
-    """
+def test_replaced_machine_is_ignored_under_its_old_name() -> None:
     machine = a_machine()
     machine.tick(0.0)
     machine.receive(N2, a_renewal(raft_id=2, released=7, forfeited=7), 1.0)
@@ -306,13 +278,7 @@ def test_a_machine_that_was_replaced_is_not_heard_under_its_old_name() -> None:
     assert machine.acked[N2] == 0.0
 
 
-def test_who_took_the_place_of_another_remembers_as_well_as_one_that_began_anew() -> (
-    None
-):
-    """Who was off meanwhile knows only the old one, and may need its word to go on.
-
-    Nothing more: an own lease rests on the voters that the own log tells of.
-    """
+def test_unknown_successor_counts_for_rollback_check_but_not_for_the_lease() -> None:
     machine = a_machine()
     machine.tick(0.0)
     ack = RenewAck(

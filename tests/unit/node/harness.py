@@ -1,8 +1,7 @@
-"""A pretend wire with pretend disks and agents: two or three NodeMachines and a clock.
+"""An in-memory cluster of `NodeMachine`s with ideal network, disks and agents.
 
-Messages arrive at once, saves are durable at once, agents end at once, unless a
-test cuts the wire or holds the agents back. One clock for all: what is measured
-here is the order of events, not drift (the simulator does that).
+Messages, writes and agents complete instantly unless a test holds them back. All nodes
+share one clock: these tests check event order, and the simulator covers drift.
 """
 
 from collections import deque
@@ -90,14 +89,14 @@ def one_vip(release: Release = Release.KERNEL) -> Configuration:
 
 @dataclass
 class Disk:
-    """What one node saved; survives its daemon."""
+    """A node's saved log, which survives its daemon."""
 
     hard_state: HardState = field(default_factory=HardState)
     snapshot: Snapshot | None = None
     entries: tuple[Entry, ...] = ()
 
     def save(self, persist: Persist) -> None:
-        """Do what the log store promises, in memory."""
+        """Apply a write like the log store, in memory."""
         if persist.hard_state is not None:
             self.hard_state = persist.hard_state
         if persist.snapshot is not None:
@@ -120,7 +119,7 @@ class Disk:
 
 @dataclass
 class Computer:
-    """One machine: a daemon (or none), and what goes on without it."""
+    """One machine: its daemon, if running, and the state that outlives it."""
 
     settings: NodeSettings
     rng: RandomSource
@@ -129,31 +128,31 @@ class Computer:
     active: set[str] = field(default_factory=set)
     """The instances that truly run here."""
     executed: list[RunAgent] = field(default_factory=list)
-    """Every run that began, once an id: that is what a runner promises."""
+    """Every agent run that started, once per run ID."""
     results: dict[str, AgentExited] = field(default_factory=dict)
     failing: set[str] = field(default_factory=set)
     """Actions that fail and do nothing."""
     is_holding_back: bool = False
-    """Agents do their work, but nobody hears how they ended."""
+    """Agents take effect, but their results are not delivered."""
     leases: list[HoldLease] = field(default_factory=list)
     lease_at: dict[str, HoldLease | None] = field(default_factory=dict)
-    """What the guard knew when a run began."""
+    """The lease that the guard had when each run started."""
     stops: list[Stop] = field(default_factory=list)
     has_filter: bool = False
     forfeited: int = 0
-    """The newest session that the guard of this computer has let go."""
+    """The newest session that this machine's guard has released."""
     is_disk_stuck: bool = False
-    """What is saved does not come to its end."""
+    """Writes are never acknowledged."""
     is_guard_frozen: bool = False
-    """It answers no question."""
+    """The guard does not answer release queries."""
     starts: int = 0
     boots: int = 0
-    """Of the machine; a test counts them up."""
+    """The machine's boot count; tests increment it."""
     wall_error: float = 0.0
     """Seconds by which its wall clock is off."""
 
     def run(self, effect: RunAgent, wall: float) -> AgentExited:
-        """Carry out one run, or repeat the answer of one that was."""
+        """Execute a run, or repeat the result of a known one."""
         if effect.run in self.results:
             return self.results[effect.run]
         self.executed.append(effect)
@@ -177,15 +176,14 @@ class Computer:
 
 
 class World:
-    """Some computers, a wire between them, and time."""
+    """The machines, the network between them and the clock."""
 
     def __init__(self) -> None:
-        """Begin at second 100 with nobody."""
         self.now = 100.0
         self.computers: dict[NodeName, Computer] = {}
         self.cut: set[NodeName] = set()
         self.split = False
-        """Nobody hears anybody, but everybody is well."""
+        """All links are cut, but all nodes keep running."""
         self.passes_log = True
         """Whether Raft's messages pass, and not only renewals."""
         self.notes: list[tuple[float, NodeName, Note]] = []
@@ -197,7 +195,7 @@ class World:
         self.switch: Callable[[CallFenceAgent], fencing.Answer | None] = self.cut_power
         """What the power switch does; None: it never answers."""
         self.traits: dict[AgentName, AgentTraits] = {}
-        """What fence agents can; of those that are missing: what most can."""
+        """The capabilities of fence agents; missing ones get the defaults."""
         self.watch: Callable[[], None] = lambda: None
         self._tickets = count(1)
         self._queue: deque[tuple[NodeName, Input]] = deque()
@@ -205,7 +203,7 @@ class World:
     # Machines.
 
     def bootstrap(self, name: NodeName, *, has_filter: bool = False) -> None:
-        """Found a cluster on this computer."""
+        """Bootstrap a cluster on this machine."""
         command = Found(
             cluster="demo",
             node=name,
@@ -234,7 +232,7 @@ class World:
         has_filter: bool = False,
         is_witness: bool = False,
     ) -> None:
-        """Let this computer in, through a member."""
+        """Join this machine through an existing member."""
         issue = IssueToken(digest=f"d-{name}", expires_wall=WALL + 1e6, wall=WALL)
         assert isinstance(self.request(through, issue), Accepted)
         add = AddMember(
@@ -281,7 +279,7 @@ class World:
         self._queue = deque(each for each in self._queue if each[0] != name)
 
     def release(self, name: NodeName, session: int, asked: float = 0.0) -> None:
-        """Let the guard take away what lives by this session."""
+        """Make the guard release the resources of this session."""
         computer = self.computers[name]
         known = computer.leases[-1].exclusive if computer.leases else {}
         if known.get(VIP_COPY) in (Release.KERNEL.value, Release.PROCESS.value):
@@ -306,7 +304,7 @@ class World:
             self._queue.append((caller, answered))
 
     def cut_power(self, call: CallFenceAgent) -> fencing.Answer:
-        """Be a switch that works: a machine that is off stays off here."""
+        """Act as a working power switch; a rebooted machine stays off."""
         if call.target is None:
             return fencing.Answer(status=0)
         target = self.computers[call.target]
@@ -318,21 +316,21 @@ class World:
         target.active.clear()
         return fencing.Answer(status=0)
 
-    # Asking.
+    # Requests.
 
     def feed(self, name: NodeName, event: Input) -> None:
-        """Let something happen to a node, with everything that follows at once."""
+        """Pass an input to a node and process everything that follows."""
         self._queue.append((name, event))
         self._drain()
 
     def submit(self, name: NodeName, command: Command) -> int:
-        """Ask for a command; return the ticket the answer will have."""
+        """Submit a command and return its correlation ID."""
         correlation_id = next(self._tickets)
         self.feed(name, ClientRequest(correlation_id=correlation_id, command=command))
         return correlation_id
 
     def request(self, name: NodeName, command: Command, within: float = 5.0) -> Reply:
-        """Ask for a command and wait for its answer."""
+        """Submit a command and wait for its reply."""
         correlation_id = self.submit(name, command)
         self.until(lambda: correlation_id in self.answers, within)
         return self.answers[correlation_id]
@@ -377,7 +375,7 @@ class World:
         self.now = max(self.now, end)
 
     def until(self, reached: Callable[[], bool], within: float = 10.0) -> float:
-        """Let time pass until this is so; return the instant."""
+        """Run until the condition holds and return the time."""
         end = self.now + within
         while not reached():
             due = self._next()
@@ -407,7 +405,7 @@ class World:
                 self._queue.append((name, Tick()))
         self._drain()
 
-    # The world's side of the effects.
+    # Effects.
 
     def _drain(self) -> None:
         while self._queue:
@@ -461,7 +459,7 @@ class World:
             case Stop():
                 computer.stops.append(effect)
             case KillAgent() | KillFenceAgent() | Unwatch():
-                pass  # Agents end at once, and nobody watches here.
+                pass  # Agents finish at once and are not watched.
 
     def _send(self, sender: NodeName, to: NodeName, event: Input) -> None:
         is_cut = self.split or sender in self.cut or to in self.cut

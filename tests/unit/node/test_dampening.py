@@ -1,4 +1,4 @@
-"""Attributes that have to rest before the cluster hears of them."""
+"""Dampening of node attribute changes."""
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.names import NodeName
@@ -11,7 +11,7 @@ STATE = Replicated()
 
 
 def said(value: str | None, dampen: float | None = None) -> SetAttributes:
-    """Return what an agent says of its connection."""
+    """Return a ping agent's attribute update."""
     change = AttributeChange(
         node=N1, name="pingd", kind=AttributeKind.TRANSIENT, value=value
     )
@@ -23,16 +23,14 @@ def values(commands: list[SetAttributes]) -> list[str | None]:
     return [each.value for command in commands for each in command.changes]
 
 
-def test_without_a_delay_it_is_told_at_once() -> None:
-    """Most agents ask for none."""
+def test_change_without_delay_is_submitted_at_once() -> None:
     dampening = Dampening()
 
     assert dampening.submit(said("100"), STATE, 0.0) == said("100")
     assert dampening.deadline() is None
 
 
-def test_a_value_has_to_rest_as_long_as_was_asked() -> None:
-    """Then it is told once, in the name of the agent."""
+def test_dampened_change_is_due_once_after_its_delay() -> None:
     dampening = Dampening()
 
     assert dampening.submit(said("100", 5.0), STATE, 1.0) is None
@@ -45,8 +43,7 @@ def test_a_value_has_to_rest_as_long_as_was_asked() -> None:
     assert dampening.deadline() is None
 
 
-def test_another_value_begins_the_rest_anew() -> None:
-    """A link that flaps is heard of once, when it has made up its mind."""
+def test_different_value_restarts_the_delay() -> None:
     dampening = Dampening()
     dampening.submit(said("0", 5.0), STATE, 0.0)
     dampening.submit(said("100", 5.0), STATE, 4.0)
@@ -55,8 +52,7 @@ def test_another_value_begins_the_rest_anew() -> None:
     assert values(dampening.pop_due(9.0)) == ["100"]
 
 
-def test_the_same_value_does_not_begin_the_rest_anew() -> None:
-    """Else a monitor every 3 s would put off a delay of 5 s for ever."""
+def test_same_value_does_not_restart_the_delay() -> None:
     dampening = Dampening()
     dampening.submit(said("0", 5.0), STATE, 0.0)
     dampening.submit(said("0", 5.0), STATE, 3.0)
@@ -64,8 +60,7 @@ def test_the_same_value_does_not_begin_the_rest_anew() -> None:
     assert values(dampening.pop_due(5.0)) == ["0"]
 
 
-def test_the_delay_is_remembered() -> None:
-    """As the field's attribute manager does: it is a trait of the attribute."""
+def test_delay_is_remembered_per_attribute() -> None:
     dampening = Dampening()
     dampening.submit(said("0", 5.0), STATE, 0.0)
     dampening.pop_due(5.0)
@@ -74,8 +69,7 @@ def test_the_delay_is_remembered() -> None:
     assert dampening.deadline() == 15.0
 
 
-def test_counting_goes_on_from_what_waits() -> None:
-    """Two steps within the rest are two steps."""
+def test_increment_applies_to_the_delayed_value() -> None:
     dampening = Dampening()
     dampening.submit(said("value++", 5.0), STATE, 0.0)
     dampening.submit(said("value++", 5.0), STATE, 1.0)

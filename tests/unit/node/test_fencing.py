@@ -1,4 +1,4 @@
-"""Fencing by a whole cluster: what the log wants, who is called, what that proves."""
+"""Fencing in a three-node cluster: requests, agent calls and their effect."""
 
 from dataclasses import replace
 
@@ -59,8 +59,7 @@ def _acting(world: World) -> list[CallFenceAgent]:
     return [e for e in world.fenced if e.instruction.action not in harmless]
 
 
-def test_a_lost_node_is_fenced_and_its_address_starts_before_the_lease_ends() -> None:
-    """The proof of a switch is faster than the wait for a lease."""
+def test_fencing_recovers_address_before_the_lease_expires() -> None:
     world = _site()
     (holder,) = world.holders()
     cut_at = world.now
@@ -74,8 +73,7 @@ def test_a_lost_node_is_fenced_and_its_address_starts_before_the_lease_ends() ->
     assert len(world.holders()) == 1
 
 
-def test_what_only_fencing_frees_starts_after_it() -> None:
-    """A disk that two machines could write to."""
+def test_class_fence_resource_is_recovered_after_fencing() -> None:
     world = _site(Release.FENCE)
     (holder,) = world.holders()
     world.cut.add(holder)
@@ -87,8 +85,7 @@ def test_what_only_fencing_frees_starts_after_it() -> None:
     assert fencing.reason == f"{holder} is lost and may still run vip"
 
 
-def test_a_switch_that_fails_frees_nothing_and_is_tried_again_later() -> None:
-    """Blocked, with a reason; the back-off keeps the cluster from hammering."""
+def test_failed_fencing_blocks_recovery_and_is_retried_with_backoff() -> None:
     world = _site(Release.FENCE)
     (holder,) = world.holders()
     world.switch = lambda _: Answer(status=1, stderr="no route to host")
@@ -105,8 +102,7 @@ def test_a_switch_that_fails_frees_nothing_and_is_tried_again_later() -> None:
     assert 2 <= len(ended) <= 3
 
 
-def test_the_successor_of_a_coordinator_goes_on_with_a_fencing() -> None:
-    """It stands in the log; the agent of the dead coordinator counts for nothing."""
+def test_new_coordinator_resumes_pending_fencing() -> None:
     world = _site(Release.FENCE)
     (holder,) = world.holders()
     switch = world.switch
@@ -125,8 +121,7 @@ def test_the_successor_of_a_coordinator_goes_on_with_a_fencing() -> None:
     assert _member(world, holder).proof is Proof.FENCED
 
 
-def test_an_operator_fences_a_healthy_node_which_is_evicted_first() -> None:
-    """Nobody may take over from a node that still renews its lease."""
+def test_manual_fencing_evicts_an_online_node_first() -> None:
     world = _site()
     leader = world.leader()
     target = next(each for each in world.computers if each != leader)
@@ -146,8 +141,7 @@ def test_an_operator_fences_a_healthy_node_which_is_evicted_first() -> None:
     assert seen == [MemberState.LOST]
 
 
-def test_the_coordinator_hands_over_before_it_is_fenced() -> None:
-    """Nobody is the judge of his own end."""
+def test_coordinator_transfers_leadership_before_it_is_fenced() -> None:
     world = _site()
     target = world.leader()
 
@@ -158,8 +152,7 @@ def test_the_coordinator_hands_over_before_it_is_fenced() -> None:
     assert _member(world, target).proof is Proof.FENCED
 
 
-def test_a_node_on_which_a_stop_fails_is_fenced() -> None:
-    """Asked, killed, asked again; then its power is all that is left."""
+def test_failed_stop_fences_the_node() -> None:
     world = _site()
     (holder,) = world.holders()
     world.computers[holder].failing.add("stop")
@@ -173,8 +166,7 @@ def test_a_node_on_which_a_stop_fails_is_fenced() -> None:
     assert len(world.holders()) == 1
 
 
-def test_no_node_is_fenced_for_one_resource_if_all_would_stop() -> None:
-    """It is blocked, until the lost node is back: then there is one to spare."""
+def test_fencing_for_failed_stop_waits_while_it_would_lose_quorum() -> None:
     world = _site()
     (holder,) = world.holders()
     gone = next(e for e in world.computers if e not in (holder, world.leader()))
@@ -196,8 +188,8 @@ def test_no_node_is_fenced_for_one_resource_if_all_would_stop() -> None:
     assert _acting(world)[-1].target == holder
 
 
-def test_a_first_start_that_fails_fences_nobody() -> None:
-    """Nor does the stop after it: the configuration is wrong, not the nodes."""
+def test_failed_first_start_and_stop_fence_no_node() -> None:
+    """The configuration is at fault, not the nodes."""
     world = three()
     for each in world.computers.values():
         each.failing |= {"start", "stop"}
@@ -210,8 +202,7 @@ def test_a_first_start_that_fails_fences_nobody() -> None:
     assert _acting(world) == []
 
 
-def test_a_node_is_let_in_by_the_device_that_shut_it_out_before_it_joins() -> None:
-    """A storage fabric takes access, not power: what starts without it fails."""
+def test_fabric_fenced_node_is_unfenced_after_reboot_before_joining() -> None:
     world = three()
     world.traits[SWITCH.agent] = AgentTraits(unfences=True)
     ports = dict.fromkeys(world.computers, False)
@@ -251,8 +242,7 @@ def test_a_node_is_let_in_by_the_device_that_shut_it_out_before_it_joins() -> No
     ]
 
 
-def test_a_device_that_lets_nobody_in_is_not_hammered() -> None:
-    """Nodes that are online stay so; it is asked again every ten seconds."""
+def test_failed_unfencing_is_retried_every_ten_seconds() -> None:
     world = three()
     world.traits[SWITCH.agent] = AgentTraits(unfences=True)
     world.switch = lambda _: Answer(status=1, stderr="login failed")
@@ -266,8 +256,7 @@ def test_a_device_that_lets_nobody_in_is_not_hammered() -> None:
     assert len(world.holders()) == 1
 
 
-def test_the_word_of_a_person_ends_a_fencing_that_hangs() -> None:
-    """`node confirm-off`: the agent's answer is not waited for."""
+def test_manual_confirmation_ends_a_hanging_fencing() -> None:
     world = _site(Release.FENCE)
     (holder,) = world.holders()
     world.switch = lambda _: None
@@ -289,8 +278,7 @@ def test_the_word_of_a_person_ends_a_fencing_that_hangs() -> None:
     )
 
 
-def test_a_node_that_is_being_fenced_is_not_let_in() -> None:
-    """It would start what the switch then takes away."""
+def test_node_with_pending_fencing_is_not_readmitted() -> None:
     world = _site()
     (holder,) = world.holders()
     world.switch = lambda _: None
@@ -304,8 +292,7 @@ def test_a_node_that_is_being_fenced_is_not_let_in() -> None:
     assert _member(world, holder).state is MemberState.OFFLINE
 
 
-def test_a_node_that_is_back_before_it_is_fenced_is_spared() -> None:
-    """While a fencing is held back, what it runs is served again by its return."""
+def test_fencing_is_withdrawn_when_the_node_returns_during_backoff() -> None:
     world = _site(Release.FENCE)
     (holder,) = world.holders()
     world.switch = lambda _: Answer(status=1, stderr="no route to host")
@@ -328,12 +315,11 @@ def test_a_node_that_is_back_before_it_is_fenced_is_spared() -> None:
     last = world.state(world.leader()).fencings[-1]
     assert (last.state, last.detail) == (
         FencingState.WITHDRAWN,
-        "it is back, with all that it ran",
+        "the node is back with its resources intact",
     )
 
 
-def test_a_node_that_is_back_while_its_fencing_is_being_saved_is_spared() -> None:
-    """Admitted behind that entry, it would be switched off as a healthy member."""
+def test_node_that_returns_while_fencing_is_uncommitted_is_not_fenced() -> None:
     world = _site(Release.FENCE)
     (holder,), leader = world.holders(), world.leader()
     followers = [each for name, each in world.computers.items() if name != leader]
@@ -354,7 +340,7 @@ def test_a_node_that_is_back_while_its_fencing_is_being_saved_is_spared() -> Non
     called = len(_acting(world))
 
     world.watch = lambda: None
-    for each in followers:  # Begun anew, each confirms all it has in one answer.
+    for each in followers:  # After a restart, each acknowledges everything at once.
         each.is_disk_stuck = False
         world.kill(each.settings.name)
         world.start(each.settings.name)
@@ -365,8 +351,7 @@ def test_a_node_that_is_back_while_its_fencing_is_being_saved_is_spared() -> Non
     assert _member(world, holder).session == 2, "it was lost once"
 
 
-def test_without_devices_nobody_is_fenced() -> None:
-    """The lease frees what it can; the log is not filled with failures."""
+def test_no_fencing_is_requested_without_devices() -> None:
     world = three()
     world.configure(N1, one_vip())
     world.settle()
@@ -394,8 +379,7 @@ def _wanted(target: NodeName) -> StartFencing:
     )
 
 
-def test_after_an_outage_of_the_network_nobody_is_fenced() -> None:
-    """All have lost their leases, and each says itself that it holds nothing."""
+def test_no_node_is_fenced_after_a_total_network_outage() -> None:
     world = _site()
     world.cut.update(world.computers)
     world.run(5.0)

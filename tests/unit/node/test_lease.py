@@ -1,4 +1,4 @@
-"""The own lease: what a majority acknowledged, and never again what has ended."""
+"""`LeaseHolder`: lease computation, expiry and release queries to the guard."""
 
 from dataclasses import replace
 
@@ -108,8 +108,7 @@ def _tenure() -> LeaseHolder:
     return holder
 
 
-def test_one_acknowledgement_of_three_voters_is_no_lease() -> None:
-    """A majority is needed, and a node is one voter like any other."""
+def test_own_acknowledgement_alone_gives_no_lease() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
 
@@ -119,8 +118,7 @@ def test_one_acknowledgement_of_three_voters_is_no_lease() -> None:
     assert not holder.is_valid(10.1)
 
 
-def test_a_lease_counts_from_the_sending_that_a_majority_acknowledged() -> None:
-    """Not from the newest acknowledgement, and not from its arrival."""
+def test_lease_counts_from_the_send_time_acknowledged_by_a_majority() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     _ack(membership, 10.0, N2)
@@ -133,11 +131,10 @@ def test_a_lease_counts_from_the_sending_that_a_majority_acknowledged() -> None:
     assert not holder.is_valid(11.0)
 
 
-def test_a_session_is_over_with_the_last_moment_of_its_lease() -> None:
-    """What vanishes then was taken by the guard, and is no failure."""
+def test_session_is_over_at_the_moment_of_expiry() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
-    assert not holder.is_over(9.0)  # It has not begun: what is told now is news.
+    assert not holder.is_over(9.0)  # The lease has not started yet.
     _ack(membership, 10.0, N2)
     holder.renew(membership, VOTERS, state, 10.1)
 
@@ -145,8 +142,7 @@ def test_a_session_is_over_with_the_last_moment_of_its_lease() -> None:
     assert holder.is_over(11.0)
 
 
-def test_nothing_new_is_not_told_again() -> None:
-    """The guard hears of each prolongation once."""
+def test_unchanged_lease_is_not_resent() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     _ack(membership, 10.0, N2, N3)
@@ -155,8 +151,7 @@ def test_nothing_new_is_not_told_again() -> None:
     assert holder.renew(membership, VOTERS, state, 10.2) == []
 
 
-def test_a_new_exclusive_resource_is_told_at_once() -> None:
-    """The guard must know it before its start can have any effect."""
+def test_new_exclusive_resource_is_sent_at_once() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     _ack(membership, 10.0, N2, N3)
@@ -168,23 +163,20 @@ def test_a_new_exclusive_resource_is_told_at_once() -> None:
     assert held.exclusive == {"vip": "kernel"}
 
 
-def test_copies_of_a_clone_do_not_live_by_the_lease() -> None:
-    """A clone has one copy on each node, so no second one can appear elsewhere."""
+def test_anonymous_clone_is_not_leased() -> None:
     state = _starting(_starting(_state(), "vip"), "web")
 
     assert exclusive_on(state, N1) == {"vip": "kernel"}
     assert exclusive_on(state, N2) == {}
 
 
-def test_what_was_never_looked_for_counts_as_held() -> None:
-    """It may run there since before the node joined: the guard must know it."""
+def test_unprobed_resource_counts_as_held() -> None:
     state = replace(_state(), status=Status())
 
     assert exclusive_on(state, N1) == {"vip": "kernel"}
 
 
-def test_a_new_session_begins_without_the_time_of_the_old_one() -> None:
-    """The old session was evicted: its acknowledgements promise nothing now."""
+def test_new_session_starts_without_a_lease() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     _ack(membership, 10.0, N2, N3)
@@ -196,8 +188,7 @@ def test_a_new_session_begins_without_the_time_of_the_old_one() -> None:
     assert not holder.is_valid(10.2)
 
 
-def test_a_forfeited_session_is_never_prolonged() -> None:
-    """The guard said "released", and others act on that word."""
+def test_forfeited_session_is_never_renewed() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     holder.forfeited = 1
@@ -209,8 +200,7 @@ def test_a_forfeited_session_is_never_prolonged() -> None:
     assert not holder.is_valid(10.1)
 
 
-def test_a_lease_that_ended_stays_ended() -> None:
-    """Acknowledgements that arrive too late must not bring it back to life."""
+def test_late_acknowledgement_does_not_revive_an_expired_lease() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     _ack(membership, 10.0, N2, N3)
@@ -224,12 +214,7 @@ def test_a_lease_that_ended_stays_ended() -> None:
     assert holder.forfeited == 1
 
 
-def test_what_the_guard_ended_by_itself_is_not_yet_released() -> None:
-    """An order may have been on its way: the guard looked before it was begun.
-
-    Only the answer to a question that was asked after the last order had run out
-    is the node's word, on which another node starts the resource.
-    """
+def test_release_counts_only_for_a_query_after_the_start_deadline() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     _ack(membership, 10.0, N2, N3)
@@ -250,8 +235,7 @@ def test_what_the_guard_ended_by_itself_is_not_yet_released() -> None:
     assert holder.renew(membership, VOTERS, state, 20.0) == []
 
 
-def test_a_question_nobody_answers_is_asked_again() -> None:
-    """A guard that stands still does not read."""
+def test_unanswered_release_query_is_repeated() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     holder.forfeited = 1
@@ -265,8 +249,7 @@ def test_a_question_nobody_answers_is_asked_again() -> None:
     assert holder.released == 1, "a late answer to an earlier question counts as well"
 
 
-def test_an_answer_to_an_earlier_life_proves_nothing() -> None:
-    """Orders of the former daemon may have been begun since."""
+def test_reply_to_a_previous_daemons_query_is_ignored() -> None:
     state = _state()
     membership, holder = _membership(state), LeaseHolder(N1, FAST, 50.0)
     holder.is_guarded = True
@@ -282,8 +265,7 @@ def test_an_answer_to_an_earlier_life_proves_nothing() -> None:
     assert holder.released == 0
 
 
-def test_no_lease_before_the_guard_has_spoken() -> None:
-    """It may know that the session is over; the daemon has forgotten it."""
+def test_no_lease_before_the_guard_is_attached() -> None:
     state = _state()
     membership, holder = _membership(state), LeaseHolder(N1, FAST, 0.0)
     _ack(membership, 10.0, N2, N3)
@@ -292,8 +274,7 @@ def test_no_lease_before_the_guard_has_spoken() -> None:
     assert not holder.is_valid(10.1)
 
 
-def test_while_voters_change_both_majorities_must_acknowledge() -> None:
-    """An eviction may be committed by either set."""
+def test_joint_configuration_needs_both_majorities() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     both = (frozenset({1, 2}), frozenset({1, 2, 3}))
@@ -305,8 +286,7 @@ def test_while_voters_change_both_majorities_must_acknowledge() -> None:
     assert holder.renew(membership, both, state, 10.3) != []
 
 
-def test_what_an_evicted_session_holds_is_let_go_at_once() -> None:
-    """The others wait for it: the node need not use up its lease."""
+def test_evicted_session_is_released_at_once() -> None:
     state = _starting(_state(), "vip")
     membership, holder = _membership(state), _tenure()
     _ack(membership, 10.0, N2, N3)
@@ -321,8 +301,7 @@ def test_what_an_evicted_session_holds_is_let_go_at_once() -> None:
     assert not holder.is_valid(10.2)
 
 
-def test_the_guard_ends_a_promotable_copy_under_any_of_its_numbers() -> None:
-    """It may have been started under another one than it has by now."""
+def test_promotable_clone_is_leased_under_all_instance_numbers() -> None:
     copies = Clone(name=ResourceName("web-clone"), child=WEB, promotable=True)
     state = replace(_state(), configuration=Configuration(resources=(copies,)))
 
@@ -333,8 +312,7 @@ def test_the_guard_ends_a_promotable_copy_under_any_of_its_numbers() -> None:
     }
 
 
-def test_nothing_begins_after_a_reboot_that_the_log_has_not_heard_of() -> None:
-    """To others the reboot proves that nothing of the session is left."""
+def test_no_start_after_a_reboot_that_is_not_in_the_log() -> None:
     state = _state()
     membership, holder = _membership(state), _tenure()
     _ack(membership, 10.0, N2)
@@ -348,8 +326,8 @@ def test_nothing_begins_after_a_reboot_that_the_log_has_not_heard_of() -> None:
     assert found == [(True, True), (True, False)]
 
 
-def test_the_watchdog_does_not_guard_what_a_reboot_has_ended() -> None:
-    """Else a machine that was just admitted anew would be reset for its old session."""
+def test_class_fence_is_withheld_from_the_guard_after_a_reboot() -> None:
+    """Otherwise the watchdog would reset the machine for its old session."""
     disk = replace(WEB, meta=Meta(release=Release.FENCE))
     state = replace(_state(), configuration=Configuration(resources=(disk,)))
     membership, holder = _membership(state), _tenure()

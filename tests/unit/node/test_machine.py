@@ -1,4 +1,4 @@
-"""Whole stories of a few node machines: forming, losing, taking over, coming back."""
+"""`NodeMachine` in small clusters: joining, node loss, failover and restarts."""
 
 from dataclasses import replace
 from typing import cast
@@ -57,8 +57,7 @@ def _started_elsewhere(world: World, holder: NodeName) -> bool:
     return any(name != holder for name in world.holders())
 
 
-def test_three_machines_form_a_cluster() -> None:
-    """One founds, two join with tokens; all are online, vote, and know it alike."""
+def test_three_nodes_form_a_cluster() -> None:
     world = three()
 
     states = {world.state(name).members for name in (N1, N2, N3)}
@@ -68,8 +67,7 @@ def test_three_machines_form_a_cluster() -> None:
     assert world.connections[N3] == {N1: "n1:7447", N2: "n2:7447", N3: "n3:7447"}
 
 
-def test_a_command_asked_on_any_node_is_answered_there() -> None:
-    """A follower's proposal travels to the leader, its reply comes from applying."""
+def test_request_on_any_node_is_answered() -> None:
     world = three()
 
     replies = [world.request(name, TOKEN) for name in (N1, N2, N3)]
@@ -77,8 +75,7 @@ def test_a_command_asked_on_any_node_is_answered_there() -> None:
     assert all(isinstance(each, Accepted) for each in replies)
 
 
-def test_what_no_node_could_bear_is_not_committed() -> None:
-    """In the log it would end every daemon, and again after each restart."""
+def test_command_that_raises_is_refused_before_commit() -> None:
     world = three()
     unbearable = Configure(text="", configuration=cast("Configuration", None))
 
@@ -89,8 +86,7 @@ def test_what_no_node_could_bear_is_not_committed() -> None:
     assert isinstance(world.request(N2, TOKEN), Accepted)
 
 
-def test_a_configuration_leads_to_one_running_copy() -> None:
-    """An exclusive resource starts once, and only after everybody was probed."""
+def test_exclusive_resource_starts_once_after_probes() -> None:
     world = three_with_vip()
 
     starts = [n for n in world.computers if world.computers[n].runs_of("start")]
@@ -99,8 +95,7 @@ def test_a_configuration_leads_to_one_running_copy() -> None:
     assert all(world.computers[n].runs_of("monitor") for n in (N1, N2, N3))
 
 
-def test_the_guard_knows_of_an_exclusive_resource_before_it_starts() -> None:
-    """Else a daemon that dies right after the start would leave it unguarded."""
+def test_guard_knows_exclusive_resource_before_its_start() -> None:
     world = three_with_vip()
 
     (holder,) = world.holders()
@@ -112,8 +107,7 @@ def test_the_guard_knows_of_an_exclusive_resource_before_it_starts() -> None:
     assert lease.until > world.now
 
 
-def test_a_silent_node_is_lost_after_the_loss_time_and_not_before() -> None:
-    """A shorter silence is a hiccup; a longer one must not be missed."""
+def test_silent_node_is_lost_at_the_loss_timeout() -> None:
     world = three()
     leader = world.leader()
     silent = _another(world, leader)
@@ -129,8 +123,7 @@ def test_a_silent_node_is_lost_after_the_loss_time_and_not_before() -> None:
     assert lost_at <= cut_at + FAST.loss + 2 * FAST.heartbeat
 
 
-def test_a_hiccup_costs_nobody_anything() -> None:
-    """Less than the loss time of silence evicts nobody and ends no lease."""
+def test_short_partition_keeps_session_and_lease() -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     session = world.machine(holder)._membership.session
@@ -145,8 +138,7 @@ def test_a_hiccup_costs_nobody_anything() -> None:
     assert world.machine(holder)._membership.session == session
 
 
-def test_a_vip_starts_elsewhere_only_after_the_lease_and_its_release_bound() -> None:
-    """Two holders would answer for one address: the wait covers lease and release."""
+def test_failover_waits_for_lease_and_release_bound() -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     cut_at = world.now
@@ -161,8 +153,7 @@ def test_a_vip_starts_elsewhere_only_after_the_lease_and_its_release_bound() -> 
     assert started_at <= cut_at + takeover_wait(FAST, bound) + 2 * FAST.heartbeat
 
 
-def test_a_filter_in_the_guard_makes_the_take_over_faster() -> None:
-    """What is silenced to the millisecond need not be waited for a second longer."""
+def test_packet_filter_shortens_failover() -> None:
     world = three_with_vip(has_filter=True)
     (holder,) = world.holders()
     cut_at = world.now
@@ -176,8 +167,7 @@ def test_a_filter_in_the_guard_makes_the_take_over_faster() -> None:
     assert started_at <= cut_at + takeover_wait(FAST, bound) + 2 * FAST.heartbeat
 
 
-def test_what_only_fencing_releases_is_not_taken_over_by_waiting() -> None:
-    """Class fence: shared data would be written twice; somebody must vouch."""
+def test_class_fence_resource_is_not_recovered_by_waiting() -> None:
     world = three_with_vip(Release.FENCE)
     (holder,) = world.holders()
     world.cut.add(holder)
@@ -189,8 +179,7 @@ def test_what_only_fencing_releases_is_not_taken_over_by_waiting() -> None:
     assert world.holders() == [holder]
 
 
-def test_a_cut_off_node_stops_prolonging_its_lease() -> None:
-    """No leader, no majority, no lease: it ends by itself, whatever the node thinks."""
+def test_isolated_node_stops_renewing_its_lease() -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     cut_at = world.now
@@ -204,8 +193,7 @@ def test_a_cut_off_node_stops_prolonging_its_lease() -> None:
     assert not world.machine(holder).facts(world.now).lease_valid
 
 
-def test_a_node_that_released_comes_back_in_a_new_session() -> None:
-    """Its word "I hold nothing" is the proof; the old session never lives again."""
+def test_released_node_rejoins_in_a_new_session() -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     computer = world.computers[holder]
@@ -229,8 +217,7 @@ def test_a_node_that_released_comes_back_in_a_new_session() -> None:
     assert len(world.holders()) == 1
 
 
-def test_a_guard_of_an_earlier_daemon_keeps_its_word_for_the_next() -> None:
-    """The daemon may have died with the lease: the new one learns it on attaching."""
+def test_restarted_daemon_learns_forfeited_session_from_guard() -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     old = world.machine(holder)._membership.session
@@ -243,11 +230,10 @@ def test_a_guard_of_an_earlier_daemon_keeps_its_word_for_the_next() -> None:
 
     assert world.machine(holder)._membership.session == old + 1
     leases = world.computers[holder].leases
-    assert all(e.asked for e in leases if e.session == old), "only questions"
+    assert all(e.asked for e in leases if e.session == old), "only release queries"
 
 
-def test_an_intend_is_carried_out_once_over_a_restart_of_the_daemon() -> None:
-    """Ordered, begun, killed before it answered: asked for again under the same id."""
+def test_operation_runs_once_across_a_daemon_restart() -> None:
     world = three()
     for computer in world.computers.values():
         computer.is_holding_back = True
@@ -274,8 +260,7 @@ def test_an_intend_is_carried_out_once_over_a_restart_of_the_daemon() -> None:
     assert world.holders() == [holder]
 
 
-def test_a_recorded_result_is_not_run_again_by_a_restart() -> None:
-    """The log says it is done; a replay of the log must not do it twice."""
+def test_log_replay_does_not_repeat_a_recorded_operation() -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     before = world.computers[holder].runs_of("start")
@@ -289,8 +274,7 @@ def test_a_recorded_result_is_not_run_again_by_a_restart() -> None:
     assert world.holders() == [holder]
 
 
-def test_without_a_majority_a_command_is_refused_in_the_end() -> None:
-    """Somebody waits for it: silence is no answer."""
+def test_request_without_quorum_times_out() -> None:
     world = three()
     world.cut.update((N1, N2, N3))
     correlation_id = world.submit(N2, TOKEN)
@@ -302,8 +286,7 @@ def test_without_a_majority_a_command_is_refused_in_the_end() -> None:
     assert reply.why is Refusal.NO_QUORUM
 
 
-def test_what_cannot_be_committed_yet_is_in_the_leaders_log_once() -> None:
-    """Copies would give voters that are slow already only more to do."""
+def test_uncommitted_proposal_is_not_appended_twice() -> None:
     world = three()
     leader = world.leader()
     raft = world.machine(leader)._driver._raft
@@ -317,8 +300,7 @@ def test_what_cannot_be_committed_yet_is_in_the_leaders_log_once() -> None:
     assert raft.status().last_index == last + 1
 
 
-def test_a_copy_of_what_is_done_makes_no_new_plan() -> None:
-    """Where voters answer late, each change comes into the log more than once."""
+def test_duplicate_proposal_triggers_no_new_plan() -> None:
     world = three_with_vip()
     leader = world.leader()
     world.request(_another(world, leader), SetHold(hold=_standby(leader)))
@@ -338,8 +320,7 @@ def test_a_copy_of_what_is_done_makes_no_new_plan() -> None:
     assert "settled" not in {note.name for _, _, note in world.notes}
 
 
-def test_a_short_loss_of_the_leader_is_only_a_delay_for_a_command() -> None:
-    """A petition is proposed until it is applied, by whichever leader there is."""
+def test_request_survives_loss_of_the_leader() -> None:
     world = three()
     leader = world.leader()
     asker = _another(world, leader)
@@ -350,8 +331,7 @@ def test_a_short_loss_of_the_leader_is_only_a_delay_for_a_command() -> None:
     assert isinstance(reply, Accepted)
 
 
-def test_a_leaving_node_lets_its_lease_end_at_once() -> None:
-    """The guard gets a deadline in the past, and no later one for that session."""
+def test_release_request_ends_the_lease_at_once() -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     leases = world.computers[holder].leases
@@ -370,8 +350,7 @@ def test_a_leaving_node_lets_its_lease_end_at_once() -> None:
     assert all(e.until < world.now for e in leases if e.session == session)
 
 
-def test_a_refusing_disk_ends_the_node_for_good() -> None:
-    """What was promised may be gone, so a restart would be a lie."""
+def test_write_failure_stops_the_daemon_without_restart() -> None:
     world = three()
 
     world.feed(N2, PersistFailed(reason="no space left"))
@@ -390,11 +369,7 @@ def _is_recorded(world: World, name: NodeName) -> bool:
     )
 
 
-def test_what_was_meant_for_a_former_member_of_this_name_is_not_heeded() -> None:
-    """A machine that came in its place has another number, and another log.
-
-    It would take the leader's word for what the old one had on disk.
-    """
+def test_message_for_a_former_member_of_this_name_is_ignored() -> None:
     world = three()
     machine = world.machine(N3)
     leader = world.leader()
@@ -413,8 +388,7 @@ def test_what_was_meant_for_a_former_member_of_this_name_is_not_heeded() -> None
     assert effects == []
 
 
-def test_a_leader_with_a_slow_disk_hands_over_and_says_so() -> None:
-    """It applies nothing that it has not saved, and everybody waits for it."""
+def test_leader_with_slow_disk_transfers_leadership() -> None:
     world = three()
     slow = world.leader()
     world.computers[slow].is_disk_stuck = True
@@ -427,8 +401,7 @@ def test_a_leader_with_a_slow_disk_hands_over_and_says_so() -> None:
     assert any(note.name == "disk-slow" for _, _, note in world.notes)
 
 
-def test_where_all_disks_are_slow_nobody_hands_over() -> None:
-    """The next leader would wait as long, and the lead would go round."""
+def test_leadership_stays_when_all_disks_are_slow() -> None:
     world = three()
     leader = world.leader()
     term = world.machine(leader).facts(world.now).term
@@ -443,8 +416,7 @@ def test_where_all_disks_are_slow_nobody_hands_over() -> None:
     assert any(note.name == "disk-slow" for _, _, note in world.notes)
 
 
-def test_a_leader_whose_disk_is_full_hands_over_before_it_ends() -> None:
-    """The others need not wait until they miss it."""
+def test_leader_transfers_leadership_on_write_failure() -> None:
     world = three()
     leader = world.leader()
 
@@ -455,8 +427,7 @@ def test_a_leader_whose_disk_is_full_hands_over_before_it_ends() -> None:
     assert any(world.machine(name).facts(world.now).is_leader for name in (N1, N2, N3))
 
 
-def test_a_guard_that_can_do_less_ends_the_session() -> None:
-    """The others wait for what the former one could do."""
+def test_weaker_guard_ends_the_session() -> None:
     world = three_with_vip(has_filter=True)
     (holder,) = world.holders()
     session = world.machine(holder)._membership.session
@@ -470,13 +441,12 @@ def test_a_guard_that_can_do_less_ends_the_session() -> None:
     assert not member.has_filter
 
 
-def test_when_the_guard_stands_still_another_node_takes_over() -> None:
-    """The daemon is well and heard by everybody, but holds nothing any more."""
+def test_stalled_guard_causes_failover() -> None:
     world = three_with_vip(has_filter=True)
     (holder,) = world.holders()
     computer = world.computers[holder]
     computer.is_guard_frozen = True
-    computer.active.discard(VIP_COPY)  # By the kernel's clocks.
+    computer.active.discard(VIP_COPY)  # The address lifetime has expired.
 
     world.feed(holder, GuardStalled())
     world.until(lambda: bool(world.holders()), within=5.0)
@@ -485,8 +455,7 @@ def test_when_the_guard_stands_still_another_node_takes_over() -> None:
     assert _member_state(world, holder, holder) is MemberState.OFFLINE
 
 
-def test_who_was_away_follows_a_leader_that_joined_meanwhile() -> None:
-    """Its log does not know that there is such a node."""
+def test_returning_node_follows_a_leader_that_joined_meanwhile() -> None:
     world = three()
     away = next(name for name in (N2, N3) if name != world.leader())
     world.kill(away)
@@ -503,8 +472,7 @@ def test_who_was_away_follows_a_leader_that_joined_meanwhile() -> None:
     assert world.state(away) == world.state(N4)
 
 
-def test_the_log_learns_of_the_watchdog_within_the_session() -> None:
-    """Others must wait for the reset, and not let the node in again just before it."""
+def test_watchdog_reported_after_admission_is_logged_in_the_same_session() -> None:
     world = three()
 
     world.feed(N2, GuardAttached(has_filter=False, forfeited=0, watchdog=5.0))

@@ -1,4 +1,4 @@
-"""What a node does that is cut off from the majority, by `no-quorum-policy`."""
+"""The behavior of a partitioned node under each `no-quorum-policy`."""
 
 from dataclasses import replace
 
@@ -35,8 +35,9 @@ def _mend(world: World) -> None:
 
 
 @pytest.mark.parametrize("policy", [NoQuorumPolicy.STOP, NoQuorumPolicy.DEMOTE])
-def test_what_must_exist_once_ends_with_the_lease(policy: NoQuorumPolicy) -> None:
-    """The others know by when, and take over."""
+def test_stop_and_demote_recover_exclusive_resource_after_the_lease(
+    policy: NoQuorumPolicy,
+) -> None:
     world = _cut_off(policy)
     (lost,) = world.cut
 
@@ -45,8 +46,7 @@ def test_what_must_exist_once_ends_with_the_lease(policy: NoQuorumPolicy) -> Non
     assert taker != lost
 
 
-def test_frozen_it_goes_on_and_nobody_takes_it() -> None:
-    """Whoever has it keeps it, also when all hear each other again."""
+def test_freeze_keeps_the_resource_in_place() -> None:
     world = _cut_off(NoQuorumPolicy.FREEZE)
     (lost,) = world.cut
     meanwhile = world.holders()
@@ -59,8 +59,7 @@ def test_frozen_it_goes_on_and_nobody_takes_it() -> None:
     assert _states(world) == {MemberState.ONLINE}
 
 
-def test_frozen_it_moves_when_its_node_was_fenced() -> None:
-    """That is the proof the others wait for."""
+def test_freeze_recovers_the_resource_after_fencing() -> None:
     world = _cut_off(NoQuorumPolicy.FREEZE, has_switch=True)
     (lost,) = world.cut
 
@@ -70,8 +69,7 @@ def test_frozen_it_moves_when_its_node_was_fenced() -> None:
     assert world.computers[lost].machine is None
 
 
-def test_ignored_there_may_be_two_for_a_while() -> None:
-    """Rather two than none; afterwards one is left."""
+def test_ignore_allows_two_instances_until_the_partition_heals() -> None:
     world = _cut_off(NoQuorumPolicy.IGNORE)
     both = world.holders()
 
@@ -81,8 +79,7 @@ def test_ignored_there_may_be_two_for_a_while() -> None:
     assert len(world.holders()) == 1
 
 
-def test_a_node_that_shall_be_fenced_is_waited_for() -> None:
-    """Its guard feeds no watchdog any more; without one, a device has to do it."""
+def test_fence_policy_blocks_recovery_without_watchdog_or_device() -> None:
     world = _cut_off(NoQuorumPolicy.FENCE)
     (lost,) = world.cut
 
@@ -92,8 +89,7 @@ def test_a_node_that_shall_be_fenced_is_waited_for() -> None:
     assert world.holders() == [lost]
 
 
-def test_another_policy_restarts_what_runs() -> None:
-    """Its node would do with it what was right when it began."""
+def test_policy_change_restarts_running_resources() -> None:
     world = _cut_off(NoQuorumPolicy.FREEZE)
     _mend(world)
     (holder,) = world.holders()
@@ -104,7 +100,7 @@ def test_another_policy_restarts_what_runs() -> None:
     world.cut.add(holder)
     world.run(10.0)
 
-    assert _starts(world) == starts + 2, "by a lease; then elsewhere"
+    assert _starts(world) == starts + 2, "one restart, one failover"
     assert world.holders() != [holder]
     assert len(world.holders()) == 1
 

@@ -1,4 +1,4 @@
-"""Members without a vote: they run resources, and no majority needs them."""
+"""Members without a vote run resources but do not count for quorum."""
 
 import pytest
 
@@ -44,8 +44,7 @@ def _three_and_two() -> World:
     return world
 
 
-def test_a_member_without_a_vote_is_online_and_follows() -> None:
-    """It has the log and a lease; the electorate goes without it."""
+def test_non_voter_has_the_log_and_a_lease() -> None:
     world = _three_and_two()
 
     assert _electors(world) == [N1, N2, N3]
@@ -53,8 +52,7 @@ def test_a_member_without_a_vote_is_online_and_follows() -> None:
     assert world.machine(N4).facts(world.now).lease_valid
 
 
-def test_no_majority_needs_them() -> None:
-    """Three of five are gone, and two of three voters decide."""
+def test_quorum_does_not_need_non_voters() -> None:
     world = _three_and_two()
     gone = {N4, N5, next(n for n in (N1, N2, N3) if n != world.leader())}
 
@@ -66,8 +64,7 @@ def test_no_majority_needs_them() -> None:
     assert isinstance(world.request(world.leader(), TOKEN), Accepted)
 
 
-def test_nor_do_they_make_one() -> None:
-    """Three of five are there, but only one of three voters."""
+def test_non_voters_do_not_make_a_quorum() -> None:
     world = _three_and_two()
     left = world.leader()
     gone = {N1, N2, N3} - {left}
@@ -81,8 +78,7 @@ def test_nor_do_they_make_one() -> None:
     assert not world.machine(N4).facts(world.now).lease_valid
 
 
-def test_what_runs_on_one_that_dies_starts_elsewhere() -> None:
-    """Its lease is worth as much as that of any other."""
+def test_resource_fails_over_from_a_non_voter() -> None:
     world = _three_and_two()
     world.configure(N1, one_vip())
     world.settle()
@@ -103,8 +99,7 @@ def test_what_runs_on_one_that_dies_starts_elsewhere() -> None:
     assert member.state is not MemberState.ONLINE
 
 
-def test_a_coordinator_that_loses_its_vote_hands_over() -> None:
-    """Who does not vote does not lead."""
+def test_coordinator_that_loses_its_vote_transfers_leadership() -> None:
     world = three()
     before = world.leader()
 
@@ -118,8 +113,7 @@ def test_a_coordinator_that_loses_its_vote_hands_over() -> None:
     assert _electors(world) == [N1, N2, N3]
 
 
-def test_the_last_votes_stay() -> None:
-    """With nobody left to decide, nobody could give a vote back."""
+def test_last_vote_cannot_be_revoked() -> None:
     world = three()
     for name in (N2, N3):
         _vote(world, name, wanted=False)
@@ -132,8 +126,7 @@ def test_the_last_votes_stay() -> None:
 
 
 @pytest.mark.parametrize("is_back", [False, True])
-def test_it_has_forgotten_nothing_when_it_comes_back(*, is_back: bool) -> None:
-    """One whose disk is of an earlier day would wait for ever for what it had."""
+def test_non_voter_stops_only_if_its_log_was_rolled_back(*, is_back: bool) -> None:
     world = _three_and_two()
     old = world.computers[N4].disk.restored()
     assert isinstance(world.request(N1, TOKEN), Accepted)
@@ -149,8 +142,7 @@ def test_it_has_forgotten_nothing_when_it_comes_back(*, is_back: bool) -> None:
     assert bool(world.computers[N4].stops) is is_back
 
 
-def test_a_coordinator_that_leaves_lets_another_one_dismiss_it() -> None:
-    """Else the last ones left may never hear that they go on without it."""
+def test_removed_coordinator_transfers_leadership_before_it_is_dropped() -> None:
     world = three()
     leaver = world.leader()
     leaving = world.machine(leaver)._driver
@@ -163,8 +155,7 @@ def test_a_coordinator_that_leaves_lets_another_one_dismiss_it() -> None:
     world.until(lambda: own not in world.machine(world.leader())._driver.member_ids)
 
 
-def test_of_two_that_were_removed_the_silent_one_is_let_go_first() -> None:
-    """Without the other one nobody could decide about it."""
+def test_unreachable_removed_voter_is_dropped_first() -> None:
     world = three()
     world.feed(N1, LeadershipRequested())
     world.run(2.0)

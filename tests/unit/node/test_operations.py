@@ -1,4 +1,4 @@
-"""What the log orders this node to do, and when the executor gets it."""
+"""`OperationInbox`: which scheduled operations reach the executor, and when."""
 
 from dataclasses import replace
 
@@ -63,7 +63,7 @@ def _operation(
 
 
 def _with(state: Replicated, *operations: Operation) -> Replicated:
-    """Return the state in which these operations stand."""
+    """Return the state with these operations scheduled."""
     history = dict(state.status.history)
     for each in operations:
         key = history_key(each.node, ResourceName(each.instance))
@@ -82,8 +82,7 @@ def _adopted() -> OperationInbox:
     return inbox
 
 
-def test_the_first_thing_is_to_adopt_what_the_log_says() -> None:
-    """After a restart the executor learns what was ordered, not what was noted."""
+def test_first_call_adopts_operations_from_the_state() -> None:
     stop = _operation("2.1", "stop")
     monitor = _operation("2.2", "monitor", instance=WEB, interval=10.0)
     foreign = _operation("2.3", "stop", node=N2)
@@ -97,8 +96,7 @@ def test_the_first_thing_is_to_adopt_what_the_log_says() -> None:
     assert inbox.take_ready(state, lease_valid=True) == []
 
 
-def test_an_adopted_start_waits_for_the_lease() -> None:
-    """The daemon was away: its lease may be over, and the start taken elsewhere."""
+def test_adopted_start_waits_for_the_lease() -> None:
     start = _operation("2.1")
     state = _with(STATE, start)
     inbox = OperationInbox(N1)
@@ -113,8 +111,7 @@ def test_an_adopted_start_waits_for_the_lease() -> None:
     assert not inbox.is_waiting_for_lease
 
 
-def test_only_orders_for_this_node_are_taken() -> None:
-    """Everybody reads the same log; each does its own part."""
+def test_operations_of_other_nodes_are_ignored() -> None:
     own, foreign = _operation("2.1", "stop"), _operation("2.2", "stop", node=N2)
     inbox = _adopted()
 
@@ -125,8 +122,7 @@ def test_only_orders_for_this_node_are_taken() -> None:
     ]
 
 
-def test_an_order_the_state_dropped_is_forgotten() -> None:
-    """What `state` did not admit must not be done: it is the last check."""
+def test_operation_missing_from_the_state_is_dropped() -> None:
     inbox = _adopted()
 
     inbox.on_command(Intend(operations=(_operation("2.1"),)))
@@ -135,8 +131,7 @@ def test_an_order_the_state_dropped_is_forgotten() -> None:
     assert not inbox.is_waiting_for_lease
 
 
-def test_a_start_that_waits_is_dropped_with_its_session() -> None:
-    """While it waited the node was lost and released: the order stands no more."""
+def test_waiting_start_is_dropped_with_its_session() -> None:
     start = _operation("2.1")
     inbox = _adopted()
     inbox.on_command(Intend(operations=(start,)))
@@ -146,8 +141,7 @@ def test_a_start_that_waits_is_dropped_with_its_session() -> None:
     assert not inbox.is_waiting_for_lease
 
 
-def test_a_stop_never_waits_for_a_lease() -> None:
-    """Stopping is what a node without a lease should do."""
+def test_stop_needs_no_lease() -> None:
     stop = _operation("2.1", "stop")
     inbox = _adopted()
 
@@ -158,8 +152,7 @@ def test_a_stop_never_waits_for_a_lease() -> None:
     ]
 
 
-def test_what_may_exist_twice_needs_no_lease() -> None:
-    """A stateless service is kept in doubt, so it may also start in doubt."""
+def test_non_exclusive_start_needs_no_lease() -> None:
     start = _operation("2.1", instance=WEB)
     inbox = _adopted()
 
@@ -170,8 +163,7 @@ def test_what_may_exist_twice_needs_no_lease() -> None:
     ]
 
 
-def test_cancels_and_recorded_results_are_passed_on_in_order() -> None:
-    """The executor must not see the end of something before its beginning."""
+def test_cancels_and_recorded_results_keep_their_order() -> None:
     stop = _operation("2.1", "stop")
     monitor = _operation("2.2", "monitor", interval=10.0)
     result = OperationResult(
@@ -194,8 +186,7 @@ def test_cancels_and_recorded_results_are_passed_on_in_order() -> None:
     ]
 
 
-def test_what_a_snapshot_ordered_is_adopted() -> None:
-    """Its entries never came by here, so nobody noted the orders in them."""
+def test_operations_in_a_snapshot_are_adopted() -> None:
     inbox = _adopted()
     stop = _operation("1.9", "stop")
 

@@ -1,4 +1,4 @@
-"""Answers of agents on their way into the log."""
+"""Retries of pending proposals, and batching of operation results."""
 
 import pytest
 
@@ -40,8 +40,7 @@ def _filed(pending: PendingProposals, now: float) -> list[tuple[str, str]]:
     return found
 
 
-def test_one_answer_never_waits_and_the_next_go_together() -> None:
-    """As soon as the first one is in the log."""
+def test_first_result_is_sent_at_once_and_later_ones_are_batched() -> None:
     pending = PendingProposals("n1")
     records = ResultBatcher(pending)
 
@@ -59,8 +58,7 @@ def test_one_answer_never_waits_and_the_next_go_together() -> None:
     assert records.deadline() is None
 
 
-def test_answers_do_not_wait_for_what_got_lost() -> None:
-    """A leader that is gone never answers; its successor hears the next ones."""
+def test_batch_waits_only_briefly_for_a_lost_one() -> None:
     pending = PendingProposals("n1")
     records = ResultBatcher(pending)
     records.add(_result("a"), 1.0)
@@ -73,8 +71,7 @@ def test_answers_do_not_wait_for_what_got_lost() -> None:
     assert [ids for _, ids in _filed(pending, 1.0 + MAX_BATCH_WAIT)] == ["b"]
 
 
-def test_an_answer_on_its_way_is_not_filed_again() -> None:
-    """The executor repeats it each second: without a majority the log would fill."""
+def test_pending_result_is_not_submitted_again() -> None:
     pending = PendingProposals("n1")
     records = ResultBatcher(pending)
     records.add(_result("a"), 1.0)
@@ -90,8 +87,7 @@ def test_an_answer_on_its_way_is_not_filed_again() -> None:
     assert [ids for _, ids in _filed(pending, 3.0)] == ["a"]
 
 
-def test_answers_gather_while_many_agents_run() -> None:
-    """No longer than this node is busy with them."""
+def test_results_are_batched_while_agents_run() -> None:
     pending = PendingProposals("n1")
     records = ResultBatcher(pending)
 
@@ -106,8 +102,7 @@ def test_answers_gather_while_many_agents_run() -> None:
     assert [ids for _, ids in _filed(pending, 1.1)] == ["a b"]
 
 
-def test_a_failure_takes_along_what_has_gathered() -> None:
-    """Recovery begins with its record."""
+def test_failure_flushes_the_batch() -> None:
     pending = PendingProposals("n1")
     records = ResultBatcher(pending)
     records.add(_result("a"), 1.0, 10)
@@ -118,8 +113,7 @@ def test_a_failure_takes_along_what_has_gathered() -> None:
     assert [ids for _, ids in _filed(pending, 1.001)] == ["a b"]
 
 
-def test_the_good_answer_of_a_monitor_is_in_no_hurry() -> None:
-    """It goes with others, or alone after a while."""
+def test_successful_monitor_result_is_delayed() -> None:
     pending = PendingProposals("n1")
     records = ResultBatcher(pending)
 
@@ -132,8 +126,7 @@ ONE = CleanUp()
 OTHER = RemoveMember(node=NodeName("n9"))
 
 
-def test_a_petition_is_due_at_once_and_then_more_and_more_rarely() -> None:
-    """It may get lost; but if only the voters are slow, copies make them slower."""
+def test_proposal_is_due_at_once_then_backs_off() -> None:
     pending = PendingProposals("n1/a")
     proposal = pending.add(ONE, None, now=0.0)
 
@@ -149,8 +142,7 @@ def test_a_petition_is_due_at_once_and_then_more_and_more_rarely() -> None:
         assert pending.take_due(due) == [proposal]
 
 
-def test_a_new_leader_hears_of_everything_at_once() -> None:
-    """What the last one was told may have gone with it."""
+def test_resend_all_makes_proposals_due() -> None:
     pending = PendingProposals("n1/a")
     proposal = pending.add(ONE, None, now=0.0)
     pending.take_due(8.0)
@@ -160,8 +152,7 @@ def test_a_new_leader_hears_of_everything_at_once() -> None:
     assert pending.take_due(9.0) == [proposal]
 
 
-def test_an_applied_request_is_never_proposed_again() -> None:
-    """Settling closes it; a request of somebody else settles nothing."""
+def test_applied_request_is_not_proposed_again() -> None:
     pending = PendingProposals("n1/a")
     proposal = pending.add(ONE, 7, now=10.0)
     assert proposal is not None
@@ -174,8 +165,7 @@ def test_an_applied_request_is_never_proposed_again() -> None:
     assert pending.pop(proposal.request) is None
 
 
-def test_request_ids_are_unique_over_restarts() -> None:
-    """Two starts of one node must not share an id: the second would do nothing."""
+def test_request_ids_are_unique_across_restarts() -> None:
     first, second = PendingProposals("n1/a"), PendingProposals("n1/b")
 
     filed = [book.add(ONE, None, now=0.0) for book in (first, second) for _ in range(3)]
@@ -183,8 +173,7 @@ def test_request_ids_are_unique_over_restarts() -> None:
     assert len({each.request for each in filed if each is not None}) == 6
 
 
-def test_what_waited_too_long_is_given_up_once() -> None:
-    """Whoever waits for an answer gets one, and the rest goes on."""
+def test_expired_proposal_is_returned_once() -> None:
     pending = PendingProposals("n1/a")
     old = pending.add(ONE, 1, now=0.0)
     young = pending.add(OTHER, 2, now=PROPOSAL_TIMEOUT)
@@ -196,8 +185,7 @@ def test_what_waited_too_long_is_given_up_once() -> None:
     assert pending.take_due(PROPOSAL_TIMEOUT + 0.1) == [young]
 
 
-def test_too_many_open_petitions_are_refused_and_lose_nothing() -> None:
-    """Without a quorum they pile up: bounded, and those inside stay."""
+def test_proposals_beyond_the_limit_are_refused() -> None:
     pending = PendingProposals("n1/a")
     for _ in range(MAX_PENDING_PROPOSALS):
         assert pending.add(ONE, None, now=0.0) is not None
@@ -206,8 +194,7 @@ def test_too_many_open_petitions_are_refused_and_lose_nothing() -> None:
     assert len(pending.take_due(0.0)) == MAX_PENDING_PROPOSALS
 
 
-def test_a_deposed_coordinators_duties_are_dropped_and_users_wishes_stay() -> None:
-    """Its evictions would hit nodes that everybody else hears by now."""
+def test_leadership_change_drops_only_coordinator_commands() -> None:
     pending = PendingProposals("n1/a")
     asked = pending.add(ONE, 3, now=0.0)
     pending.add(OTHER, None, now=0.0, from_coordinator=True)

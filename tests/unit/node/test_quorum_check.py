@@ -1,4 +1,4 @@
-"""Votes that are needed, whatever the log says of who is online."""
+"""Voter removal is checked against heartbeats, not only the logged member states."""
 
 import pytest
 
@@ -12,8 +12,9 @@ from tests.unit.node.harness import N1, N2, N3, World, three
 @pytest.mark.parametrize(
     "command", [RemoveMember(node=N2), SetVote(node=N2, has_vote=False)]
 )
-def test_nobody_goes_while_a_dead_voter_is_still_online(command: Command) -> None:
-    """Committed before the eviction, it would leave one living voter of two."""
+def test_removal_is_refused_while_a_dead_voter_is_logged_as_online(
+    command: Command,
+) -> None:
     world = three()
     world.passes_log = False
     world.kill(N3)
@@ -23,11 +24,12 @@ def test_nobody_goes_while_a_dead_voter_is_still_online(command: Command) -> Non
     reply = world.request(N1, command)
 
     assert isinstance(reply, Refused)
-    assert reply.text == "without n2, 1 of 2 voters answer: no quorum"
+    assert reply.text == (
+        "quorum would be lost: without n2, 1 of 2 voters are reachable"
+    )
 
 
-def test_the_dead_one_can_be_removed() -> None:
-    """Both others answer."""
+def test_dead_voter_can_be_removed() -> None:
     world = three()
     world.kill(N3)
     world.run(5.0)
@@ -35,8 +37,7 @@ def test_the_dead_one_can_be_removed() -> None:
     assert isinstance(world.request(N1, RemoveMember(node=N3)), Accepted)
 
 
-def test_a_founder_that_is_not_online_yet_cannot_be_removed() -> None:
-    """Whoever joined later would wait for its vote for ever."""
+def test_only_member_cannot_be_removed_before_it_is_online() -> None:
     world = World()
     world.bootstrap(N1)
 

@@ -1,4 +1,4 @@
-"""The log with its disk and its electorate: save, then speak; learn, then vote."""
+"""`RaftDriver`: write ordering, voter changes and slow-write detection."""
 
 from dataclasses import replace
 
@@ -30,7 +30,7 @@ PEERS = {2: (N2, "n2:7447")}
 
 
 def _consensus(*voters: int) -> tuple[RaftDriver, StateMachine]:
-    """Return the consensus of voter 1 at the very beginning."""
+    """Return the driver of voter 1 in a new cluster."""
     command = Found(cluster="demo", node=N1, address="n1:7447", raft_id=1, wall=0.0)
     state, _ = apply(Replicated(), 1, Proposal(request="", command=command))
     snapshot = Snapshot(
@@ -50,7 +50,7 @@ def _consensus(*voters: int) -> tuple[RaftDriver, StateMachine]:
 
     state_machine = StateMachine(CODEC, state)
     driver = RaftDriver(settings, begin, restored, state_machine, AddressBook(PEERS))
-    driver.is_log_verified = True  # As others say.
+    driver.is_log_verified = True  # Skip the rollback check.
     return driver, state_machine
 
 
@@ -84,8 +84,7 @@ def _save_all(driver: RaftDriver, correlation_id: int | None = None) -> list[str
     return applied
 
 
-def test_an_entry_is_applied_only_when_it_is_on_disk() -> None:
-    """An answer given before the save could be taken back by a power cut."""
+def test_entry_is_applied_only_after_it_is_durable() -> None:
     driver, state_machine = _lead_alone()
     driver.propose(state_machine.encode("n1/a/1", TOKEN))
 
@@ -98,8 +97,7 @@ def test_an_entry_is_applied_only_when_it_is_on_disk() -> None:
     assert after == ["n1/a/1"]
 
 
-def test_a_save_may_begin_while_another_is_under_way() -> None:
-    """Whoever asks second does not wait for two syncs. Each counts only when done."""
+def test_writes_overlap_and_complete_in_order() -> None:
     driver, state_machine = _lead_alone()
     driver.propose(state_machine.encode("n1/a/1", TOKEN))
     (first,) = driver.drain().effects
@@ -112,8 +110,7 @@ def test_a_save_may_begin_while_another_is_under_way() -> None:
     assert _save_all(driver, second.correlation_id) == ["n1/a/2"]
 
 
-def test_the_ticket_of_an_earlier_save_says_nothing() -> None:
-    """Only the save that is waited for lets things go on."""
+def test_earlier_correlation_id_does_not_complete_a_write() -> None:
     driver, state_machine = _lead_alone()
     driver.propose(state_machine.encode("n1/a/1", TOKEN))
     (persist,) = driver.drain().effects
@@ -123,8 +120,7 @@ def test_the_ticket_of_an_earlier_save_says_nothing() -> None:
     assert _save_all(driver, persist.correlation_id) == ["n1/a/1"]
 
 
-def test_an_answer_waits_for_the_saves_before_it() -> None:
-    """What is said about entries that are being saved is no less a promise."""
+def test_append_response_waits_for_earlier_writes() -> None:
     driver, state_machine = _consensus(1, 2)
     entry = Entry(term=5, index=2, data=state_machine.encode("n2/a/1", TOKEN))
     told = Message(
@@ -141,8 +137,7 @@ def test_an_answer_waits_for_the_saves_before_it() -> None:
     assert _kinds(after) == ["AppResp", "AppResp"]
 
 
-def test_a_vote_is_given_only_when_it_is_on_disk() -> None:
-    """A node that forgets its vote could give it twice in one term. Raft, 5.2."""
+def test_vote_is_sent_only_after_it_is_durable() -> None:
     driver, _ = _consensus(1, 2)
     ask = Message(kind=MessageKind.VOTE, to=1, sender=2, term=5, log_term=1, index=1)
 
@@ -156,8 +151,8 @@ def test_a_vote_is_given_only_when_it_is_on_disk() -> None:
     assert _kinds(after.effects) == ["VoteResp"]
 
 
-def test_a_leader_sends_entries_while_its_own_disk_still_writes() -> None:
-    """Two disks write at once: half the latency. Raft thesis, 10.2.1."""
+def test_leader_sends_entries_before_its_own_write_completes() -> None:
+    """Raft thesis, 10.2.1."""
     driver, state_machine = _consensus(1, 2)
     _elect(driver)
     driver.propose(state_machine.encode("n1/a/1", TOKEN))
@@ -167,8 +162,7 @@ def test_a_leader_sends_entries_while_its_own_disk_still_writes() -> None:
     assert _kinds(step.effects) == ["App", "Persist"]
 
 
-def test_messages_for_a_number_nobody_knows_are_not_sent() -> None:
-    """There is no address for it (yet); raft sends again."""
+def test_message_to_unknown_raft_id_is_not_sent() -> None:
     driver, _ = _consensus(1, 2, 3)
     while not (step := _ticked(driver)).effects:
         pass
@@ -177,8 +171,7 @@ def test_messages_for_a_number_nobody_knows_are_not_sent() -> None:
     assert recipients == {NodeName("n2")}
 
 
-def test_a_newcomer_learns_before_it_votes() -> None:
-    """As a voter without the log it would hold up every commit."""
+def test_new_member_is_a_learner_before_it_votes() -> None:
     world = World()
     world.bootstrap(N1)
     world.run(2.0)
@@ -191,8 +184,7 @@ def test_a_newcomer_learns_before_it_votes() -> None:
     assert seen == [((1,), ()), ((1,), (2,)), ((1, 2), ())]
 
 
-def test_a_newcomer_that_never_comes_does_not_hold_up_the_others() -> None:
-    """It was let in and then lost its power: it stays a learner."""
+def test_unreachable_new_member_stays_a_learner() -> None:
     world = World()
     world.bootstrap(N1)
     world.run(2.0)
@@ -206,8 +198,7 @@ def test_a_newcomer_that_never_comes_does_not_hold_up_the_others() -> None:
     assert isinstance(world.request(N1, TOKEN), Accepted)
 
 
-def test_a_newcomer_gets_its_snapshot_although_the_first_one_was_lost() -> None:
-    """The network does not say what it lost, so the leader must ask itself."""
+def test_lost_snapshot_is_resent_to_new_member() -> None:
     world = World()
     world.bootstrap(N1)
     world.run(2.0)
@@ -222,8 +213,7 @@ def test_a_newcomer_gets_its_snapshot_although_the_first_one_was_lost() -> None:
     assert world.machine(N1)._driver.voters == (frozenset({1, 2}),)
 
 
-def test_who_is_no_member_does_not_vote() -> None:
-    """Else a machine that was thrown away would count for ever."""
+def test_removed_member_is_dropped_from_the_voters() -> None:
     world = three()
     assert isinstance(world.request(N1, RemoveMember(node=N3, wall=WALL)), Accepted)
 
@@ -234,8 +224,7 @@ def test_who_is_no_member_does_not_vote() -> None:
     assert isinstance(world.request(N2, TOKEN), Accepted)
 
 
-def test_a_restart_finds_the_state_it_left() -> None:
-    """Snapshot and log together are the state: nothing is asked of anybody."""
+def test_isolated_restart_restores_state_from_disk() -> None:
     world = three()
     before = world.state(N3)
     world.cut.update((N1, N2, N3))
@@ -292,16 +281,14 @@ def _answer(message: Message) -> Message | None:
     return Message(kind=kind, to=1, sender=2, term=message.term, index=index)
 
 
-def test_a_quick_save_is_no_matter() -> None:
-    """Half of the loss time is allowed."""
+def test_fast_write_is_not_reported() -> None:
     watch = WriteTimer(loss=2.0)
     watch.begin(1, 10.0)
 
     assert watch.poll_slow_write(11.0) is None
 
 
-def test_a_slow_save_is_told_with_its_time() -> None:
-    """From its beginning, however often it was looked at."""
+def test_slow_write_is_reported_with_its_age() -> None:
     watch = WriteTimer(loss=2.0)
     watch.begin(1, 10.0)
     watch.begin(1, 11.0)
@@ -309,8 +296,7 @@ def test_a_slow_save_is_told_with_its_time() -> None:
     assert watch.poll_slow_write(11.5) == 1.5
 
 
-def test_the_oldest_save_counts() -> None:
-    """Several are under way; the disk answers in order."""
+def test_oldest_pending_write_is_timed() -> None:
     watch = WriteTimer(loss=2.0)
     for correlation_id in (1, 2, 3):
         watch.begin(correlation_id, 10.0 + correlation_id)
@@ -321,8 +307,7 @@ def test_the_oldest_save_counts() -> None:
     assert watch.poll_slow_write(15.0) == 2.0
 
 
-def test_slow_disks_everywhere_are_told_now_and_then() -> None:
-    """Else the lead would go round for ever."""
+def test_successive_slow_writes_are_rate_limited() -> None:
     watch = WriteTimer(loss=2.0)
     told = []
     for correlation_id in range(1, 31):
@@ -333,8 +318,7 @@ def test_slow_disks_everywhere_are_told_now_and_then() -> None:
     assert sum(told) == 60 / (SLOW_WRITE_REPORT_INTERVAL * 2.0)
 
 
-def test_a_save_that_hangs_is_told_again() -> None:
-    """The first attempt to hand over may have been lost."""
+def test_hung_write_is_reported_every_loss_timeout() -> None:
     watch = WriteTimer(loss=2.0)
     watch.begin(1, 0.0)
 

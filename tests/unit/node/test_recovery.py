@@ -1,4 +1,4 @@
-"""What a person may want of one node: to lead, or to be all that is left."""
+"""Disaster recovery to a single node, and requested leadership transfer."""
 
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Release
@@ -26,8 +26,7 @@ def _lose_two(world: World) -> NodeName:
     return last
 
 
-def test_the_last_node_goes_on_with_all_it_knows() -> None:
-    """Configuration and members of the log, and even what only proof sets free."""
+def test_last_node_recovers_and_starts_class_fence_resource() -> None:
     world = three_with_vip(Release.FENCE)
     last = _lose_two(world)
     assert world.holders() == []
@@ -40,8 +39,7 @@ def test_the_last_node_goes_on_with_all_it_knows() -> None:
     assert isinstance(world.request(last, TOKEN), Accepted), "it decides alone"
 
 
-def test_a_new_machine_joins_what_was_recovered() -> None:
-    """Under a number that nobody ever had: the dead may still have their disks."""
+def test_node_joining_after_recovery_gets_an_unused_raft_id() -> None:
     world = three_with_vip()
     before = {each.raft_id for each in world.state(N1).members}
     last = _lose_two(world)
@@ -56,8 +54,7 @@ def test_a_new_machine_joins_what_was_recovered() -> None:
     assert newest.raft_id not in before
 
 
-def test_no_two_ever_led_in_one_term() -> None:
-    """The dead may have elected each other many times since this node heard them."""
+def test_recovery_skips_terms() -> None:
     world = three_with_vip()
     last = _lose_two(world)
     before = world.machine(last).facts(world.now).term
@@ -68,8 +65,7 @@ def test_no_two_ever_led_in_one_term() -> None:
     assert world.machine(last).facts(world.now).term > before + 100
 
 
-def test_nobody_hears_of_it_before_it_is_on_the_disk() -> None:
-    """Who loses power in that moment would be taken for a disk of an earlier day."""
+def test_recovered_position_is_not_reported_before_it_is_durable() -> None:
     world = three_with_vip()
     machine = world.machine(_lose_two(world))
     before = machine._driver.saved
@@ -81,8 +77,7 @@ def test_nobody_hears_of_it_before_it_is_on_the_disk() -> None:
     assert machine._driver.saved == before
 
 
-def test_nobody_goes_alone_while_a_majority_is_there() -> None:
-    """It would leave the others behind, and both would run everything."""
+def test_recovery_is_refused_with_quorum() -> None:
     world = three_with_vip()
 
     _ask_alone(world, N2)
@@ -91,8 +86,7 @@ def test_nobody_goes_alone_while_a_majority_is_there() -> None:
     assert len(world.state(N2).members) == 3
 
 
-def test_a_node_that_is_asked_to_lead_gets_the_lead() -> None:
-    """From whoever has it, and nothing that runs is touched."""
+def test_requested_leadership_transfer_moves_no_resource() -> None:
     world = three_with_vip()
     homes = world.holders()
     wanted = next(each for each in (N1, N2, N3) if each != world.leader())
@@ -103,8 +97,7 @@ def test_a_node_that_is_asked_to_lead_gets_the_lead() -> None:
     assert world.holders() == homes
 
 
-def test_a_witness_that_is_left_alone_brings_the_configuration_to_a_new_node() -> None:
-    """It runs nothing itself, but it has the whole log."""
+def test_recovered_witness_passes_configuration_to_a_new_node() -> None:
     world = World()
     world.bootstrap(N1)
     world.run(2.0)
@@ -124,8 +117,7 @@ def test_a_witness_that_is_left_alone_brings_the_configuration_to_a_new_node() -
     assert world.leader() == N3
 
 
-def test_one_that_comes_back_as_it_was_disturbs_nobody() -> None:
-    """It has no majority of those it remembers, and nobody counts it any more."""
+def test_returning_old_member_does_not_disturb_the_recovered_cluster() -> None:
     world = three_with_vip()
     (before,) = world.holders()
     last = _lose_two(world)

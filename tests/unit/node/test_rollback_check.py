@@ -1,4 +1,4 @@
-"""A disk that was put back to an earlier day is noticed before it does harm."""
+"""A rolled-back Raft log is detected before the node can vote."""
 
 from copy import copy
 from dataclasses import replace
@@ -20,14 +20,13 @@ THEN = Saved(raft_id=3, term=4, vote=1, last_term=4, last_index=20)
 
 
 def go_on(world: World, times: int = 3) -> None:
-    """Let some changes be committed."""
+    """Commit some changes."""
     for number in range(times):
         token = IssueToken(digest=f"{world.now}{number}", expires_wall=WALL, wall=WALL)
         assert isinstance(world.request(N1, token), Accepted)
 
 
-def test_a_node_restored_from_a_backup_ends_without_a_vote() -> None:
-    """What it has forgotten was counted on; the cure is in the reason."""
+def test_restored_node_stops_without_sending_raft_messages() -> None:
     world = three()
     backup = copy(world.computers[N3].disk)
     go_on(world)
@@ -46,8 +45,7 @@ def test_a_node_restored_from_a_backup_ends_without_a_vote() -> None:
     assert not [e for n, e in world.sent if n == N3 and isinstance(e, SendRaft)]
 
 
-def test_a_disk_from_before_the_others_joined_ends_at_their_first_word() -> None:
-    """It knows nobody to ask, but gave no number to who speaks."""
+def test_log_from_a_single_node_cluster_stops_on_hearing_a_member() -> None:
     world = World()
     world.bootstrap(N1)
     world.run(1.0)
@@ -62,12 +60,11 @@ def test_a_disk_from_before_the_others_joined_ends_at_their_first_word() -> None
     world.run(0.5)
 
     (stop, *_) = world.computers[N1].stops
-    assert "one that joined later was heard" in stop.reason
+    assert "one that joined later is running" in stop.reason
     assert not stop.restart
 
 
-def test_a_disk_from_before_it_was_filled_ends_without_a_vote() -> None:
-    """It has saved entries, and perhaps voted, under the number that it still has."""
+def test_emptied_log_does_not_vote_and_stops_on_a_heartbeat() -> None:
     world = three()
     world.kill(N3)
     world.computers[N3].disk = Disk()
@@ -86,8 +83,7 @@ def test_a_disk_from_before_it_was_filled_ends_without_a_vote() -> None:
     assert "but had entry 4 before" in stop.reason
 
 
-def test_who_is_killed_while_it_joins_joins_all_the_same() -> None:
-    """It knows nobody whom it could ask, and nothing that it could have forgotten."""
+def test_node_killed_while_joining_still_joins() -> None:
     world = three()
     world.cut.add(N4)
     world.join(N4, through=N1)
@@ -102,8 +98,7 @@ def test_who_is_killed_while_it_joins_joins_all_the_same() -> None:
     assert world.state(N4).index == world.state(N1).index
 
 
-def test_a_node_that_starts_again_takes_part_as_soon_as_one_has_answered() -> None:
-    """Of three: with it they are a majority."""
+def test_restarted_node_rejoins_once_a_majority_has_responded() -> None:
     world = three()
     world.cut.add(N2)
     go_on(world)
@@ -116,8 +111,7 @@ def test_a_node_that_starts_again_takes_part_as_soon_as_one_has_answered() -> No
     assert world.computers[N3].stops == []
 
 
-def test_a_node_that_hears_nobody_elects_nobody() -> None:
-    """It cannot know yet what it has promised."""
+def test_isolated_restarted_node_sends_no_raft_messages() -> None:
     world = three()
     world.kill(N3)
     world.split = True
@@ -129,8 +123,7 @@ def test_a_node_that_hears_nobody_elects_nobody() -> None:
     assert not [e for n, e in world.sent if n == N3 and isinstance(e, SendRaft)]
 
 
-def test_when_all_have_begun_anew_they_go_on() -> None:
-    """After a power cut nobody remembers anything, and the disks are all there is."""
+def test_cluster_resumes_after_all_nodes_restart() -> None:
     world = three()
     go_on(world)
     for name in (N1, N2, N3):
@@ -151,8 +144,7 @@ def test_when_all_have_begun_anew_they_go_on() -> None:
         replace(THEN, vote=2),
     ],
 )
-def test_a_vote_or_an_entry_less_is_older(now: Saved) -> None:
-    """Each alone is enough to do harm."""
+def test_lost_term_vote_or_entry_is_a_rollback(now: Saved) -> None:
     assert now.is_older_than(THEN)
 
 
@@ -166,16 +158,11 @@ def test_a_vote_or_an_entry_less_is_older(now: Saved) -> None:
         replace(THEN, raft_id=7, term=1, last_index=1),
     ],
 )
-def test_what_replaces_is_not_older(now: Saved) -> None:
-    """Entries of a later term cut the log; a new member begins a new one."""
+def test_later_term_or_new_member_is_not_a_rollback(now: Saved) -> None:
     assert not now.is_older_than(THEN)
 
 
-def test_what_a_new_leader_replaces_may_be_older_than_before() -> None:
-    """It cuts what was never committed, then sends its own log piece by piece.
-
-    A node that lost its power just then would never have come back.
-    """
+def test_truncation_by_a_new_leader_is_not_a_rollback() -> None:
     cut = replace(THEN, term=6, vote=0, last_term=4, last_index=20)
 
     now = replace(cut, last_term=3, last_index=19)

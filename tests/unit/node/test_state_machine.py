@@ -1,4 +1,4 @@
-"""Applying what is committed, and knowing the evictions that are not yet."""
+"""`StateMachine`: applying entries and tracking uncommitted evictions."""
 
 from clusterd.daemon.codec import WireCodec
 from clusterd.model.names import NodeName
@@ -24,8 +24,7 @@ def _entry(
     return Entry(term=1, index=index, data=state_machine.encode(request, command))
 
 
-def test_a_committed_command_changes_the_state_and_answers_its_request() -> None:
-    """What was encoded is what is applied, with the reply for whoever waits."""
+def test_applied_command_updates_state_and_returns_reply() -> None:
     state_machine = _ledger()
 
     applied = state_machine.apply(_entry(state_machine, 1, FOUND, request="n1/a/1"))
@@ -39,8 +38,7 @@ def test_a_committed_command_changes_the_state_and_answers_its_request() -> None
     assert state_machine.state.member(N1) is not None
 
 
-def test_entries_without_a_command_only_move_the_index() -> None:
-    """A new leader's mark and a voter change are for raft alone."""
+def test_entries_without_command_only_advance_the_index() -> None:
     state_machine = _ledger()
     change = Entry(term=1, index=2, kind=EntryKind.CONF_CHANGE_V2, data=b"\x01")
 
@@ -50,8 +48,7 @@ def test_entries_without_a_command_only_move_the_index() -> None:
     assert state_machine.state == Replicated(index=2)
 
 
-def test_a_late_copy_settles_nothing() -> None:
-    """Whoever sent it still waits, and sends it again with what it knows by then."""
+def test_stale_retry_is_ignored_and_can_be_resent() -> None:
     state_machine = _ledger()
     state_machine.apply(_entry(state_machine, 1, FOUND, request="n1/a/1"))
     token = IssueToken(digest="d", expires_wall=1.0)
@@ -62,8 +59,7 @@ def test_a_late_copy_settles_nothing() -> None:
     assert state_machine.apply(Entry(term=1, index=REPLIES_KEPT + 3, data=again))
 
 
-def test_an_entry_below_the_state_is_not_applied_again() -> None:
-    """After a restart the log may begin before the snapshot's end."""
+def test_entry_before_the_state_index_is_not_reapplied() -> None:
     state_machine = _ledger()
     state_machine.apply(_entry(state_machine, 5, FOUND))
     before = state_machine.state
@@ -72,8 +68,7 @@ def test_an_entry_below_the_state_is_not_applied_again() -> None:
     assert state_machine.state is before
 
 
-def test_an_appended_eviction_counts_before_it_is_committed() -> None:
-    """A voter refuses the session from the append on: the wait is computed so."""
+def test_appended_eviction_counts_before_commit() -> None:
     state_machine = _ledger()
 
     state_machine.append((_entry(state_machine, 8, EVICT),))
@@ -81,8 +76,7 @@ def test_an_appended_eviction_counts_before_it_is_committed() -> None:
     assert state_machine.evicted() == {(N1, 3): 8}
 
 
-def test_an_eviction_that_was_overwritten_counts_no_more() -> None:
-    """Another leader's entries replace the tail: that eviction never was."""
+def test_overwritten_eviction_is_forgotten() -> None:
     state_machine = _ledger()
     token = IssueToken(digest="d", expires_wall=1.0)
     state_machine.append(
@@ -94,8 +88,7 @@ def test_an_eviction_that_was_overwritten_counts_no_more() -> None:
     assert state_machine.evicted() == {}
 
 
-def test_entries_behind_an_eviction_leave_it_alone() -> None:
-    """Only what is replaced is forgotten."""
+def test_later_appends_keep_an_eviction() -> None:
     state_machine = _ledger()
     state_machine.append((_entry(state_machine, 8, EVICT),))
 
@@ -105,8 +98,7 @@ def test_entries_behind_an_eviction_leave_it_alone() -> None:
     assert state_machine.evicted() == {(N1, 3): 8}
 
 
-def test_an_applied_eviction_is_the_states_business() -> None:
-    """From then on the member itself says that its session is closed."""
+def test_applied_eviction_leaves_the_tail() -> None:
     state_machine = _ledger()
     entry = _entry(state_machine, 8, EVICT)
     state_machine.append((entry,))
@@ -116,8 +108,7 @@ def test_an_applied_eviction_is_the_states_business() -> None:
     assert state_machine.evicted() == {}
 
 
-def test_a_leaders_snapshot_replaces_everything_up_to_its_index() -> None:
-    """Evictions beyond it still stand in the tail."""
+def test_snapshot_replaces_state_and_keeps_later_evictions() -> None:
     source = _ledger()
     source.apply(_entry(source, 8, FOUND))
     state_machine = _ledger()
@@ -132,8 +123,7 @@ def test_a_leaders_snapshot_replaces_everything_up_to_its_index() -> None:
     assert state_machine.evicted() == {(N1, 4): 9}
 
 
-def test_behind_a_leaders_snapshot_nothing_is_left_of_the_log() -> None:
-    """What stood there is asked for again; what it covers is still refused."""
+def test_truncation_drops_only_later_requests() -> None:
     state_machine = _ledger()
     token = IssueToken(digest="d", expires_wall=1.0)
     state_machine.append(

@@ -1,4 +1,4 @@
-"""Two nodes without a witness: the survivor fences the other, then goes on alone."""
+"""Two nodes without a witness: the survivor fences its partner and takes over."""
 
 from dataclasses import replace
 
@@ -50,8 +50,7 @@ def _lose(world: World, name: NodeName) -> None:
     world.computers[name].active.clear()
 
 
-def test_the_survivor_fences_the_other_and_takes_over() -> None:
-    """Even what is only freed by proof."""
+def test_survivor_fences_partner_and_takes_over() -> None:
     world = _two(release=Release.FENCE)
     (holder,) = world.holders()
     survivor = _other(holder)
@@ -66,8 +65,7 @@ def test_the_survivor_fences_the_other_and_takes_over() -> None:
     assert isinstance(world.request(survivor, TOKEN), Accepted), "it decides alone"
 
 
-def test_without_a_device_the_survivor_waits() -> None:
-    """Both would go on if they had only lost each other."""
+def test_survivor_without_device_waits_and_warns_once() -> None:
     world = _two(with_switch=False)
     (holder,) = world.holders()
     survivor = _other(holder)
@@ -80,8 +78,8 @@ def test_without_a_device_the_survivor_waits() -> None:
     assert told.count("alone") == 1
 
 
-def test_a_device_that_leaves_the_power_on_is_not_enough() -> None:
-    """Both could take each other's access to a disk, and both go on alone."""
+def test_fabric_device_does_not_allow_takeover() -> None:
+    """Each node could cut the other's storage access, and both continue."""
     fabric = replace(SWITCH, meta=Meta(extra={"provides": "unfencing"}))
     world = _two(with_switch=False)
     world.switch = lambda _: Answer(status=0)
@@ -97,8 +95,7 @@ def test_a_device_that_leaves_the_power_on_is_not_enough() -> None:
     assert world.holders() == []
 
 
-def test_a_persons_word_is_as_good_as_a_device() -> None:
-    """What the other one had starts here, and everything is decided here."""
+def test_manual_confirmation_allows_takeover() -> None:
     world = _two(with_switch=False)
     (holder,) = world.holders()
     survivor = _other(holder)
@@ -114,8 +111,7 @@ def test_a_persons_word_is_as_good_as_a_device() -> None:
     assert member.proof is Proof.CONFIRMED
 
 
-def test_an_old_log_is_not_gone_on_with_by_any_word() -> None:
-    """A node that starts alone cannot know what the other one has decided since."""
+def test_confirmation_is_refused_on_a_node_that_started_alone() -> None:
     world = _two(with_switch=False)
     for name in (N1, N2):
         _lose(world, name)
@@ -137,8 +133,7 @@ def _vouched(world: World, name: NodeName) -> Released:
     )
 
 
-def test_a_device_that_fails_gives_nothing_away() -> None:
-    """What was tried is forgotten; it is tried again."""
+def test_failed_fencing_commits_nothing() -> None:
     world = _two()
     (holder,) = world.holders()
     survivor = _other(holder)
@@ -152,8 +147,7 @@ def test_a_device_that_fails_gives_nothing_away() -> None:
     assert world.state(survivor).index <= index + 5, "nothing was committed"
 
 
-def test_a_node_that_starts_alone_fences_nobody() -> None:
-    """Both were off; the network is late. The other one may run everything."""
+def test_node_that_starts_alone_does_not_fence() -> None:
     world = _two()
     for name in (N1, N2):
         _lose(world, name)
@@ -165,8 +159,7 @@ def test_a_node_that_starts_alone_fences_nobody() -> None:
     assert _shots(world) == []
 
 
-def test_the_fenced_node_comes_back_and_votes_again() -> None:
-    """It takes over the survivor's log, whatever it had itself."""
+def test_fenced_node_rejoins_as_voter() -> None:
     world = _two()
     (holder,) = world.holders()
     survivor = _other(holder)
@@ -185,8 +178,7 @@ def test_the_fenced_node_comes_back_and_votes_again() -> None:
     assert world.holders() == [survivor]
 
 
-def test_the_fenced_node_does_not_go_on_with_its_old_log() -> None:
-    """It heard the survivor, but that died before it could pass on what it decided."""
+def test_fenced_node_does_not_take_over_with_its_stale_log() -> None:
     world = _two()
     (fenced,) = world.holders()
     survivor = _other(fenced)
@@ -211,8 +203,7 @@ def test_the_fenced_node_does_not_go_on_with_its_old_log() -> None:
     assert TOKEN.digest in {each.digest for each in world.state(fenced).tokens}
 
 
-def test_when_both_shoot_the_delay_decides() -> None:
-    """Only the link is cut. The device of the one that shall live waits."""
+def test_device_delay_decides_a_fencing_race() -> None:
     world = _two()
     (holder,) = world.holders()
     world.split = True
@@ -232,8 +223,7 @@ def test_when_both_shoot_the_delay_decides() -> None:
     assert fencing.state is FencingState.SUCCEEDED
 
 
-def test_when_both_shoot_the_more_important_node_lives() -> None:
-    """`priority-fencing-delay`, for sites with one device for both."""
+def test_priority_delay_decides_a_fencing_race() -> None:
     world = _two()
     plain = one_vip()
     properties = Properties(priority_fencing_delay=5.0)
@@ -254,8 +244,7 @@ def test_when_both_shoot_the_more_important_node_lives() -> None:
     assert world.holders() == [N2]
 
 
-def test_who_was_just_removed_is_no_survivor() -> None:
-    """Two members are left, and it is neither: it must not fence one and go on."""
+def test_removed_node_has_no_partner() -> None:
     world = _two()
     world.join(N3, through=N1)
     world.run(3.0)

@@ -1,4 +1,4 @@
-"""A wall clock that is wrong or jumps: what decides counts in boot time only."""
+"""A wrong or jumping wall clock does not affect leases or failover."""
 
 from dataclasses import replace
 
@@ -23,8 +23,7 @@ def _unsettling(world: World, since: float) -> set[str]:
 
 @pytest.mark.parametrize("jump", JUMPS)
 @pytest.mark.parametrize("who", ["leader", "holder", "all"])
-def test_a_jump_of_the_wall_clock_moves_nothing(jump: float, who: str) -> None:
-    """No lease ends, nobody is lost, nothing restarts; changes go on."""
+def test_wall_clock_jump_moves_nothing(jump: float, who: str) -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     struck = {"leader": [world.leader()], "holder": [holder], "all": [N1, N2, N3]}[who]
@@ -45,10 +44,9 @@ def test_a_jump_of_the_wall_clock_moves_nothing(jump: float, who: str) -> None:
 
 
 @pytest.mark.parametrize("jump", JUMPS)
-def test_a_wrong_wall_clock_does_not_shorten_the_wait_for_a_lost_node(
+def test_wrong_wall_clock_does_not_shorten_failover(
     jump: float,
 ) -> None:
-    """A survivor whose clock jumps ahead must not believe that a lease is over."""
     right, wrong = _time_to_recover(0.0), _time_to_recover(jump)
 
     assert wrong == pytest.approx(right)
@@ -68,11 +66,7 @@ def _is_elsewhere(world: World, holder: NodeName) -> bool:
     return any(name != holder for name in world.holders())
 
 
-def test_a_daemon_that_starts_again_tells_no_old_news() -> None:
-    """Replayed entries would stand in the journal a second time, as of today.
-
-    The newest may: how far the log was committed is saved a little later.
-    """
+def test_log_replay_does_not_log_old_history_again() -> None:
     world = three_with_vip()
     (holder,) = world.holders()
     other = next(n for n in (N1, N2, N3) if n not in (holder, world.leader()))
@@ -87,8 +81,7 @@ def test_a_daemon_that_starts_again_tells_no_old_news() -> None:
     assert not {"founded", "joined"} & set(told)
 
 
-def test_what_fails_where_the_clock_is_behind_is_mended() -> None:
-    """By its date the failure is too old to matter; by the coordinator's it is new."""
+def test_failure_on_a_node_with_a_slow_clock_is_recovered() -> None:
     world = three_with_vip()
     wanted = replace(one_vip(), resource_defaults=Meta(failure_timeout=60.0))
     world.configure(world.leader(), wanted)

@@ -1,4 +1,4 @@
-"""Two nodes and a witness: a third vote that never runs anything."""
+"""Two nodes and a witness, which votes but runs nothing."""
 
 import pytest
 
@@ -24,8 +24,7 @@ def _two_and_a_witness(order: tuple[NodeName, ...] = (N2, W)) -> World:
     return world
 
 
-def test_a_witness_runs_nothing_and_does_not_coordinate() -> None:
-    """Not even a probe: there may be no agent on that machine."""
+def test_witness_runs_nothing_and_does_not_coordinate() -> None:
     world = _two_and_a_witness()
 
     member = world.state(N1).member(W)
@@ -37,8 +36,7 @@ def test_a_witness_runs_nothing_and_does_not_coordinate() -> None:
 
 
 @pytest.mark.parametrize("which", ["holder", "other"])
-def test_either_node_may_die_and_the_other_goes_on(which: str) -> None:
-    """The witness has the second vote of three."""
+def test_either_host_survives_the_loss_of_the_other(which: str) -> None:
     world = _two_and_a_witness()
     (holder,) = world.holders()
     other = N2 if holder == N1 else N1
@@ -55,8 +53,7 @@ def test_either_node_may_die_and_the_other_goes_on(which: str) -> None:
     assert world.computers[W].executed == []
 
 
-def test_without_the_witness_the_two_go_on() -> None:
-    """Losing it costs nothing but the next loss."""
+def test_hosts_continue_without_the_witness() -> None:
     world = _two_and_a_witness()
     holders = world.holders()
 
@@ -69,8 +66,7 @@ def test_without_the_witness_the_two_go_on() -> None:
     assert member.state is MemberState.OFFLINE
 
 
-def test_a_witness_with_the_newest_entries_leads_only_to_pass_them_on() -> None:
-    """Without it nobody could be elected; it hands over as soon as it has."""
+def test_witness_with_the_newest_log_leads_only_to_replicate_it() -> None:
     world = _two_and_a_witness()
     leader = world.leader()
     behind = N2 if leader == N1 else N1
@@ -88,8 +84,7 @@ def test_a_witness_with_the_newest_entries_leads_only_to_pass_them_on() -> None:
     assert world.state(behind).index >= world.state(W).index
 
 
-def test_a_coordinator_does_not_hand_over_to_the_witness() -> None:
-    """They would give the lead to each other for ever, whichever joined first."""
+def test_leadership_is_not_transferred_to_the_witness() -> None:
     world = _two_and_a_witness((W, N2))
     before = world.leader()
 

@@ -1,4 +1,4 @@
-"""Machines for unit tests: node 1 of a group whose others are played by hand."""
+"""Helpers that build Raft node 1; the test plays the other nodes."""
 
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
@@ -16,13 +16,13 @@ CONFIG = RaftConfig(
 def machine_of(
     *voters: int, casts: int = 0, config: RaftConfig = CONFIG
 ) -> RaftMachine:
-    """Return node 1 of a new group; `casts` is what its dice always show."""
+    """Return node 1 of a new group; `casts` is its fixed random value."""
     born = Snapshot(index=1, term=1, conf_state=ConfState(voters=voters))
     return RaftMachine(config, Restored(snapshot=born), lambda _: casts)
 
 
 def process_ready(machine: RaftMachine) -> Ready:
-    """Do all there is to do, in one go, and return it merged."""
+    """Process all Readys and return them merged into one."""
     entries: list[Entry] = []
     committed: list[Entry] = []
     messages: list[Message] = []
@@ -64,7 +64,7 @@ def respond(
     sender: int = 2,
     context: bytes = b"",
 ) -> None:
-    """Answer as another node, by default 2, in the machine's term."""
+    """Send a response from another node, by default 2, in the current term."""
     term = machine.status().term
     message = Message(
         kind=kind, sender=sender, to=1, term=term, index=index, context=context

@@ -1,4 +1,4 @@
-"""Rules of elections, as the Raft paper states them."""
+"""Raft elections and pre-vote."""
 
 from dataclasses import replace
 
@@ -26,8 +26,8 @@ from tests.unit.raft.machines import (
         pytest.param(2, 2, id="of the same term but shorter"),
     ],
 )
-def test_nobody_votes_for_a_log_that_is_behind_its_own(term: int, index: int) -> None:
-    """A leader must have all that is committed (section 5.4.1)."""
+def test_vote_is_rejected_for_an_outdated_log(term: int, index: int) -> None:
+    """Raft paper, 5.4.1."""
     voter = log_of(2, 2)
 
     voter.step(
@@ -39,8 +39,7 @@ def test_nobody_votes_for_a_log_that_is_behind_its_own(term: int, index: int) ->
     assert voter.status().vote == 0
 
 
-def test_granted_vote_is_for_one_candidate_only() -> None:
-    """And it survives in the hard state; a second request of the same is granted."""
+def test_vote_is_granted_to_one_candidate_per_term() -> None:
     voter = log_of(2)
     requests = [
         Message(kind=MessageKind.VOTE, sender=sender, term=5, log_term=2, index=2)
@@ -56,7 +55,6 @@ def test_granted_vote_is_for_one_candidate_only() -> None:
 
 
 def test_pre_vote_changes_neither_term_nor_vote() -> None:
-    """Whoever asks learns whether it would win, and nobody is disturbed."""
     voter = log_of(2)
 
     voter.step(
@@ -68,8 +66,7 @@ def test_pre_vote_changes_neither_term_nor_vote() -> None:
     assert [(each.term, each.reject) for each in ready.messages] == [(5, False)]
 
 
-def test_pre_candidate_rises_with_a_majority() -> None:
-    """Only now its term grows."""
+def test_pre_candidate_campaigns_after_a_majority() -> None:
     candidate = machine_of(1, 2, 3, config=replace(CONFIG, pre_vote=True))
     candidate.campaign()
     process_ready(candidate)
@@ -83,8 +80,7 @@ def test_pre_candidate_rises_with_a_majority() -> None:
 
 
 @pytest.mark.parametrize("pre_vote", [True, False])
-def test_a_candidate_waits_for_a_majority(pre_vote: bool) -> None:  # noqa: FBT001  # A case.
-    """One answer of four decides nothing."""
+def test_candidate_waits_for_a_majority(pre_vote: bool) -> None:  # noqa: FBT001  # A case.
     candidate = machine_of(1, 2, 3, 4, 5, config=replace(CONFIG, pre_vote=pre_vote))
     candidate.campaign()
     process_ready(candidate)
@@ -96,8 +92,7 @@ def test_a_candidate_waits_for_a_majority(pre_vote: bool) -> None:  # noqa: FBT0
 
 
 @pytest.mark.parametrize("pre_vote", [True, False])
-def test_refused_candidate_follows(pre_vote: bool) -> None:  # noqa: FBT001  # A case.
-    """A majority against it cannot become one for it."""
+def test_rejected_candidate_becomes_follower(pre_vote: bool) -> None:  # noqa: FBT001  # A case.
     candidate = machine_of(1, 2, 3, config=replace(CONFIG, pre_vote=pre_vote))
     candidate.campaign()
     process_ready(candidate)
@@ -111,8 +106,7 @@ def test_refused_candidate_follows(pre_vote: bool) -> None:  # noqa: FBT001  # A
     assert candidate.status().term == term
 
 
-def test_late_answers_of_another_campaign_do_not_count() -> None:
-    """A pre-vote is no vote."""
+def test_pre_vote_response_does_not_count_as_a_vote() -> None:
     candidate = machine_of(1, 2, 3)
     candidate.campaign()
     process_ready(candidate)
@@ -122,8 +116,7 @@ def test_late_answers_of_another_campaign_do_not_count() -> None:
     assert candidate.status().role is Role.CANDIDATE
 
 
-def test_nobody_rises_who_does_not_know_who_votes() -> None:
-    """A committed change that is not applied may have changed that."""
+def test_no_campaign_with_an_unapplied_conf_change() -> None:
     add = ConfChange(changes=(Change(kind=ChangeKind.ADD_NODE, node=4),))
     entry = Entry(term=1, index=2, kind=EntryKind.CONF_CHANGE_V2, data=add.to_bytes())
     restored = Restored(
@@ -142,10 +135,9 @@ def test_nobody_rises_who_does_not_know_who_votes() -> None:
     assert node.status().role is Role.CANDIDATE
 
 
-def test_candidate_takes_no_proposals() -> None:
-    """It may lose."""
+def test_candidate_drops_proposals() -> None:
     candidate = machine_of(1, 2, 3)
     candidate.campaign()
 
-    with pytest.raises(ProposalDroppedError, match="election is under way"):
+    with pytest.raises(ProposalDroppedError, match="election is in progress"):
         candidate.propose(b"x")

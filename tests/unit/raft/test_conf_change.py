@@ -1,4 +1,4 @@
-"""How voter changes stand in the log."""
+"""The encoding and classification of configuration changes."""
 
 import pytest
 
@@ -14,8 +14,7 @@ ADD_4 = Change(kind=ChangeKind.ADD_NODE, node=4)
 REMOVE_1 = Change(kind=ChangeKind.REMOVE_NODE, node=1)
 
 
-def test_format_of_a_change_is_for_ever() -> None:
-    """A log written by an old version is read by a new one."""
+def test_encoding_is_stable() -> None:
     change = ConfChange(
         changes=(REMOVE_1, ADD_4), transition=Transition.JOINT_EXPLICIT, context=b"why"
     )
@@ -28,8 +27,7 @@ def test_format_of_a_change_is_for_ever() -> None:
     assert ConfChange.from_bytes(written) == change
 
 
-def test_end_of_a_joint_electorate_has_no_bytes() -> None:
-    """No limit of size can refuse it."""
+def test_leave_joint_encodes_to_no_bytes() -> None:
     assert ConfChange().to_bytes() == b""
     assert ConfChange.from_bytes(b"") == ConfChange()
 
@@ -45,8 +43,7 @@ def test_end_of_a_joint_electorate_has_no_bytes() -> None:
         pytest.param(b"\x01\x00\x00\x02" + bytes(9), id="fewer changes than promised"),
     ],
 )
-def test_bytes_of_anything_else_are_refused(data: bytes) -> None:
-    """Guessing would give nodes different electorates."""
+def test_malformed_bytes_are_refused(data: bytes) -> None:
     with pytest.raises(MalformedConfChangeError):
         ConfChange.from_bytes(data)
 
@@ -65,11 +62,10 @@ def test_bytes_of_anything_else_are_refused(data: bytes) -> None:
         ),
     ],
 )
-def test_joint_consensus_is_used_where_it_is_needed_or_wanted(
+def test_joint_consensus_is_used_if_needed_or_requested(
     change: ConfChange,
     enters: bool,  # noqa: FBT001  # A column of the table.
     leaves: bool,  # noqa: FBT001
 ) -> None:
-    """One voter at a time is safe without it (thesis, section 4.1)."""
     assert change.enters_joint == enters
     assert change.leaves_joint == leaves

@@ -1,4 +1,4 @@
-"""Rules of a follower, as the Raft paper states them."""
+"""Raft follower: appends, stale terms and snapshots."""
 
 import pytest
 
@@ -29,8 +29,7 @@ def append(  # The fields of the message.
     )
 
 
-def test_only_what_the_message_proved_to_be_the_leaders_is_committed() -> None:
-    """Behind it our log may differ from the leader's (figure 2, rule 5)."""
+def test_commit_is_limited_to_entries_matched_by_the_message() -> None:
     follower = log_of(2, 2, 2)
 
     follower.step(append((2, 2), commit=4))
@@ -38,8 +37,7 @@ def test_only_what_the_message_proved_to_be_the_leaders_is_committed() -> None:
     assert follower.status().commit == 2
 
 
-def test_refusal_says_where_the_logs_may_agree() -> None:
-    """The last entry whose term is not larger than the leader's there."""
+def test_rejection_carries_a_hint() -> None:
     follower = log_of(1, 2, 2)
 
     follower.step(append((3, 9)))
@@ -49,8 +47,7 @@ def test_refusal_says_where_the_logs_may_agree() -> None:
     assert (refusal.index, refusal.reject_hint, refusal.log_term) == (9, 4, 2)
 
 
-def test_what_is_committed_is_acknowledged_without_a_look() -> None:
-    """An old message; committed entries are the leader's in any case."""
+def test_append_below_commit_is_acknowledged_with_commit_index() -> None:
     follower = log_of(1, 1, commit=3)
 
     follower.step(append((1, 1), Entry(term=1, index=2)))
@@ -64,8 +61,7 @@ def test_what_is_committed_is_acknowledged_without_a_look() -> None:
 
 
 @pytest.mark.parametrize("kind", [MessageKind.APP, MessageKind.HEARTBEAT])
-def test_leader_of_a_former_term_learns_of_ours(kind: MessageKind) -> None:
-    """With leases our own campaigns are ignored: only so we come back."""
+def test_stale_leader_is_told_the_current_term(kind: MessageKind) -> None:
     follower = log_of(5)
 
     follower.step(append((1, 1), term=3, kind=kind))
@@ -76,8 +72,7 @@ def test_leader_of_a_former_term_learns_of_ours(kind: MessageKind) -> None:
     ]
 
 
-def test_pre_vote_of_a_former_term_is_refused_aloud() -> None:
-    """Or a candidate with an old log and a high term could block everybody."""
+def test_stale_pre_vote_is_rejected_explicitly() -> None:
     follower = log_of(5)
 
     follower.step(Message(kind=MessageKind.PRE_VOTE, sender=2, term=4, index=9))
@@ -88,8 +83,7 @@ def test_pre_vote_of_a_former_term_is_refused_aloud() -> None:
     ]
 
 
-def test_snapshot_for_somebody_else_is_refused() -> None:
-    """Taking it would make us forget the group."""
+def test_snapshot_without_this_node_is_ignored() -> None:
     follower = log_of(1)
     others = ConfState(voters=(7, 8))
     snapshot = Snapshot(index=9, term=2, conf_state=others)
@@ -100,8 +94,7 @@ def test_snapshot_for_somebody_else_is_refused() -> None:
     assert process_ready(follower).messages[0].index == 1
 
 
-def test_snapshot_of_what_the_log_has_only_commits() -> None:
-    """The entries are here already; nothing is thrown away."""
+def test_snapshot_matching_the_log_only_advances_commit() -> None:
     follower = log_of(1, 1, 1)
     members = ConfState(voters=(1, 2, 3))
     snapshot = Snapshot(index=3, term=1, conf_state=members)
@@ -113,7 +106,6 @@ def test_snapshot_of_what_the_log_has_only_commits() -> None:
 
 
 def test_empty_snapshot_message_is_harmless() -> None:
-    """Whoever sent it; the answer says what we have."""
     follower = machine_of(1, 2, 3)
 
     follower.step(Message(kind=MessageKind.SNAP, sender=2, term=1))
@@ -121,8 +113,7 @@ def test_empty_snapshot_message_is_harmless() -> None:
     assert process_ready(follower).messages[0].index == 1
 
 
-def test_candidate_that_hears_the_leader_of_its_term_follows() -> None:
-    """It has lost (section 5.2)."""
+def test_candidate_follows_the_leader_of_its_term() -> None:
     candidate = machine_of(1, 2, 3)
     candidate.campaign()
     process_ready(candidate)

@@ -1,4 +1,4 @@
-"""The watch finds what it is there for: groups made to break each promise."""
+"""The invariant checker detects a violation of each Raft safety property."""
 
 import pytest
 
@@ -29,8 +29,7 @@ def elect(machine: RaftMachine) -> RaftMachine:
     return machine
 
 
-def test_two_leaders_of_a_term_are_found() -> None:
-    """Even if they never meet: the watch remembers."""
+def test_two_leaders_in_one_term_are_detected() -> None:
     watch = Invariants()
     watch.observe([elect(node(1))])
 
@@ -38,8 +37,7 @@ def test_two_leaders_of_a_term_are_found() -> None:
         watch.observe([elect(node(2))])
 
 
-def test_logs_that_agree_late_but_not_early_are_found() -> None:
-    """Same term at the end, another one before it."""
+def test_logs_with_different_prefixes_are_detected() -> None:
     one = node(1, entry(1, 2), entry(2, 3), entry(3, 4))
     other = node(2, entry(1, 2), entry(1, 3), entry(3, 4))
 
@@ -47,8 +45,7 @@ def test_logs_that_agree_late_but_not_early_are_found() -> None:
         Invariants().observe([one, other])
 
 
-def test_different_commits_at_an_index_are_found() -> None:
-    """Two applications would differ for ever."""
+def test_different_commits_at_one_index_are_detected() -> None:
     one = node(1, entry(1, 2), term=3, commit=2)
     other = node(2, entry(3, 2), term=3, commit=2)
 
@@ -56,8 +53,7 @@ def test_different_commits_at_an_index_are_found() -> None:
         Invariants().observe([one, other])
 
 
-def test_leader_without_a_committed_entry_is_found() -> None:
-    """It would make the others forget it."""
+def test_new_leader_missing_a_commit_is_detected() -> None:
     watch = Invariants()
     watch.observe([node(1, entry(1, 2, b"kept"), term=1, commit=2)])
 
@@ -65,8 +61,7 @@ def test_leader_without_a_committed_entry_is_found() -> None:
         watch.observe([elect(node(2, term=4))])
 
 
-def test_a_commit_behind_a_leaders_back_is_found() -> None:
-    """The leader of a later term came first; what was committed before it lacks."""
+def test_commit_missing_on_an_existing_leader_is_detected() -> None:
     leader = elect(node(2, term=4))
     late = node(1, entry(1, 2, b"kept"), term=1, commit=2)
 
@@ -74,8 +69,7 @@ def test_a_commit_behind_a_leaders_back_is_found() -> None:
         Invariants().observe([leader, late])
 
 
-def test_sound_group_passes_again_and_again() -> None:
-    """Also after a restart, when less is committed than before."""
+def test_correct_group_passes_across_a_restart() -> None:
     watch = Invariants()
     log = (entry(1, 2, b"a"), entry(1, 3, b"b"))
 

@@ -1,4 +1,4 @@
-"""Rules of a leader, as the Raft paper and thesis state them."""
+"""Raft leader: commit rule, reads, snapshots and leadership transfer."""
 
 from dataclasses import replace
 
@@ -34,8 +34,8 @@ def settled_leader(*voters: int) -> RaftMachine:
     return leader
 
 
-def test_entries_of_former_terms_are_committed_only_along_with_a_new_one() -> None:
-    """A majority has them, and still they could be lost (figure 8)."""
+def test_earlier_term_entries_commit_only_with_a_current_one() -> None:
+    """Raft paper, figure 8."""
     leader = log_of(1, 2)
     become_leader(leader)
 
@@ -47,8 +47,7 @@ def test_entries_of_former_terms_are_committed_only_along_with_a_new_one() -> No
     assert leader.status().commit == 4
 
 
-def test_read_waits_until_a_majority_has_confirmed_the_leader() -> None:
-    """Another leader may have committed more (thesis, section 6.4)."""
+def test_read_waits_for_a_majority_of_heartbeat_responses() -> None:
     leader = machine_of(1, 2, 3, 4, 5)
     become_leader(leader)
     for sender in (2, 3):
@@ -66,7 +65,6 @@ def test_read_waits_until_a_majority_has_confirmed_the_leader() -> None:
 
 
 def test_read_waits_for_the_first_commit_of_the_term() -> None:
-    """Until then the leader does not know what its predecessor committed."""
     leader = log_of(1, 1)
     become_leader(leader)
     leader.read_index(b"r")
@@ -78,8 +76,7 @@ def test_read_waits_for_the_first_commit_of_the_term() -> None:
     assert MessageKind.HEARTBEAT in kinds(process_ready(leader))
 
 
-def test_heartbeat_commits_only_what_the_follower_is_known_to_have() -> None:
-    """Its log may differ beyond."""
+def test_heartbeat_commit_is_limited_to_match() -> None:
     leader = settled_leader(1, 2, 3)
 
     leader.tick()
@@ -88,8 +85,7 @@ def test_heartbeat_commits_only_what_the_follower_is_known_to_have() -> None:
     assert commits == {2: 2, 3: 0}
 
 
-def test_learners_do_not_keep_a_leader_in_office() -> None:
-    """They cannot elect another one either."""
+def test_silent_learners_do_not_depose_the_leader() -> None:
     leader = machine_of(1)
     become_leader(leader)
     for node in (2, 3):
@@ -104,8 +100,7 @@ def test_learners_do_not_keep_a_leader_in_office() -> None:
     assert leader.status().role is Role.LEADER
 
 
-def test_snapshot_is_not_thrown_after_a_silent_node() -> None:
-    """It is large; the first sign of life brings it."""
+def test_snapshot_is_not_sent_to_an_inactive_follower() -> None:
     leader = settled_leader(1, 2, 3)
     respond(leader, MessageKind.APP_RESP, sender=3, index=2)
     leader.propose(b"x")
@@ -125,8 +120,7 @@ def test_snapshot_is_not_thrown_after_a_silent_node() -> None:
     assert MessageKind.SNAP in kinds(process_ready(leader))
 
 
-def test_delivered_snapshot_is_followed_by_patience() -> None:
-    """The follower answers by itself when it has it."""
+def test_follower_is_paused_in_probe_after_a_delivered_snapshot() -> None:
     leader = settled_leader(1, 2, 3)
     leader.compact(2, b"", keep_tail=0)
     leader.step(Message(kind=HEARTBEAT_RESP, sender=3, term=1))
@@ -140,8 +134,7 @@ def test_delivered_snapshot_is_followed_by_patience() -> None:
     assert progress.is_paused
 
 
-def test_an_old_snapshot_is_not_enough() -> None:
-    """What comes after it is gone from the log: the follower waits for a newer one."""
+def test_ack_before_the_first_index_does_not_end_snapshot_state() -> None:
     leader = settled_leader(1, 2, 3)
     leader.propose(b"x")
     process_ready(leader)
@@ -161,7 +154,6 @@ def test_an_old_snapshot_is_not_enough() -> None:
 
 
 def test_throttled_follower_still_gets_empty_appends() -> None:
-    """If all of a full window was lost, nothing else would ever be sent."""
     leader = machine_of(1, 2, config=replace(CONFIG, max_inflight=1))
     become_leader(leader)
     respond(leader, MessageKind.APP_RESP, index=2)
@@ -175,8 +167,7 @@ def test_throttled_follower_still_gets_empty_appends() -> None:
     assert [(each.kind, each.entries) for each in sent] == [(MessageKind.APP, ())]
 
 
-def test_handing_over_waits_for_the_last_entry() -> None:
-    """A successor without it could not be elected."""
+def test_transfer_waits_until_the_target_is_up_to_date() -> None:
     leader = settled_leader(1, 2, 3)
     leader.propose(b"x")
     process_ready(leader)
@@ -192,8 +183,7 @@ def test_handing_over_waits_for_the_last_entry() -> None:
 @pytest.mark.parametrize(
     "to", [pytest.param(1, id="itself"), pytest.param(9, id="stranger")]
 )
-def test_handing_over_to_nobody_new_changes_nothing(to: int) -> None:
-    """Proposals are still taken."""
+def test_transfer_to_self_or_non_member_is_ignored(to: int) -> None:
     leader = settled_leader(1, 2, 3)
 
     leader.transfer(to)
@@ -201,8 +191,7 @@ def test_handing_over_to_nobody_new_changes_nothing(to: int) -> None:
     leader.propose(b"x")
 
 
-def test_an_heir_was_heard_lately() -> None:
-    """Nothing is proposed while the lead is handed to one that is gone."""
+def test_transferee_must_be_recently_active() -> None:
     leader = settled_leader(1, 2, 3)
     heirs = [leader.status().best_transferee({2, 3})]
 
@@ -218,8 +207,7 @@ def test_an_heir_was_heard_lately() -> None:
     assert leader.status().best_transferee({2}) is None
 
 
-def test_successor_that_is_removed_is_forgotten() -> None:
-    """Or the leader would wait for it."""
+def test_removing_the_transferee_aborts_the_transfer() -> None:
     leader = settled_leader(1, 2, 3)
     remove = Change(kind=ChangeKind.REMOVE_NODE, node=3)
     leader.propose_change(ConfChange(changes=(remove,)))
@@ -232,8 +220,7 @@ def test_successor_that_is_removed_is_forgotten() -> None:
     assert leader.status().transfer_to == 0
 
 
-def test_removed_leader_that_stays_takes_no_proposals() -> None:
-    """Its successor will."""
+def test_removed_leader_drops_proposals() -> None:
     config = replace(CONFIG, step_down_on_removal=False)
     leader = machine_of(1, 2, 3, config=config)
     become_leader(leader)
@@ -250,8 +237,7 @@ def test_removed_leader_that_stays_takes_no_proposals() -> None:
     assert leader.status().role is Role.LEADER
 
 
-def test_smaller_electorate_may_commit_at_once() -> None:
-    """What two of four had not, two of three have."""
+def test_smaller_quorum_commits_at_once() -> None:
     leader = settled_leader(1, 2, 3)
     assert leader.status().commit == 2
     leader.propose(b"x")
@@ -267,7 +253,6 @@ def test_smaller_electorate_may_commit_at_once() -> None:
 
 
 def test_forwarded_proposals_keep_their_order() -> None:
-    """One message may carry several."""
     leader = settled_leader(1, 2, 3)
     entries = (Entry(data=b"a"), Entry(data=b"b"))
 

@@ -1,4 +1,4 @@
-"""The log of one node."""
+"""The in-memory Raft log."""
 
 import pytest
 
@@ -24,8 +24,7 @@ def terms_of(log: Log) -> list[int]:
     return [entry.term for entry in everything]
 
 
-def test_entries_of_the_leader_replace_those_that_differ() -> None:
-    """From the first difference on; what was saved of them counts no more."""
+def test_conflicting_entries_are_overwritten() -> None:
     log = log_of(1, 1, 2, 2)
 
     is_taken = log.maybe_append((1, 2), entries(3, 3, 3, first=3))
@@ -35,8 +34,7 @@ def test_entries_of_the_leader_replace_those_that_differ() -> None:
     assert [entry.index for entry in log.next_unstable_entries()] == [3, 4, 5]
 
 
-def test_old_message_does_not_shorten_the_log() -> None:
-    """It may arrive after a newer one whose entries were acknowledged."""
+def test_stale_append_does_not_truncate() -> None:
     log = log_of(1, 1, 1)
 
     is_taken = log.maybe_append((1, 1), entries(1, first=2))
@@ -49,25 +47,22 @@ def test_old_message_does_not_shorten_the_log() -> None:
 @pytest.mark.parametrize(
     "prev", [pytest.param((2, 2), id="other term"), pytest.param((1, 9), id="gap")]
 )
-def test_entries_that_do_not_fit_are_refused(prev: tuple[int, int]) -> None:
-    """Raft paper, section 5.3: the consistency check."""
+def test_append_without_matching_predecessor_is_rejected(prev: tuple[int, int]) -> None:
     log = log_of(1, 1)
 
     assert not log.maybe_append(prev, entries(2, first=prev[1] + 1))
     assert terms_of(log) == [1, 1]
 
 
-def test_committed_entries_cannot_be_replaced() -> None:
-    """Whoever asks for it has lost its log: going on would lose ours."""
+def test_committed_entries_cannot_be_overwritten() -> None:
     log = log_of(1, 1, 1)
     log.commit_to(2)
 
-    with pytest.raises(AssertionError, match="committed is for ever"):
+    with pytest.raises(AssertionError, match="cannot overwrite committed"):
         log.append(entries(2, first=2))
 
 
-def test_commit_beyond_the_log_means_that_the_log_was_lost() -> None:
-    """The leader counted an acknowledgement that we do not remember."""
+def test_commit_beyond_the_log_fails() -> None:
     with pytest.raises(AssertionError, match="log lost"):
         log_of(1).commit_to(2)
 
@@ -81,17 +76,15 @@ def test_commit_beyond_the_log_means_that_the_log_was_lost() -> None:
         pytest.param(4, 1, True, id="shorter but newer"),
     ],
 )
-def test_up_to_date_is_judged_by_term_then_length(
+def test_up_to_date_compares_term_then_index(
     term: int,
     index: int,
     is_newer: bool,  # noqa: FBT001  # A column of the table.
 ) -> None:
-    """Raft paper, section 5.4.1."""
     assert log_of(1, 2, 3).is_up_to_date(term, index) == is_newer
 
 
-def test_agreement_skips_whole_terms() -> None:
-    """One round trip per term, not per entry (paper, end of section 5.3)."""
+def test_conflict_search_skips_whole_terms() -> None:
     log = log_of(1, 1, 4, 4, 5)
 
     assert log.find_conflict_by_term(5, 3) == (2, 1)
@@ -99,15 +92,13 @@ def test_agreement_skips_whole_terms() -> None:
     assert log.find_conflict_by_term(0, 4) == (0, 0)
 
 
-def test_agreement_below_the_snapshot_is_not_known() -> None:
-    """Nothing can be said about what is gone."""
+def test_conflict_search_below_the_snapshot_returns_term_zero() -> None:
     log = Log(Snapshot(index=5, term=3), [])
 
     assert log.find_conflict_by_term(4, 1) == (4, 0)
 
 
-def test_entries_are_handed_out_for_saving_once() -> None:
-    """Until they are replaced."""
+def test_unstable_entries_are_returned_once() -> None:
     log = log_of(1)
     log.append(entries(1, 1, first=2))
 
@@ -121,8 +112,7 @@ def test_entries_are_handed_out_for_saving_once() -> None:
     ]
 
 
-def test_save_of_a_replaced_entry_does_not_count_for_its_successor() -> None:
-    """The disk still has the old one."""
+def test_write_of_an_overwritten_entry_does_not_make_it_stable() -> None:
     log = log_of()
     log.append(entries(1))
     log.accept_unstable()
@@ -133,8 +123,7 @@ def test_save_of_a_replaced_entry_does_not_count_for_its_successor() -> None:
     assert log.unstable_from == 1
 
 
-def test_nothing_is_applied_while_a_snapshot_arrives() -> None:
-    """It stands for everything before, so it comes first."""
+def test_nothing_is_applied_while_a_snapshot_is_unstable() -> None:
     log = log_of(1, 1)
     log.restore(Snapshot(index=5, term=2))
     log.append(entries(2, first=6))
@@ -150,8 +139,7 @@ def test_nothing_is_applied_while_a_snapshot_arrives() -> None:
     ] == [6]
 
 
-def test_snapshot_that_came_later_is_still_to_be_saved() -> None:
-    """The save of the first says nothing about the second."""
+def test_newer_snapshot_stays_unstable() -> None:
     log = log_of()
     log.restore(Snapshot(index=5, term=2))
     log.accept_unstable()
@@ -163,8 +151,7 @@ def test_snapshot_that_came_later_is_still_to_be_saved() -> None:
     assert not log.is_snapshot_in_progress
 
 
-def test_compaction_keeps_what_is_not_applied() -> None:
-    """However little is to be kept."""
+def test_compaction_keeps_unapplied_entries() -> None:
     log = log_of(1, 1, 1, 1)
     log.commit_to(4)
     log.applied_to(3)
@@ -176,8 +163,7 @@ def test_compaction_keeps_what_is_not_applied() -> None:
     assert log.term_at(2) is None
 
 
-def test_unapplied_change_is_seen() -> None:
-    """Until it is applied nobody knows whose votes count."""
+def test_unapplied_conf_change_is_detected() -> None:
     change = Entry(term=1, index=2, kind=EntryKind.CONF_CHANGE_V2)
     log = Log(Snapshot(), [*entries(1), change])
     log.commit_to(2)
@@ -189,8 +175,7 @@ def test_unapplied_change_is_seen() -> None:
     assert not log.has_unapplied_change()
 
 
-def test_cut_gives_at_least_one_entry() -> None:
-    """Or an entry larger than the limit would stop everything."""
+def test_limit_size_returns_at_least_one_entry() -> None:
     several = [Entry(term=1, index=index, data=b"x" * 10) for index in range(1, 4)]
 
     assert len(limit_size(several, 1)) == 1

@@ -1,4 +1,4 @@
-"""The contract of the door; the behaviour of groups is in the golden scenarios."""
+"""The `RaftMachine` interface; group behavior is in `tests/golden/raft`."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -23,8 +23,7 @@ from tests.unit.raft.machines import (
 )
 
 
-def test_lone_voter_leads_and_commits_by_itself() -> None:
-    """But only after its own disk has what it decides on."""
+def test_single_voter_leads_and_commits_after_its_writes() -> None:
     machine = machine_of(1)
     machine.campaign()
 
@@ -44,8 +43,7 @@ def test_lone_voter_leads_and_commits_by_itself() -> None:
     ("casts", "ticks"),
     [pytest.param(0, 10, id="shortest"), pytest.param(9, 19, id="longest")],
 )
-def test_follower_rises_when_its_dice_say(casts: int, ticks: int) -> None:
-    """Between one and two election timeouts (paper, section 5.2)."""
+def test_follower_campaigns_at_its_random_timeout(casts: int, ticks: int) -> None:
     machine = machine_of(1, 2, 3, casts=casts)
 
     for _ in range(ticks - 1):
@@ -57,8 +55,7 @@ def test_follower_rises_when_its_dice_say(casts: int, ticks: int) -> None:
     assert machine.status().role is Role.CANDIDATE
 
 
-def test_vote_is_sent_only_after_the_ready_that_saves_it() -> None:
-    """It is in the same Ready as the hard state, whose rule is: save, then send."""
+def test_vote_response_is_in_the_ready_that_saves_the_vote() -> None:
     machine = machine_of(1, 2, 3)
     request = Message(
         kind=MessageKind.VOTE, sender=2, to=1, term=4, log_term=1, index=1
@@ -72,8 +69,7 @@ def test_vote_is_sent_only_after_the_ready_that_saves_it() -> None:
     assert kinds(ready) == [MessageKind.VOTE_RESP]
 
 
-def test_each_term_has_one_vote() -> None:
-    """Paper, section 5.2."""
+def test_one_vote_per_term() -> None:
     machine = machine_of(1, 2, 3)
     for candidate in (2, 3):
         request = Message(
@@ -86,8 +82,7 @@ def test_each_term_has_one_vote() -> None:
     assert [(each.to, each.reject) for each in answers] == [(2, False), (3, True)]
 
 
-def test_voters_of_a_live_leader_ignore_others_unless_it_hands_over() -> None:
-    """Its lease (thesis, section 4.2.3)."""
+def test_leader_lease_blocks_votes_except_for_a_transfer() -> None:
     machine = machine_of(1, 2, 3)
     machine.step(Message(kind=MessageKind.HEARTBEAT, sender=2, to=1, term=4))
     process_ready(machine)
@@ -109,8 +104,7 @@ def test_voters_of_a_live_leader_ignore_others_unless_it_hands_over() -> None:
     assert machine.status().vote == 3
 
 
-def test_advance_belongs_to_the_latest_ready() -> None:
-    """Saving something else proves nothing."""
+def test_advance_requires_the_latest_ready() -> None:
     machine = machine_of(1)
     machine.campaign()
     machine.ready()
@@ -121,8 +115,7 @@ def test_advance_belongs_to_the_latest_ready() -> None:
         machine.ready()
 
 
-def test_what_comes_while_saving_is_in_the_next_ready() -> None:
-    """A save takes time; the group goes on meanwhile."""
+def test_work_during_a_write_is_in_the_next_ready() -> None:
     machine = machine_of(1, 2, 3)
     become_leader(machine)
     machine.propose(b"one")
@@ -136,8 +129,7 @@ def test_what_comes_while_saving_is_in_the_next_ready() -> None:
     assert [entry.data for entry in following.entries] == [b"two"]
 
 
-def test_entry_of_one_disk_is_not_committed_before_it_is_saved() -> None:
-    """The leader's own copy counts only then."""
+def test_leaders_own_entry_counts_only_after_its_write() -> None:
     machine = machine_of(1, 2, 3)
     become_leader(machine)
     machine.propose(b"one")
@@ -152,7 +144,6 @@ def test_entry_of_one_disk_is_not_committed_before_it_is_saved() -> None:
 
 
 def test_proposal_without_a_leader_is_dropped() -> None:
-    """Nobody would ever put it in the log."""
     machine = machine_of(1, 2, 3)
 
     with pytest.raises(ProposalDroppedError, match="no leader"):
@@ -160,7 +151,6 @@ def test_proposal_without_a_leader_is_dropped() -> None:
 
 
 def test_follower_forwards_proposals_and_reads() -> None:
-    """Under its own name, so that the answer comes back."""
     machine = machine_of(1, 2, 3)
     machine.step(Message(kind=MessageKind.HEARTBEAT, sender=2, to=1, term=4))
     process_ready(machine)
@@ -175,17 +165,15 @@ def test_follower_forwards_proposals_and_reads() -> None:
     ]
 
 
-def test_follower_that_may_not_forward_says_who_leads() -> None:
-    """So that the caller can go there."""
+def test_follower_without_forwarding_names_the_leader() -> None:
     machine = machine_of(1, 2, 3, config=replace(CONFIG, forward_proposals=False))
     machine.step(Message(kind=MessageKind.HEARTBEAT, sender=2, to=1, term=4))
 
-    with pytest.raises(ProposalDroppedError, match="that is 2"):
+    with pytest.raises(ProposalDroppedError, match="the leader is 2"):
         machine.propose(b"x")
 
 
-def test_leader_refuses_what_it_could_not_hold() -> None:
-    """Until something is applied; an empty record always fits."""
+def test_leader_limits_uncommitted_bytes() -> None:
     machine = machine_of(1, 2, 3, config=replace(CONFIG, max_uncommitted_bytes=10))
     become_leader(machine)
     machine.propose(b"x" * 20)
@@ -200,8 +188,7 @@ def test_leader_refuses_what_it_could_not_hold() -> None:
     machine.propose(b"y")
 
 
-def test_second_change_while_one_is_pending_becomes_empty() -> None:
-    """One at a time, or majorities might not overlap."""
+def test_second_pending_conf_change_becomes_a_no_op() -> None:
     machine = machine_of(1, 2, 3)
     become_leader(machine)
     respond(machine, MessageKind.APP_RESP, index=2)
@@ -219,8 +206,7 @@ def test_second_change_while_one_is_pending_becomes_empty() -> None:
     assert entries[1].data == b""
 
 
-def test_unreadable_change_from_another_node_becomes_empty() -> None:
-    """A leader must not fall over what a newer version proposes."""
+def test_malformed_conf_change_becomes_a_no_op() -> None:
     machine = machine_of(1)
     become_leader(machine)
     strange = Entry(kind=EntryKind.CONF_CHANGE_V2, data=b"\xff\xff\xff\xff")
@@ -230,8 +216,7 @@ def test_unreadable_change_from_another_node_becomes_empty() -> None:
     assert machine.ready().entries[0].kind is EntryKind.NORMAL
 
 
-def test_change_that_cannot_follow_leaves_the_electorate() -> None:
-    """The caller learns why; all nodes do the same."""
+def test_invalid_conf_change_keeps_the_configuration() -> None:
     machine = machine_of(1)
     remove = ConfChange(changes=(Change(kind=ChangeKind.REMOVE_NODE, node=1),))
 
@@ -259,18 +244,18 @@ def test_change_that_cannot_follow_leaves_the_electorate() -> None:
         ),
     ],
 )
-def test_message_without_effect_says_why(message: Message, refusal: DropReason) -> None:
-    """And is otherwise ignored: the network is full of those."""
+def test_ignored_message_returns_a_drop_reason(
+    message: Message, refusal: DropReason
+) -> None:
     assert machine_of(1, 2, 3).step(message) is refusal
 
 
-def test_leader_that_is_not_heard_gives_up_handing_over() -> None:
-    """After an election timeout it takes proposals again."""
+def test_transfer_is_aborted_after_an_election_timeout() -> None:
     machine = machine_of(1, 2, 3, config=replace(CONFIG, check_quorum=False))
     become_leader(machine)
     machine.transfer(2)
 
-    with pytest.raises(ProposalDroppedError, match="handed to 2"):
+    with pytest.raises(ProposalDroppedError, match="transferred to 2"):
         machine.propose(b"x")
     for _ in range(ELECTION_TICKS):
         machine.tick()
@@ -278,8 +263,7 @@ def test_leader_that_is_not_heard_gives_up_handing_over() -> None:
     machine.propose(b"x")
 
 
-def test_leader_steps_down_when_nobody_answers() -> None:
-    """Check-quorum: those who cannot reach us may have another leader by now."""
+def test_leader_steps_down_without_an_active_quorum() -> None:
     machine = machine_of(1, 2, 3)
     become_leader(machine)
 
@@ -289,8 +273,7 @@ def test_leader_steps_down_when_nobody_answers() -> None:
     assert machine.ready().soft_state == SoftState(leader=0, role=Role.FOLLOWER)
 
 
-def test_snapshot_names_the_electorate_of_its_index() -> None:
-    """Even when later changes are applied already."""
+def test_snapshot_has_the_configuration_of_its_index() -> None:
     machine = machine_of(1)
     become_leader(machine)
     machine.propose(b"x")
@@ -306,8 +289,7 @@ def test_snapshot_names_the_electorate_of_its_index() -> None:
     assert new.conf_state == ConfState(voters=(1,), learners=(2,))
 
 
-def test_compaction_keeps_a_tail_for_those_slightly_behind() -> None:
-    """They get entries, not a snapshot."""
+def test_compaction_keeps_the_requested_tail() -> None:
     machine = machine_of(1)
     become_leader(machine)
     for _ in range(5):
@@ -325,14 +307,12 @@ def test_compaction_keeps_a_tail_for_those_slightly_behind() -> None:
 @pytest.mark.parametrize(
     "index", [pytest.param(0, id="old"), pytest.param(9, id="new")]
 )
-def test_snapshot_of_what_is_not_applied_is_refused(index: int) -> None:
-    """Nobody can know that state."""
+def test_snapshot_outside_the_applied_range_is_refused(index: int) -> None:
     with pytest.raises(ValueError, match="must be in"):
         machine_of(1).compact(index, b"", keep_tail=0)
 
 
-def test_member_newer_than_the_snapshot_makes_the_leader_want_a_new_one() -> None:
-    """The old one does not name it: it would refuse it for ever."""
+def test_member_missing_from_the_snapshot_triggers_a_new_one() -> None:
     machine = machine_of(1)
     become_leader(machine)
     machine.compact(2, b"", keep_tail=0)
@@ -350,8 +330,7 @@ def test_member_newer_than_the_snapshot_makes_the_leader_want_a_new_one() -> Non
     assert is_wanted
 
 
-def test_wanted_snapshot_is_sent_with_the_next_sign_of_life() -> None:
-    """The heartbeat's answer tries again."""
+def test_new_snapshot_is_sent_on_the_next_heartbeat_response() -> None:
     machine = machine_of(1)
     become_leader(machine)
     machine.compact(2, b"", keep_tail=0)
@@ -373,14 +352,12 @@ def test_wanted_snapshot_is_sent_with_the_next_sign_of_life() -> None:
     ]
 
 
-def test_read_needs_a_name() -> None:
-    """Its proof comes back under that name."""
-    with pytest.raises(ValueError, match="needs a name"):
+def test_read_index_requires_a_context() -> None:
+    with pytest.raises(ValueError, match="non-empty context"):
         machine_of(1).read_index(b"")
 
 
-def test_lone_voter_reads_at_once() -> None:
-    """It is its own majority."""
+def test_single_voter_reads_at_once() -> None:
     machine = machine_of(1)
     become_leader(machine)
 
@@ -404,21 +381,17 @@ def test_lone_voter_reads_at_once() -> None:
         ),
         pytest.param(
             lambda: replace(CONFIG, read_only_lease=True, check_quorum=False),
-            "it is the lease",
+            "requires check_quorum",
             id="no lease",
         ),
     ],
 )
-def test_settings_that_cannot_work_are_refused(
-    make: Callable[[], RaftConfig], why: str
-) -> None:
-    """At the start, not in the night."""
+def test_invalid_config_is_refused(make: Callable[[], RaftConfig], why: str) -> None:
     with pytest.raises(ValueError, match=why):
         make()
 
 
-def test_quiet_ticks_lead_to_nothing_and_the_next_one_does() -> None:
-    """So nobody need be woken for them."""
+def test_quiet_ticks_have_no_effect() -> None:
     follower, leader = machine_of(1, 2, casts=4), machine_of(1)
     become_leader(leader)
 

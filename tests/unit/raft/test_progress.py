@@ -1,4 +1,4 @@
-"""What a leader knows of one follower."""
+"""Replication progress and flow control for one follower."""
 
 import pytest
 
@@ -12,8 +12,7 @@ def replicating(window: int = 2) -> Progress:
     return progress
 
 
-def test_full_window_pauses_the_stream() -> None:
-    """A slow follower does not fill the network with entries."""
+def test_full_window_pauses_replication() -> None:
     progress = replicating(window=2)
 
     progress.sent_entries(1, 10)
@@ -25,8 +24,7 @@ def test_full_window_pauses_the_stream() -> None:
     assert progress.next == 10
 
 
-def test_acknowledgement_opens_the_window() -> None:
-    """For the messages it covers, and no others."""
+def test_acknowledgement_frees_the_window() -> None:
     progress = replicating(window=2)
     progress.sent_entries(1, 10)
     progress.sent_entries(1, 10)
@@ -39,8 +37,7 @@ def test_acknowledgement_opens_the_window() -> None:
     assert len(progress.inflights) == 1
 
 
-def test_window_may_be_limited_in_bytes() -> None:
-    """The message that crosses the limit is the last."""
+def test_window_can_be_limited_in_bytes() -> None:
     inflights = Inflights(10, 15)
 
     inflights.add(1, 10)
@@ -51,8 +48,7 @@ def test_window_may_be_limited_in_bytes() -> None:
     assert inflights.is_full
 
 
-def test_probe_waits_for_its_answer() -> None:
-    """One message at a time, until the logs are known to agree."""
+def test_probe_waits_for_its_response() -> None:
     progress = Progress(next=6, inflights=Inflights(9))
 
     progress.sent_entries(1, 10)
@@ -62,7 +58,6 @@ def test_probe_waits_for_its_answer() -> None:
 
 
 def test_rejected_probe_goes_back_to_the_hint() -> None:
-    """And may be sent again at once."""
     progress = Progress(next=9, match=2, inflights=Inflights(9))
     progress.sent_entries(1, 10)
 
@@ -73,8 +68,7 @@ def test_rejected_probe_goes_back_to_the_hint() -> None:
     assert not progress.is_paused
 
 
-def test_rejection_never_goes_behind_what_was_acknowledged() -> None:
-    """A hint may come from before the acknowledgement."""
+def test_rejection_never_goes_below_match() -> None:
     progress = Progress(next=9, match=6, inflights=Inflights(9))
 
     progress.maybe_decrement(rejected=8, hint=1)
@@ -83,7 +77,6 @@ def test_rejection_never_goes_behind_what_was_acknowledged() -> None:
 
 
 def test_stale_rejection_is_ignored() -> None:
-    """An answer to an older probe, or to entries acknowledged since."""
     probing = Progress(next=9, match=2, inflights=Inflights(9))
     streaming = replicating()
 
@@ -91,8 +84,7 @@ def test_stale_rejection_is_ignored() -> None:
     assert not streaming.maybe_decrement(rejected=5, hint=3)
 
 
-def test_probe_after_a_snapshot_begins_behind_it() -> None:
-    """It is assumed to have arrived."""
+def test_probe_after_a_snapshot_starts_behind_it() -> None:
     progress = Progress(next=2, match=1, inflights=Inflights(9))
     progress.become_snapshot(20)
 
@@ -102,8 +94,7 @@ def test_probe_after_a_snapshot_begins_behind_it() -> None:
     assert progress.state is ProgressState.PROBE
 
 
-def test_nothing_is_appended_behind_a_snapshot_on_its_way() -> None:
-    """The follower could not take it: its log does not reach so far."""
+def test_no_append_while_a_snapshot_is_pending() -> None:
     progress = Progress(next=2, match=1, inflights=Inflights(9))
     progress.become_snapshot(20)
 
@@ -112,8 +103,7 @@ def test_nothing_is_appended_behind_a_snapshot_on_its_way() -> None:
         progress.sent_entries(1, 10)
 
 
-def test_commit_is_told_only_where_it_helps() -> None:
-    """Not twice, and not beyond what the follower has been sent."""
+def test_commit_is_sent_only_if_the_follower_can_use_it() -> None:
     progress = replicating()
     progress.sent_commit = 3
 

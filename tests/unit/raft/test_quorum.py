@@ -1,4 +1,4 @@
-"""Majorities: the table a reader would try first; the laws are in tests/laws."""
+"""Examples of quorum arithmetic; the property tests are in `tests/laws`."""
 
 from collections.abc import Mapping
 
@@ -18,15 +18,13 @@ from clusterd.raft.quorum import VoteResult
         pytest.param({1: 9, 2: 5, 4: 9}, 5, id="who does not vote does not count"),
     ],
 )
-def test_committed_is_the_index_two_of_three_have(
+def test_commit_index_is_the_majority_index(
     acked: Mapping[int, int], committed: int
 ) -> None:
-    """Raft paper, section 5.3."""
     assert quorum.majority_committed({1, 2, 3}, acked) == committed
 
 
-def test_nothing_is_committed_that_only_one_side_of_a_joint_electorate_has() -> None:
-    """Raft thesis, section 4.3: both majorities are needed."""
+def test_joint_commit_needs_both_majorities() -> None:
     acked = {1: 9, 2: 9, 3: 9}
 
     committed = quorum.joint_committed({1, 2, 3}, {3, 4, 5}, acked)
@@ -34,15 +32,13 @@ def test_nothing_is_committed_that_only_one_side_of_a_joint_electorate_has() -> 
     assert committed == 0
 
 
-def test_an_empty_side_never_decides() -> None:
-    """So that an electorate that is not joint needs no special case."""
+def test_empty_voter_set_never_decides() -> None:
     assert quorum.joint_committed({1}, (), {1: 4}) == 4
     assert quorum.joint_vote({1}, (), {1: False}) is VoteResult.LOST
     assert quorum.majority_vote((), {}) is VoteResult.WON
 
 
-def test_half_of_an_even_electorate_is_no_majority() -> None:
-    """Or two halves could elect two leaders."""
+def test_half_of_the_voters_is_no_majority() -> None:
     votes = {1: True, 2: True}
 
     assert quorum.majority_vote({1, 2, 3, 4}, votes) is VoteResult.PENDING

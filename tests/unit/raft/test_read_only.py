@@ -1,4 +1,4 @@
-"""Reads that wait for a proof of leadership."""
+"""The queue of pending ReadIndex requests."""
 
 from clusterd.raft.read_only import PendingRead, ReadQueue
 
@@ -11,8 +11,7 @@ def queue_of(*names: bytes) -> ReadQueue:
     return queue
 
 
-def test_proof_of_a_read_proves_all_before_it() -> None:
-    """They were asked earlier, so they may see as much."""
+def test_confirmed_read_releases_earlier_ones() -> None:
     queue = queue_of(b"a", b"b", b"c")
 
     released = queue.release(b"b")
@@ -21,16 +20,14 @@ def test_proof_of_a_read_proves_all_before_it() -> None:
     assert queue.last_context == b"c"
 
 
-def test_unknown_read_releases_nothing() -> None:
-    """A late answer of a round that is over."""
+def test_unknown_context_releases_nothing() -> None:
     queue = queue_of(b"a")
 
     assert queue.release(b"z") == []
     assert queue.acknowledge(1, b"z") == {}
 
 
-def test_asking_again_keeps_the_first_index() -> None:
-    """The read is the same; its round is under way."""
+def test_duplicate_read_keeps_the_first_index() -> None:
     queue = queue_of(b"a")
 
     queue.add(PendingRead(reader=1, context=b"a", index=9))
@@ -38,6 +35,5 @@ def test_asking_again_keeps_the_first_index() -> None:
     assert [read.index for read in queue.release(b"a")] == [0]
 
 
-def test_empty_queue_has_no_name() -> None:
-    """Heartbeats then carry nothing."""
+def test_empty_queue_has_no_context() -> None:
     assert ReadQueue().last_context == b""

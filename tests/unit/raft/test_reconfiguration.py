@@ -1,4 +1,4 @@
-"""How an electorate changes; more cases are in the golden scenarios."""
+"""Configuration changes; more cases are in `tests/golden/raft`."""
 
 import pytest
 
@@ -10,12 +10,12 @@ from clusterd.raft.reconfiguration import InvalidConfChangeError, TrackerConfig
 
 
 def newcomer(is_learner: bool) -> Progress:  # noqa: FBT001  # A Newcomer.
-    """Track somebody new."""
+    """Return the progress of a new member."""
     return Progress(next=1, inflights=Inflights(1), is_learner=is_learner)
 
 
 def electorate(state: ConfState) -> TrackerConfig:
-    """Return an electorate as a snapshot names it."""
+    """Return the configuration restored from a snapshot's `ConfState`."""
     return reconfiguration.restore(state, newcomer)
 
 
@@ -34,8 +34,7 @@ def remove(node: int) -> Change:
     return Change(kind=ChangeKind.REMOVE_NODE, node=node)
 
 
-def test_demoted_voter_waits_until_the_joint_electorate_ends() -> None:
-    """In between it still votes on the old side."""
+def test_demoted_voter_becomes_learner_after_the_joint_configuration() -> None:
     before = electorate(ConfState(voters=(1, 2)))
     wanted = ConfChange(changes=(demote(1), add(3)))
 
@@ -50,8 +49,7 @@ def test_demoted_voter_waits_until_the_joint_electorate_ends() -> None:
     assert after.progress[1].is_learner
 
 
-def test_removed_voter_is_fed_until_the_joint_electorate_ends() -> None:
-    """Its acknowledgement is still needed."""
+def test_removed_voter_is_tracked_until_the_joint_configuration_ends() -> None:
     before = electorate(ConfState(voters=(1, 2)))
     wanted = ConfChange(changes=(remove(1),), transition=Transition.JOINT_EXPLICIT)
 
@@ -95,16 +93,14 @@ def test_removed_voter_is_fed_until_the_joint_electorate_ends() -> None:
         ),
     ],
 )
-def test_change_that_cannot_follow_is_refused(
+def test_invalid_change_is_refused(
     state: ConfState, wanted: ConfChange, why: str
 ) -> None:
-    """On all nodes alike, for it is in all their logs."""
     with pytest.raises(InvalidConfChangeError, match=why):
         reconfiguration.change(electorate(state), wanted, newcomer)
 
 
-def test_refused_change_leaves_no_trace() -> None:
-    """Although it was carried out halfway."""
+def test_refused_change_modifies_nothing() -> None:
     before = electorate(ConfState(voters=(1, 2), learners=(3,)))
     wanted = ConfChange(changes=(add(3), remove(1), remove(2), demote(3)))
 
@@ -115,8 +111,7 @@ def test_refused_change_leaves_no_trace() -> None:
     assert set(before.progress) == {1, 2, 3}
 
 
-def test_change_called_off_has_no_effect() -> None:
-    """A node of 0 stands for it."""
+def test_change_of_node_zero_has_no_effect() -> None:
     before = electorate(ConfState(voters=(1,)))
 
     after = reconfiguration.simple(before, (add(0),), newcomer)

@@ -1,4 +1,4 @@
-"""What a node finds on its disk."""
+"""Restoring a Raft node from its saved state."""
 
 import pytest
 
@@ -48,14 +48,12 @@ def change_entry(index: int, *changes: Change) -> Entry:
         ),
     ],
 )
-def test_disk_that_lost_something_is_refused(restored: Restored, why: str) -> None:
-    """A node that forgot what it acknowledged could undo a commit."""
+def test_inconsistent_saved_log_is_refused(restored: Restored, why: str) -> None:
     with pytest.raises(CorruptLogError, match=why):
         restore_log(restored)
 
 
-def test_applied_changes_are_known_and_not_handed_out_again() -> None:
-    """The application has them already; the machine needs them to count votes."""
+def test_applied_conf_changes_are_restored_but_not_redelivered() -> None:
     add = change_entry(2, Change(kind=ChangeKind.ADD_NODE, node=4))
     refused = change_entry(3)  # The end of a joint electorate, but there is none.
     restored = Restored(
@@ -71,15 +69,13 @@ def test_applied_changes_are_known_and_not_handed_out_again() -> None:
     assert machine.ready().committed_entries == (entry(4),)
 
 
-def test_commit_index_may_lag_behind_the_snapshot() -> None:
-    """It need not be on disk when a message goes out."""
+def test_saved_commit_may_lag_behind_the_snapshot() -> None:
     log = restore_log(Restored(snapshot=BORN, hard_state=HardState(term=1)))
 
     assert log.committed == 1
 
 
-def test_restart_changes_nothing_that_must_be_saved() -> None:
-    """So a machine that just started has nothing to do."""
+def test_restored_machine_has_no_ready() -> None:
     restored = Restored(snapshot=BORN, hard_state=HardState(term=3, vote=2, commit=1))
 
     machine = RaftMachine(CONFIG, restored, lambda _: 0)

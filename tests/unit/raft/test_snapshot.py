@@ -1,4 +1,4 @@
-"""Which electorate a snapshot names."""
+"""`ConfHistory`: the configuration at each log index."""
 
 from clusterd.raft.entry import ConfState
 from clusterd.raft.snapshot import ConfHistory
@@ -16,8 +16,7 @@ def history() -> ConfHistory:
     return states
 
 
-def test_electorate_holds_from_its_change_to_the_next() -> None:
-    """The change itself included."""
+def test_configuration_applies_until_the_next_change() -> None:
     states = history()
 
     assert [states.at(index) for index in (1, 4, 5, 8, 9, 99)] == [
@@ -30,8 +29,7 @@ def test_electorate_holds_from_its_change_to_the_next() -> None:
     ]
 
 
-def test_forgetting_keeps_what_is_still_asked_for() -> None:
-    """The electorate at the index itself."""
+def test_forget_before_keeps_the_configuration_at_that_index() -> None:
     states = history()
 
     states.forget_before(7)

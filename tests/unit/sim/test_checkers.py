@@ -1,4 +1,4 @@
-"""Each judge, with a crime made by hand."""
+"""Each invariant checker detects a constructed violation."""
 
 import pytest
 
@@ -33,8 +33,7 @@ def says(kind: MessageKind, term: int) -> SendRaft:
     return SendRaft(to=N2, message=Message(kind=kind, term=term))
 
 
-def test_two_leaders_of_one_term_are_a_crime() -> None:
-    """Of two terms they are not; and a vote is no leader's word."""
+def test_two_leaders_in_one_term_are_detected() -> None:
     checker = OneLeader()
     checker.sent(N1, says(MessageKind.APP, 4))
     checker.sent(N2, says(MessageKind.HEARTBEAT, 5))
@@ -44,8 +43,7 @@ def test_two_leaders_of_one_term_are_a_crime() -> None:
         checker.sent(N2, says(MessageKind.HEARTBEAT, 4))
 
 
-def test_an_entry_applied_with_two_contents_is_a_crime() -> None:
-    """By whomever, whenever."""
+def test_different_entries_at_one_index_are_detected() -> None:
     checker = CommittedStays()
 
     first = checker.applied(N1, Entry(term=1, index=7, data=b"a"))
@@ -56,8 +54,7 @@ def test_an_entry_applied_with_two_contents_is_a_crime() -> None:
         checker.applied(N2, Entry(term=2, index=7, data=b"b"))
 
 
-def test_replicas_that_differ_after_one_entry_are_a_crime() -> None:
-    """Applying must not look at anything but the log."""
+def test_diverging_replicas_are_detected() -> None:
     checker = CommittedStays()
     checker.reached(N1, Replicated(index=40))
     checker.reached(N2, Replicated(index=40))
@@ -66,8 +63,7 @@ def test_replicas_that_differ_after_one_entry_are_a_crime() -> None:
         checker.reached(N2, Replicated(index=40, cluster="other"))
 
 
-def test_two_copies_of_something_exclusive_are_a_crime() -> None:
-    """At any moment; of anything else they are not."""
+def test_two_instances_of_an_exclusive_resource_are_detected() -> None:
     truth = GroundTruth()
     truth.watch(AtMostOne(truth, EXCLUSIVE, Exemptions(truth, EXCLUSIVE)).appeared)
     for node in (N1, N2):
@@ -82,8 +78,7 @@ def test_two_copies_of_something_exclusive_are_a_crime() -> None:
         truth.appear(VIP, N1)
 
 
-def test_what_a_frozen_node_has_is_excused_until_it_goes_on() -> None:
-    """For its class alone, and then it is looked at again."""
+def test_exempt_node_is_rechecked_afterwards() -> None:
     truth = GroundTruth()
     exemptions = Exemptions(truth, EXCLUSIVE)
     checker = AtMostOne(truth, EXCLUSIVE, exemptions)
@@ -99,8 +94,7 @@ def test_what_a_frozen_node_has_is_excused_until_it_goes_on() -> None:
         checker.recheck_node(N1)
 
 
-def test_an_excuse_of_one_class_is_none_for_another() -> None:
-    """The kernel takes an address also from a guard that stands still."""
+def test_exemption_covers_only_its_class() -> None:
     truth = GroundTruth()
     exemptions = Exemptions(truth, EXCLUSIVE)
     truth.watch(AtMostOne(truth, EXCLUSIVE, exemptions).appeared)
@@ -111,8 +105,7 @@ def test_an_excuse_of_one_class_is_none_for_another() -> None:
         truth.appear(VIP, N2)
 
 
-def test_a_machine_that_stands_still_is_judged_when_it_goes_on() -> None:
-    """Meanwhile nobody can see what it has."""
+def test_paused_machine_is_checked_when_it_resumes() -> None:
     truth = GroundTruth()
     truth.watch(AtMostOne(truth, EXCLUSIVE, Exemptions(truth, EXCLUSIVE)).appeared)
     truth.appear(VIP, N1)
@@ -137,8 +130,7 @@ def stopped(node: NodeName, code: ExitCode = ExitCode.SUCCESS) -> Record:
     return Record(results=(result,))
 
 
-def test_coming_up_elsewhere_without_proof_is_a_crime() -> None:
-    """Even if it happens to be gone where it was."""
+def test_start_elsewhere_without_proof_is_detected() -> None:
     checker = ProofBeforeStart(EXCLUSIVE, Exemptions(GroundTruth(), EXCLUSIVE))
     checker.appeared(VIP, N1, 3)
     checker.committed(stopped(N1, ExitCode.GENERIC_ERROR))
@@ -158,10 +150,9 @@ def test_coming_up_elsewhere_without_proof_is_a_crime() -> None:
     ],
     ids=["stopped", "released", "cleared"],
 )
-def test_with_proof_it_may_come_up_elsewhere(
+def test_start_elsewhere_with_proof_passes(
     proof: Record | Release | Clear,
 ) -> None:
-    """Stopped there, or the session is over, or the class of the resource is."""
     checker = ProofBeforeStart(EXCLUSIVE, Exemptions(GroundTruth(), EXCLUSIVE))
     checker.appeared(VIP, N1, 3)
 
@@ -170,8 +161,7 @@ def test_with_proof_it_may_come_up_elsewhere(
     checker.appeared(VIP, N2, 1)
 
 
-def test_an_answer_repeated_later_proves_nothing_new() -> None:
-    """It was about the time before the address came up again."""
+def test_repeated_result_is_no_new_proof() -> None:
     checker = ProofBeforeStart(EXCLUSIVE, Exemptions(GroundTruth(), EXCLUSIVE))
     checker.appeared(VIP, N1, 3)
     checker.committed(stopped(N1))
@@ -182,8 +172,7 @@ def test_an_answer_repeated_later_proves_nothing_new() -> None:
         checker.appeared(VIP, N2, 1)
 
 
-def test_promising_what_nobody_has_applied_is_a_crime() -> None:
-    """A refusal promises nothing."""
+def test_acknowledgement_of_an_unapplied_entry_is_detected() -> None:
     checker = Acknowledged(CommittedStays())
     checker.answered(N1, ClearHold(), Refused(why=Refusal.NO_QUORUM, text=""))
 

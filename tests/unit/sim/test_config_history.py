@@ -1,4 +1,4 @@
-"""Changes of the configuration, judged as one register."""
+"""The linearizability check of configuration changes."""
 
 import pytest
 
@@ -20,8 +20,7 @@ def conflict(version: int) -> Refused:
     return Refused(why=Refusal.CONFLICT, text=text)
 
 
-def test_changes_that_build_on_each_other_are_right() -> None:
-    """And the one that came too late was told so."""
+def test_consistent_history_passes() -> None:
     register = ConfigHistory()
     register.called(1, configure(None), 0.0)
     register.answered(1, Accepted(index=9, detail=1), 1.0)
@@ -33,8 +32,7 @@ def test_changes_that_build_on_each_other_are_right() -> None:
     register.check()
 
 
-def test_one_version_written_twice_is_a_crime() -> None:
-    """One of the two changes is lost, and nobody was told."""
+def test_version_written_twice_is_detected() -> None:
     register = ConfigHistory()
     for correlation_id in (1, 2):
         register.called(correlation_id, configure(None), float(correlation_id))
@@ -48,8 +46,7 @@ def test_one_version_written_twice_is_a_crime() -> None:
         register.check()
 
 
-def test_what_nobody_answered_explains_a_gap() -> None:
-    """It may have been done all the same."""
+def test_unanswered_change_explains_a_version_gap() -> None:
     register = ConfigHistory()
     register.called(1, configure(None), 0.0)
     register.called(2, configure(None), 1.0)
@@ -58,8 +55,7 @@ def test_what_nobody_answered_explains_a_gap() -> None:
     register.check()
 
 
-def test_a_conflict_with_a_version_that_never_was_is_a_crime() -> None:
-    """The answer must be true."""
+def test_conflict_with_a_nonexistent_version_is_detected() -> None:
     register = ConfigHistory()
     register.called(1, configure(1), 0.0)
     register.answered(1, conflict(4), 1.0)

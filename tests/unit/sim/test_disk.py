@@ -1,4 +1,4 @@
-"""What was synced stays; everything else goes with the power."""
+"""The simulated disk: group commit, crashes and defects."""
 
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
@@ -28,8 +28,7 @@ class Bench:
         return [(each.term, each.index) for each in self.disk.restored().entries]
 
 
-def test_a_save_is_durable_when_it_is_answered() -> None:
-    """Not before."""
+def test_write_is_durable_when_acknowledged() -> None:
     bench = Bench()
     bench.save(1, 1, 2)
     before = bench.names()
@@ -41,8 +40,7 @@ def test_a_save_is_durable_when_it_is_answered() -> None:
     assert bench.names() == [(1, 1), (1, 2)]
 
 
-def test_what_waits_is_synced_together_and_in_order() -> None:
-    """Group commit, as the log writer does it."""
+def test_queued_writes_complete_in_order() -> None:
     bench = Bench()
     for correlation_id in (1, 2, 3):
         bench.save(correlation_id, correlation_id)
@@ -52,8 +50,7 @@ def test_what_waits_is_synced_together_and_in_order() -> None:
     assert bench.saved == [1, 2, 3]
 
 
-def test_a_crash_loses_what_waited() -> None:
-    """What was under way may have made it: both are seen over the seeds."""
+def test_crash_loses_queued_writes() -> None:
     ends = set()
     for seed in range(20):
         bench = Bench(seed)
@@ -69,8 +66,7 @@ def test_a_crash_loses_what_waited() -> None:
     assert ends == {(), ((1, 1),)}
 
 
-def test_entries_replace_what_stood_there() -> None:
-    """A new leader's log wins from its first entry on."""
+def test_entries_overwrite_the_tail() -> None:
     bench = Bench()
     bench.save(1, 1, 2, 3)
     bench.save(2, 2, term=5)
@@ -81,8 +77,7 @@ def test_entries_replace_what_stood_there() -> None:
     assert bench.disk.restored().hard_state.term == 5
 
 
-def test_a_leaders_snapshot_stands_for_the_whole_log() -> None:
-    """What was beyond it contradicted it."""
+def test_leaders_snapshot_replaces_the_log() -> None:
     bench = Bench()
     bench.save(1, 1, 2, 3)
     snapshot = Snapshot(index=2, term=4, conf_state=ConfState(voters=(1,)))
@@ -94,8 +89,7 @@ def test_a_leaders_snapshot_stands_for_the_whole_log() -> None:
     assert bench.disk.restored().snapshot == snapshot
 
 
-def test_an_own_snapshot_keeps_the_tail() -> None:
-    """Slow followers read it; a restart begins behind the snapshot."""
+def test_own_snapshot_keeps_the_tail() -> None:
     bench = Bench()
     bench.save(1, 1, 2, 3, 4)
     snapshot = Snapshot(index=3, term=1, conf_state=ConfState(voters=(1,)))
@@ -108,8 +102,7 @@ def test_an_own_snapshot_keeps_the_tail() -> None:
     assert bench.disk.entry(2) is None
 
 
-def test_a_lying_disk_answers_first() -> None:
-    """A deliberate bug for the judge."""
+def test_lying_disk_acknowledges_early() -> None:
     bench = Bench()
     bench.disk.behavior = DiskBehavior(fastest=0.5, slowest=0.5, lies=True)
     bench.save(1, 1)
@@ -120,8 +113,7 @@ def test_a_lying_disk_answers_first() -> None:
     assert bench.names() == []
 
 
-def test_a_full_disk_says_so_and_keeps_what_it_has() -> None:
-    """The node has to stop; what was saved before is still there."""
+def test_full_disk_fails_and_keeps_its_data() -> None:
     bench = Bench()
     reasons: list[str] = []
     bench.disk.on_failed = reasons.append
@@ -137,8 +129,7 @@ def test_a_full_disk_says_so_and_keeps_what_it_has() -> None:
     assert bench.names() == [(1, 1)]
 
 
-def test_a_disk_that_tears_leaves_a_part() -> None:
-    """That is the deliberate bug: the real one writes all or nothing."""
+def test_tearing_disk_leaves_a_partial_write() -> None:
     left = set()
     for seed in range(40):
         bench = Bench(seed)

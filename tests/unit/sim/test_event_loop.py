@@ -1,4 +1,4 @@
-"""Virtual time, chance and clocks: what makes a run repeatable."""
+"""The event loop, random streams, clocks and trace."""
 
 import pytest
 
@@ -8,8 +8,7 @@ from clusterd.sim.rng import SeededRandom
 from clusterd.sim.trace import MAX_LINES, Trace
 
 
-def test_things_happen_in_the_order_of_their_instants() -> None:
-    """And those of one instant in the order in which they were planned."""
+def test_callbacks_run_by_time_then_scheduling_order() -> None:
     loop, seen = EventLoop(), []
     for delay, name in ((2.0, "c"), (1.0, "a"), (1.0, "b")):
         loop.after(delay, lambda name=name: seen.append((loop.now, name)))  # type: ignore[misc]
@@ -20,8 +19,7 @@ def test_things_happen_in_the_order_of_their_instants() -> None:
     assert loop.now == 5.0
 
 
-def test_what_is_not_due_waits() -> None:
-    """A run can be looked at in between."""
+def test_future_callback_waits() -> None:
     loop, seen = EventLoop(), []
     loop.after(2.0, lambda: seen.append(1))
 
@@ -30,8 +28,7 @@ def test_what_is_not_due_waits() -> None:
     assert seen == []
 
 
-def test_nothing_happens_before_now() -> None:
-    """What is late happens at once."""
+def test_past_callback_runs_now() -> None:
     loop, seen = EventLoop(), []
     loop.run(3.0)
 
@@ -41,20 +38,18 @@ def test_nothing_happens_before_now() -> None:
     assert seen == [3.0]
 
 
-def test_words_without_end_are_a_storm() -> None:
-    """Two that answer each other for ever would never let a second pass."""
+def test_endless_events_raise_livelock_error() -> None:
     loop = EventLoop()
 
     def answer() -> None:
         loop.after(1e-6, answer)
 
     answer()
-    with pytest.raises(LivelockError, match="50000 happenings within"):
+    with pytest.raises(LivelockError, match="50000 events within"):
         loop.run(1.0)
 
 
-def test_streams_of_chance_are_independent_and_repeatable() -> None:
-    """A fault more must not change what the users ask."""
+def test_random_streams_are_independent_and_repeatable() -> None:
     first = [SeededRandom(1, "a")(1000) for _ in range(3)]
     second = [SeededRandom(1, "a")(1000) for _ in range(3)]
     streams = {SeededRandom(seed, name)(10**9) for seed in (1, 2) for name in "ab"}
@@ -63,8 +58,7 @@ def test_streams_of_chance_are_independent_and_repeatable() -> None:
     assert len(streams) == 4
 
 
-def test_weights_say_how_often() -> None:
-    """A weight of 0 is never."""
+def test_zero_weight_is_never_chosen() -> None:
     rng = SeededRandom(1, "w")
 
     assert {rng.weighted([(1, "a"), (0, "b"), (3, "c")]) for _ in range(100)} == {
@@ -73,8 +67,7 @@ def test_weights_say_how_often() -> None:
     }
 
 
-def test_a_clock_that_runs_fast_shows_more() -> None:
-    """By its rate; and it can be read backwards."""
+def test_clock_applies_rate_and_offset() -> None:
     clock = Clock(100.0, 1.01, -2.0)
 
     assert clock.boot_time(200.0) == pytest.approx(101.0)
@@ -82,8 +75,7 @@ def test_a_clock_that_runs_fast_shows_more() -> None:
     assert clock.wall(10.0) == WALL_EPOCH + 8.0
 
 
-def test_a_long_story_keeps_its_end_and_its_fingerprint() -> None:
-    """The end is where it went wrong; the fingerprint is of everything."""
+def test_long_trace_keeps_its_end_and_hashes_everything() -> None:
     long, other = Trace(), Trace()
     other.add(0.0, "n1", "another beginning")
     for number in range(MAX_LINES + 5):

@@ -1,4 +1,4 @@
-"""The judge of evictions: who was heard by enough others may not be taken for lost."""
+"""`EvictionChecker`: needless evictions and fencings are detected."""
 
 from dataclasses import replace
 
@@ -31,7 +31,7 @@ CONDEMNED = replace(STATE, fencings=(FENCING,))
 
 
 class Bench:
-    """A judge, and three nodes of which n1 evicts n3."""
+    """A checker and three nodes, of which n1 evicts n3."""
 
     def __init__(self) -> None:
         self.loop = EventLoop()
@@ -54,8 +54,7 @@ class Bench:
         self.checker.proposed(N1, proposal, state, frozenset({1, 2, 3}))
 
 
-def test_whom_nobody_hears_may_be_evicted() -> None:
-    """That is what evictions are for."""
+def test_silent_node_may_be_evicted() -> None:
     bench = Bench()
     bench.hear(N1, N2, seconds=2.0)
     bench.hear(seconds=1.5)
@@ -63,8 +62,7 @@ def test_whom_nobody_hears_may_be_evicted() -> None:
     bench.evict()
 
 
-def test_whom_one_of_two_hears_may_not_be_evicted() -> None:
-    """A broken path is no broken node."""
+def test_node_heard_by_one_of_two_peers_may_not_be_evicted() -> None:
     bench = Bench()
     bench.hear(N1, N2, seconds=5.0)
     bench.hear(N2, seconds=1.5)
@@ -75,8 +73,7 @@ def test_whom_one_of_two_hears_may_not_be_evicted() -> None:
         bench.evict()
 
 
-def test_a_silence_that_has_just_ended_counts() -> None:
-    """The coordinator hears of it late."""
+def test_recent_silence_justifies_an_eviction() -> None:
     bench = Bench()
     bench.hear(N1, N2, seconds=5.0)
     bench.hear(seconds=1.5)
@@ -85,8 +82,7 @@ def test_a_silence_that_has_just_ended_counts() -> None:
     bench.evict()
 
 
-def test_who_asks_for_a_new_session_may_be_evicted() -> None:
-    """It has let go of everything, and can hold nothing in the old one."""
+def test_node_that_forfeited_its_session_may_be_evicted() -> None:
     bench = Bench()
     bench.hear(N1, N2, seconds=5.0)
     renew = Renew(
@@ -98,8 +94,7 @@ def test_who_asks_for_a_new_session_may_be_evicted() -> None:
     bench.evict()
 
 
-def test_who_is_fenced_for_a_failed_stop_may_be_evicted() -> None:
-    """However loud it is."""
+def test_node_fenced_for_a_failed_stop_may_be_evicted() -> None:
     bench = Bench()
     bench.hear(N1, N2, seconds=5.0)
     failed = OperationResult(
@@ -115,7 +110,6 @@ def test_who_is_fenced_for_a_failed_stop_may_be_evicted() -> None:
     bench.evict(CONDEMNED)
 
 
-def test_a_member_where_all_stopped_may_not_be_fenced() -> None:
-    """That the log wants it is no excuse."""
+def test_healthy_node_may_not_be_fenced() -> None:
     with pytest.raises(InvariantError, match="n1 fences n3, which is online"):
         Bench().evict(CONDEMNED)

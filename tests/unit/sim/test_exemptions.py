@@ -1,4 +1,4 @@
-"""The simulator excuses only what the documentation says is not covered."""
+"""The simulator exempts only the documented limits of leases."""
 
 from dataclasses import replace
 
@@ -18,7 +18,7 @@ LOST = Member(name="n1", raft_id=1, address="", state=MemberState.LOST, session=
 
 
 def evicted(needed, promised):
-    """Return the judge after the eviction of n1, which runs `app`."""
+    """Return the ground truth and exemptions after evicting n1, which runs `app`."""
     truth = GroundTruth()
     truth.appear("app", "n1")
     exemptions = Exemptions(truth, {"app": needed})
@@ -44,9 +44,7 @@ def release(exemptions, proof):
         (ReleaseClass.STOP, ReleaseClass.PROCESS, False),
     ],
 )
-def test_excuse_for_processes_covers_no_more_cautious_class(
-    needed, promised, is_excused
-):
+def test_process_exemption_covers_no_more_cautious_class(needed, promised, is_excused):
     _, exemptions = evicted(needed, promised)
 
     exemptions.begin("n1", ReleaseClass.PROCESS)
@@ -62,7 +60,7 @@ def test_excuse_for_processes_covers_no_more_cautious_class(
         (ReleaseClass.FENCE, Proof.LEASE, False),
     ],
 )
-def test_failed_stop_is_excused_only_for_class_stop_released_by_time(
+def test_failed_stop_is_exempt_only_for_class_stop_released_by_time(
     promised, proof, is_excused
 ):
     _, exemptions = evicted(ReleaseClass.STOP, promised)
@@ -73,7 +71,7 @@ def test_failed_stop_is_excused_only_for_class_stop_released_by_time(
     assert exemptions.covers("n1", "app") is is_excused
 
 
-def test_failed_stop_does_not_excuse_a_later_start():
+def test_failed_stop_does_not_exempt_a_later_start():
     truth, exemptions = evicted(ReleaseClass.STOP, ReleaseClass.STOP)
     exemptions.stop_failed("n1", "app")
     release(exemptions, Proof.LEASE)

@@ -1,10 +1,9 @@
-"""What is due while something stands still happens afterwards, in its turn."""
+"""`Freezer`: callbacks are deferred while frozen."""
 
 from clusterd.sim.freezer import Freezer
 
 
-def test_what_is_due_during_a_freeze_happens_at_its_end_in_order() -> None:
-    """Nothing is lost by SIGSTOP."""
+def test_deferred_callbacks_run_in_order_on_thaw() -> None:
     freezer, done = Freezer(), list[int]()
     freezer.freeze()
     for number in (1, 2, 3):
@@ -17,8 +16,7 @@ def test_what_is_due_during_a_freeze_happens_at_its_end_in_order() -> None:
     assert done == [1, 2, 3]
 
 
-def test_the_last_of_two_freezes_decides() -> None:
-    """A frozen guard on a machine that stands still thaws with the later one."""
+def test_nested_freezes_need_as_many_thaws() -> None:
     freezer, done = Freezer(), list[int]()
     freezer.freeze()
     freezer.freeze()
@@ -32,8 +30,7 @@ def test_the_last_of_two_freezes_decides() -> None:
     assert done == [1]
 
 
-def test_the_dead_do_nothing_when_they_thaw() -> None:
-    """A power cut ends also what was frozen."""
+def test_killed_freezer_runs_nothing() -> None:
     freezer, done = Freezer(), list[int]()
     freezer.freeze()
     freezer.do(lambda: done.append(1))

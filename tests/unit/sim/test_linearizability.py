@@ -1,4 +1,4 @@
-"""The checker itself: histories whose answer is known, and all small ones by force."""
+"""The linearizability checker, on known histories and against brute force."""
 
 from itertools import permutations
 
@@ -23,24 +23,21 @@ def op(kind: str, number: int, called: float, returned: float) -> Operation[Word
     return Operation(what=(kind, number), called=called, returned=returned)
 
 
-def test_a_read_after_a_write_must_find_it() -> None:
-    """Stale reads are what linearizability forbids."""
+def test_stale_read_is_rejected() -> None:
     write = op("write", 1, 0.0, 1.0)
 
     assert is_linearizable([write, op("read", 1, 2.0, 3.0)], 0, step)
     assert not is_linearizable([write, op("read", 0, 2.0, 3.0)], 0, step)
 
 
-def test_operations_at_the_same_time_may_stand_in_any_order() -> None:
-    """Nobody can say which was first."""
+def test_concurrent_operations_may_be_in_any_order() -> None:
     write = op("write", 1, 0.0, 5.0)
 
     assert is_linearizable([write, op("read", 0, 1.0, 2.0)], 0, step)
     assert is_linearizable([write, op("read", 1, 1.0, 2.0)], 0, step)
 
 
-def test_two_readers_cannot_see_two_orders() -> None:
-    """Once somebody has seen the new value, the old one is gone."""
+def test_old_value_after_new_value_is_rejected() -> None:
     history = [
         op("write", 1, 0.0, 9.0),
         op("read", 1, 1.0, 2.0),
@@ -50,8 +47,7 @@ def test_two_readers_cannot_see_two_orders() -> None:
     assert not is_linearizable(history, 0, step)
 
 
-def test_what_was_never_answered_may_come_late_or_never() -> None:
-    """The request may still be on its way."""
+def test_unanswered_write_may_apply_late_or_never() -> None:
     lost = op("write", 1, 0.0, UNANSWERED)
     old, new = op("read", 0, 5.0, 6.0), op("read", 1, 7.0, 8.0)
 
@@ -60,8 +56,7 @@ def test_what_was_never_answered_may_come_late_or_never() -> None:
     assert not is_linearizable([new, lost, op("read", 0, 9.0, 10.0)], 0, step)
 
 
-def test_it_cannot_take_effect_before_it_was_called() -> None:
-    """Also what was never answered."""
+def test_operation_cannot_apply_before_its_call() -> None:
     history = [op("read", 1, 0.0, 1.0), op("write", 1, 2.0, UNANSWERED)]
 
     assert not is_linearizable(history, 0, step)
@@ -93,13 +88,11 @@ operations = st.builds(
 
 
 @given(st.lists(operations, max_size=5))
-def test_it_agrees_with_trying_everything(history: list[Operation[Word]]) -> None:
-    """On small histories every order can be tried."""
+def test_checker_agrees_with_brute_force(history: list[Operation[Word]]) -> None:
     assert is_linearizable(history, 0, step) == by_force(history)
 
 
-def test_many_lost_writes_are_no_burden() -> None:
-    """Equal ones are interchangeable; else this would take for ever."""
+def test_many_unanswered_writes_are_checked_quickly() -> None:
     lost = [op("write", 1, float(n), UNANSWERED) for n in range(60)]
     found = [op("read", 0, 100.0 + n, 100.5 + n) for n in range(40)]
 

@@ -1,4 +1,4 @@
-"""The wires: who hears whom, and when."""
+"""The simulated network."""
 
 from clusterd.model.names import NodeName
 from clusterd.node.inputs import Input, Persisted
@@ -27,8 +27,7 @@ class Bench:
         self.loop.run(self.loop.now + 10.0)
 
 
-def test_a_cut_has_a_direction() -> None:
-    """One-way failures are the nastiest."""
+def test_cut_is_directional() -> None:
     bench = Bench()
     bench.network.cut([(A, B)])
 
@@ -38,8 +37,7 @@ def test_a_cut_has_a_direction() -> None:
     assert bench.arrived == [(A, 2)]
 
 
-def test_two_cuts_of_one_way_need_two_mendings() -> None:
-    """Faults overlap."""
+def test_overlapping_cuts_need_as_many_reconnects() -> None:
     bench = Bench()
     for _ in range(2):
         bench.network.cut(between([A], [B]))
@@ -51,8 +49,7 @@ def test_two_cuts_of_one_way_need_two_mendings() -> None:
     assert bench.arrived == [(B, 2)]
 
 
-def test_what_was_under_way_is_cut_as_well() -> None:
-    """A cable that is pulled delivers nothing more."""
+def test_cut_drops_messages_in_flight() -> None:
     bench = Bench()
     bench.network.send(A, B, Persisted(correlation_id=1))
     bench.network.cut([(A, B)])
@@ -62,8 +59,7 @@ def test_what_was_under_way_is_cut_as_well() -> None:
     assert bench.arrived == []
 
 
-def test_bad_weather_loses_doubles_and_reorders() -> None:
-    """Each of the three is seen in enough messages."""
+def test_bad_conditions_lose_duplicate_and_reorder() -> None:
     bench = Bench()
     bench.network.conditions = Conditions(
         loss=0.2, duplication=0.2, spike=0.3, spike_max=1.0
@@ -78,8 +74,7 @@ def test_bad_weather_loses_doubles_and_reorders() -> None:
     assert numbers != sorted(numbers)
 
 
-def test_what_was_in_a_buffer_arrives_behind_a_dead_cable() -> None:
-    """Late words of those that nobody reaches any more: leases must stand that."""
+def test_blocked_link_still_delivers_messages_in_flight() -> None:
     bench = Bench()
     bench.network.send(A, B, Persisted(correlation_id=1))
     bench.network.block_sending([(A, B)])

@@ -1,4 +1,4 @@
-"""Nodes that fall silent: who hears them, and for how long."""
+"""The timing of the partition faults."""
 
 from clusterd.model.names import NodeName
 from clusterd.node.inputs import Input, Persisted
@@ -33,8 +33,7 @@ class Bench:
         self.heard[NODES[what.correlation_id], to] = self.loop.now
 
 
-def test_who_falls_silent_late_still_hears_what_was_on_its_way() -> None:
-    """Its lease is renewed by words of voters that do not hear it any more."""
+def test_delayed_node_still_receives_messages_after_the_cut() -> None:
     bench = Bench()
     bench.loop.run(1.0)
     bench.silences.delay_then_cut(A, [B, C], SeededRandom(1, "late"))
@@ -46,8 +45,7 @@ def test_who_falls_silent_late_still_hears_what_was_on_its_way() -> None:
     assert bench.heard[B, C] > 8.8
 
 
-def test_who_falls_silent_by_degrees_is_missed_by_one_before_the_other() -> None:
-    """The first of the others is the first to miss it."""
+def test_gradual_cut_reaches_one_peer_before_the_other() -> None:
     bench = Bench()
     bench.loop.run(1.0)
     fault = bench.silences.cut_gradually(A, [C, B], SeededRandom(1, "degrees"))

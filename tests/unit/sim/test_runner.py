@@ -1,4 +1,4 @@
-"""The pretended runner keeps the real one's promises."""
+"""The simulated runner behaves like the real one."""
 
 import pytest
 
@@ -40,8 +40,7 @@ def test_stop_record_exists_from_start_to_successful_stop():
     assert machine.host.records.read(DB) is None
 
 
-def test_a_start_makes_it_active_and_a_monitor_sees_it() -> None:
-    """And a stop ends it."""
+def test_monitor_reflects_start_and_stop() -> None:
     machine = Machine()
     for number, action in enumerate(("monitor", "start", "monitor", "stop", "monitor")):
         machine.order(action, str(number))
@@ -50,8 +49,7 @@ def test_a_start_makes_it_active_and_a_monitor_sees_it() -> None:
     assert machine.results() == [("0", 7), ("1", 0), ("2", 0), ("3", 0), ("4", 7)]
 
 
-def test_a_monitor_tells_who_is_promoted() -> None:
-    """Until it is demoted, or gone; and what does not run cannot be promoted."""
+def test_monitor_reports_the_promoted_role() -> None:
     machine = Machine()
     actions = (
         *("promote", "start", "promote", "monitor", "demote", "monitor"),
@@ -65,8 +63,7 @@ def test_a_monitor_tells_who_is_promoted() -> None:
     assert codes == [1, 0, 0, 8, 0, 0, 0, 0, 0, 0]
 
 
-def test_a_run_is_carried_out_once() -> None:
-    """Asked again, the answer is repeated; collected, it is forgotten."""
+def test_run_executes_once_and_repeats_its_result() -> None:
     machine = Machine()
     machine.order("start", "1")
     machine.loop.run(1.0)
@@ -78,8 +75,7 @@ def test_a_run_is_carried_out_once() -> None:
     assert machine.runner.attach() == [RunnerAttached(boot="boot")]
 
 
-def test_a_hanging_agent_is_killed_at_its_limit() -> None:
-    """What it had done by then is done."""
+def test_hanging_agent_is_killed_at_its_timeout() -> None:
     machine = Machine()
     machine.agents.set_behavior(N1, DB, Behavior.HANGING)
     machine.order("start", "1")
@@ -92,8 +88,7 @@ def test_a_hanging_agent_is_killed_at_its_limit() -> None:
     assert machine.truth.is_active(DB, N1)
 
 
-def test_a_killed_start_does_nothing_more() -> None:
-    """The guard kills agents with their resource."""
+def test_killed_start_has_no_effect() -> None:
     machine = Machine()
     machine.order("start", "1")
     machine.runner.kill_agents(DB)
@@ -104,8 +99,7 @@ def test_a_killed_start_does_nothing_more() -> None:
     assert not machine.truth.is_active(DB, N1)
 
 
-def test_a_start_after_its_limit_in_time_is_not_run() -> None:
-    """Its lease may have ended meanwhile, and another node may run it."""
+def test_start_after_its_deadline_is_not_run() -> None:
     machine = Machine()
     machine.loop.run(10.0)
     machine.order("start", "1", not_after=9.0)
@@ -116,8 +110,7 @@ def test_a_start_after_its_limit_in_time_is_not_run() -> None:
     assert not machine.truth.is_active(DB, N1)
 
 
-def test_the_death_of_what_is_watched_is_noticed() -> None:
-    """Of what was stopped on purpose it is not."""
+def test_only_a_watched_resources_death_is_reported() -> None:
     machine = Machine()
     machine.order("start", "1")
     machine.loop.run(1.0)

@@ -1,4 +1,4 @@
-"""Leaving out what is not needed, with a judge made by hand."""
+"""Shrinking, with a scripted failure condition."""
 
 from dataclasses import replace
 
@@ -10,13 +10,13 @@ GUILTY_FAULTS, GUILTY_WISH = frozenset({3, 11}), 7
 
 
 def judge(scenario: Scenario) -> RunResult:
-    """Convict if two certain faults and a wish come together."""
+    """Fail if two particular faults and one user action are all present."""
     out = scenario.omitted
     is_guilty = not (GUILTY_FAULTS & out.faults) and GUILTY_WISH not in out.user_actions
     broken = Violation(invariant="at-most-one", text="twice") if is_guilty else None
     left = tuple(f"fault {each}" for each in range(1, 21) if each not in out.faults)
     wishes = tuple(
-        f"wish {each}" for each in range(1, 21) if each not in out.user_actions
+        f"action{each}" for each in range(1, 21) if each not in out.user_actions
     )
     return RunResult(
         seed=scenario.seed,
@@ -34,24 +34,21 @@ def judge(scenario: Scenario) -> RunResult:
     )
 
 
-def test_only_what_is_needed_is_left() -> None:
-    """Two faults and a wish of twenty each."""
+def test_only_the_needed_faults_and_actions_remain() -> None:
     result = shrink_by(judge, draw(1, 3))
 
     assert result.violation is not None
-    assert result.lines == ("fault 3", "fault 11", "wish 7")
+    assert result.lines == ("fault 3", "fault 11", "action7")
 
 
-def test_without_time_the_best_story_so_far_is_told() -> None:
-    """It must still be a story of the same crime."""
+def test_exhausted_tries_return_the_best_failure_so_far() -> None:
     result = shrink_by(judge, draw(1, 3), tries=3)
 
     assert result.violation is not None
-    assert {"fault 3", "fault 11", "wish 7"} <= set(result.lines)
+    assert {"fault 3", "fault 11", "action7"} <= set(result.lines)
 
 
-def test_an_innocent_seed_stays_as_it_is() -> None:
-    """There is nothing to be told."""
+def test_passing_seed_is_unchanged() -> None:
 
     def acquit(scenario: Scenario) -> RunResult:
         return replace(judge(scenario), violation=None)

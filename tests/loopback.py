@@ -37,7 +37,7 @@ def _reserve(name: str) -> bool:
     if not _try_bind(lock, f"\0clusterd-test-{name}"):
         lock.close()
         return False
-    atexit.config_history(lock.close)
+    atexit.register(lock.close)
     return True
 
 

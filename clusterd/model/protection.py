@@ -61,7 +61,7 @@ class GuardRule(StrEnum):
     FENCE = "fence"
     """Stop feeding the watchdog."""
     UNKNOWN = "unknown"
-    """Satisfy every class: kill it, and starve the watchdog until it has stopped."""
+    """Satisfy every class: kill it, and leave the watchdog unfed until it stops."""
     SUSPENDED = "suspended"
     """Nothing: it is in maintenance."""
 

@@ -187,7 +187,7 @@ def test_election_with_a_majority_is_not_a_quorum_loss() -> None:
         voters=voters,
         heartbeat_ages={N2: 0.1},
         lease_valid=True,
-    )  # fmt: skip
+    )
 
     document = status_document(state, live, NOW)
 

@@ -41,7 +41,7 @@ class AddressRefusedError(Exception):
 
 
 class AddressTable(Protocol):
-    """The part of `clusterd.netlink.addresses.AddressManager` that `Grip` uses."""
+    """The part of `netlink.addresses.AddressManager` that the guard uses."""
 
     @property
     def port(self) -> int:
@@ -61,7 +61,7 @@ class AddressTable(Protocol):
 
 
 class Filter(Protocol):
-    """The part of `clusterd.netlink.nftables.LeaseFilter` that `Grip` uses."""
+    """The part of `netlink.nftables.LeaseFilter` that the guard uses."""
 
     def install(
         self, ips: Collection[str], seconds: float, pinned: Collection[str]
@@ -143,7 +143,7 @@ class LeasedAddresses:
             self._host.resume([each.address for each in known], self._expected)
 
     def check(self, wanted: Hold, until: float) -> None:
-        """Raise Refused when `wanted` may not be held now."""
+        """Raise AddressRefusedError if `wanted` may not be held now."""
         self._check(wanted.address.ip, until)
         known = self._held.get(wanted.address.ip)
         if known is not None and _interface_and_prefix(
@@ -155,7 +155,10 @@ class LeasedAddresses:
             )
 
     def expect(self, request: Expect, until: float) -> None:
-        """Let an agent add or remove an address until `until`; raises Refused."""
+        """Let an agent add or remove an address until `until`.
+
+        Raises AddressRefusedError.
+        """
         ip = request.ip
         self._check(ip, until)
         self._expected[ip] = request.resource
@@ -178,7 +181,8 @@ class LeasedAddresses:
     def hold(self, wanted: Hold, until: float) -> None:
         """Add an address, or take over one that is up, until `until`.
 
-        Raises Refused. The address is then gone, unless it was up and is unchanged.
+        Raises AddressRefusedError. The address is then gone, unless it was already up
+        and is unchanged.
         """
         address, ip = wanted.address, wanted.address.ip
         is_ours = ip in self._held or ip in self._expected
@@ -268,7 +272,7 @@ class LeasedAddresses:
         if not self._held and not self._expected:
             return ()
         if self._filter is not None:
-            with suppress(OSError):  # One request silences all, however many.
+            with suppress(OSError):  # One request blocks the traffic of all addresses.
                 self._filter.renew(self._timed(), 0.0, self._expected)
         if self._host:
             self._host.before_removal(self._held)
@@ -430,8 +434,9 @@ class LeasedAddresses:
         """Return the lifetime for an address in whole seconds.
 
         With a filter it is rounded up: it never ends early, and the filter is exact.
-        Without one it is rounded down, so that even the latest removal (0.25 s late,
-        1 s when another address changed just before) is within 1.25 s; see `trim_at`.
+        Without one it is rounded down, so that even the latest removal (0.25 s late, or
+        1 s if another address changed just before) is within 1.25 s; see
+        `final_renewal_time`.
         """
         rounded = math.floor if self._filter is None else math.ceil
         return max(1, rounded(remaining))

@@ -63,16 +63,16 @@ class AddressHolder(Protocol):
         """Continue to hold what a previous guard held."""
 
     def check(self, wanted: Hold, until: float) -> None:
-        """Raise Refused when `wanted` may not be held now."""
+        """Raise AddressRefusedError when `wanted` may not be held now."""
 
     def expect(self, request: Expect, until: float) -> None:
-        """Let an agent add or remove an address. Raises Refused."""
+        """Let an agent add or remove an address. Raises AddressRefusedError."""
 
     def release_expected(self) -> None:
         """Release all expected addresses."""
 
     def hold(self, wanted: Hold, until: float) -> None:
-        """Add an address, or take over one that is up. Raises Refused."""
+        """Add an address, or take over one that is up. Raises AddressRefusedError."""
 
     def release(self, ip: str, nic: str = "") -> None:
         """Remove an address if it is present. Raises OSError."""
@@ -160,7 +160,7 @@ class LeaseEnforcer:
         self.tick()
 
     def deadline(self) -> float | None:
-        """Return when `keep_time` must be called next (boot-time seconds)."""
+        """Return when `tick` must be called next (boot-time seconds)."""
         if self._in_force:
             return (
                 self._final_renewal_at
@@ -423,8 +423,8 @@ class LeaseEnforcer:
         if release.is_done and not self._stuck_addresses:
             self._is_release_reported = True
             self._released = self._forfeited
-            question = {"asked": self._asked} if self._asked else {}
-            released = {"event": "released", "at": self._clock(), **question}
+            echo = {"asked": self._asked} if self._asked else {}
+            released = {"event": "released", "at": self._clock(), **echo}
             left = {"left": stuck[:_NAMES_MAX]} if stuck else {}
             self.events.append({**released, "session": self._released, **left})
             self._try_save(self._save_state)

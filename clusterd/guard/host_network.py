@@ -57,7 +57,7 @@ class _Managed:
 
 
 class HostNetwork:
-    """Watches the kernel's network state on behalf of `Grip`.
+    """Watches the kernel's network state on behalf of `LeasedAddresses`.
 
     Repairs are best effort and never raise: they must not delay the end of a lease.
     """

@@ -186,7 +186,7 @@ def _run_metadata_action(
             xml, stderr = agent.communicate(stdin, timeout=timeout)
         except subprocess.TimeoutExpired:
             os.killpg(agent.pid, signal.SIGKILL)
-            reason = f"`meta-data` timed out after{timeout:g} s"
+            reason = f"`meta-data` timed out after {timeout:g} s"
             raise AgentUnreadableError(name, reason) from None
     if agent.returncode != 0:
         lines = stderr.decode(errors="replace").strip().splitlines() or ["no output"]

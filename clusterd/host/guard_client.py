@@ -284,11 +284,21 @@ class GuardClient:
         match event:
             case {"event": "heard"}:
                 pass
-            case {"event": "released", "at": float() as at, "session": int() as over}:
+            case {
+                "event": "released",
+                "at": float() as at,
+                "session": int() as session,
+            }:
                 asked = event.get("asked")
                 self.unreleased = _names(event.get("left"))
-                self._on_released(at, over, asked if isinstance(asked, float) else 0.0)
-            case {"event": "attached", "enforcement": name, "forfeited": int() as over}:
+                self._on_released(
+                    at, session, asked if isinstance(asked, float) else 0.0
+                )
+            case {
+                "event": "attached",
+                "enforcement": name,
+                "forfeited": int() as session,
+            }:
                 has_filter = name == Enforcement.NFT.value
                 watchdog = event.get("watchdog")
                 seconds = watchdog if isinstance(watchdog, float) else 0.0
@@ -296,7 +306,7 @@ class GuardClient:
                 self._protocol = protocol if isinstance(protocol, int) else 1
                 self._flush()
                 self._on_attached(
-                    has_filter=has_filter, forfeited=over, watchdog=seconds
+                    has_filter=has_filter, forfeited=session, watchdog=seconds
                 )
             case {"event": "stuck", "resources": resources}:
                 self.unreleased = _names(resources)

@@ -153,7 +153,7 @@ def receive_message(connection: socket.socket) -> bytes:
 
 
 def parse_request(datagram: bytes, previous: Lease | None = None) -> Request:
-    """Return the message in `datagram`; raises MalformedMessage.
+    """Return the message in `datagram`; raises GuardProtocolError.
 
     `previous`: the last lease on this connection.
     """
@@ -180,7 +180,7 @@ def parse_request(datagram: bytes, previous: Lease | None = None) -> Request:
 
 
 def parse_object(datagram: bytes) -> JsonObject:
-    """Return the JSON object in `datagram`; raises MalformedMessage."""
+    """Return the JSON object in `datagram`; raises GuardProtocolError."""
     try:
         found = json.loads(datagram)
     except (ValueError, RecursionError) as error:
@@ -217,7 +217,7 @@ def stops_object(stops: Mapping[str, StopStep]) -> JsonObject:
 
 
 def parse_stops(found: object) -> dict[str, StopStep]:
-    """Return the stop order in a JSON object; raises MalformedMessage."""
+    """Return the stop order in a JSON object; raises GuardProtocolError."""
     if not isinstance(found, dict) or not all(
         isinstance(each, list) and len(each) >= 4 for each in found.values()
     ):

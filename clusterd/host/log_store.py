@@ -50,7 +50,6 @@ _GET = {
     table: f"SELECT id, data, sum FROM {table} WHERE id > ? AND id <= ? ORDER BY id"  # noqa: S608  # Names from this list.
     for table in ("head", "entries", "snapshot", "identity")
 }
-_INDEX_MAX = (1 << 63) - 1
 
 _Row: TypeAlias = tuple[object, object, object]
 
@@ -292,7 +291,7 @@ class LogStore:
     def _read_entries(self) -> Iterator[Record]:
         """Yield the entries up to the first that is damaged or missing.
 
-        Raises CorruptedLog when a valid one follows that.
+        Raises CorruptedLogError when a valid one follows that.
         """
         begin = max(self._head.compacted, self._head.snapshot)
         expected = begin + 1

@@ -121,7 +121,7 @@ def fork(
 def reap(child: Child) -> ExitStatus:
     """Return the exit status; call it once, when `pidfd` is readable."""
     seen = os.waitid(os.P_PIDFD, child.pidfd, os.WEXITED)
-    assert seen is not None, "without WNOHANG there is always an answer"
+    assert seen is not None, "waitid blocks without WNOHANG"
     if seen.si_code == os.CLD_EXITED:
         return ExitStatus(seen.si_status, None)
     return ExitStatus(None, seen.si_status)

@@ -64,8 +64,8 @@ def run_standalone(
             stderr=place / "stderr",
             standalone=True,
         )
-        lone = _StandaloneRun(operation, own, extra or {})
-        return asyncio.run(lone.run(is_last=True))
+        run = _StandaloneRun(operation, own, extra or {})
+        return asyncio.run(run.run(is_last=True))
 
 
 def run_with_runner(

@@ -145,7 +145,7 @@ class TransitionStore:
                 yield error
 
     def load(self, name: str) -> SavedInput:
-        """Return a saved input. Raises SavedInputFault, OSError."""
+        """Return a saved input. Raises SavedInputError or OSError."""
         path = self._path(name)
         try:
             content = path.read_bytes() if path is not None else None

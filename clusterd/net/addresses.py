@@ -18,7 +18,7 @@ API_PORT_OFFSET = 2
 
 
 def split_address(address: str) -> tuple[str, int]:
-    """Return host and port of `host:port` or `[v6]:port`. Raises NetFault."""
+    """Return host and port of `host:port` or `[v6]:port`. Raises NetworkError."""
     host, colon, port = address.rpartition(":")
     host = host.removeprefix("[").removesuffix("]")
     if not colon or not host or not port.isdecimal() or not int(port) < 65536:

@@ -104,7 +104,7 @@ def _has_issued(ca: x509.Certificate, certificate: x509.Certificate) -> bool:
 def check_issuer(
     certificate: x509.Certificate, ca: x509.Certificate, subject: str
 ) -> None:
-    """Raise CertificateFault unless `authority` signed `certificate`."""
+    """Raise CertificateError unless `ca` signed `certificate`."""
     if not _has_issued(ca, certificate):
         raise CertificateError(
             f"{subject} was not issued by this cluster's CA",

@@ -56,8 +56,8 @@ class FingerprintMismatchError(JoinError):
 
     def __init__(self, address: str, expected: str, found: str) -> None:
         super().__init__(
-            f"{address} belongs to another cluster: its CA fingerprint is {found[:16]},"
-            f"but the token expects {expected[:16]}",
+            f"{address} belongs to another cluster: its CA fingerprint is "
+            f"{found[:16]}, but the token expects {expected[:16]}",
             "create a new token on a member, and rule out a man-in-the-middle attack",
         )
         self.expected = expected

@@ -73,7 +73,7 @@ def _explain_closed_handshake(local: LocalNode) -> str:
     except CertificateError as error:
         return f"the peer rejects this node's certificate: {error.text}"
     return (
-        "connection closed during the TLS handshake: the peer rejects this node's"
+        "connection closed during the TLS handshake: the peer rejects this node's "
         "certificate (different cluster or wrong clock), or is not a cluster member"
     )
 

@@ -54,7 +54,7 @@ class InboundStreams:
             return ""
         return (
             f"another daemon named `{node}` is connected from {daemon.address} and "
-            f"was active {age:.1f} s ago; two machines must not share a node name and"
+            f"was active {age:.1f} s ago; two machines must not share a node name and "
             "certificate: stop one of them, and join it under a different name"
         )
 

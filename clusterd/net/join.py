@@ -170,7 +170,7 @@ def _to_join_error(address: str, error: grpc.aio.AioRpcError) -> JoinError:
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return JoinError(
             f"{address} did not answer the join request within {JOIN_DEADLINE:.0f} s",
-            "the cluster may have lost quorum; check `clusterctl status` on a"
+            "the cluster may have lost quorum; check `clusterctl status` on a "
             "member, then join again with the same token",
         )
     return JoinError(
@@ -209,7 +209,7 @@ async def fetch_chain(address: str, seconds: float) -> tuple[bytes, ...]:
 def _unverified_chain(tls: ssl.SSLObject) -> list[bytes]:
     if sys.version_info >= (3, 13):
         return list(tls.get_unverified_chain())
-    # Public since 3.13; before, the same thing under a private name.
+    # Before Python 3.13 this method is private.
     inner = tls._sslobj  # type: ignore[attr-defined]  # noqa: SLF001
     return [each.public_bytes(_DER) for each in inner.get_unverified_chain()]
 

@@ -40,7 +40,7 @@ class Listener:
 
     @property
     def port(self) -> int:
-        """The port in use; of interest when 0 was asked for."""
+        """The bound port; useful if port 0 was requested."""
         return int(self._sockets[0].getsockname()[1])
 
     async def start(self, host: str | None, port: int) -> None:

@@ -162,7 +162,7 @@ class PeerNetwork:
         """Close all connections and listeners. The object cannot be restarted."""
         self.set_peers({})
         for stream in list(self._inbound.streams()):
-            stream.close()  # By themselves streams outlast any grace.
+            stream.close()  # Streams would not end within the grace period.
         await asyncio.gather(*(each.stop(_GRACE) for each in self._servers.values()))
         await asyncio.gather(*self._background_tasks, return_exceptions=True)
 

@@ -329,7 +329,7 @@ async def _until(ended: asyncio.Event) -> None:
 
 def _protocol_mismatch_message(hello: Hello) -> str:
     return (
-        f"no common protocol version: `{hello.node}` supports {hello.protocol_min} to"
-        f"{hello.protocol_max}, this node {PROTOCOL_MIN} to {PROTOCOL_MAX}; upgrade "
-        "the older node"
+        f"no common protocol version: `{hello.node}` supports "
+        f"{hello.protocol_min} to {hello.protocol_max}, "
+        f"this node {PROTOCOL_MIN} to {PROTOCOL_MAX}; upgrade the older node"
     )

@@ -85,14 +85,14 @@ def issue_certificate(
     IP addresses or host names. Raises CertificateError.
     """
     try:
-        asked = x509.load_pem_x509_csr(request)
+        csr = x509.load_pem_x509_csr(request)
     except ValueError as error:
         raise CertificateError(
             f"invalid certificate signing request: {error}"
         ) from None
-    if not asked.is_signature_valid:
+    if not csr.is_signature_valid:
         raise CertificateError("the signing request has an invalid signature")
-    public = asked.public_key()
+    public = csr.public_key()
     if not isinstance(public, ec.EllipticCurvePublicKey):
         raise CertificateError("the signing request's key is not an EC key")
     names = x509.SubjectAlternativeName(_alternative_names(node, addresses))
@@ -140,7 +140,7 @@ def fingerprint(certificate: bytes) -> str:
 
 
 def common_name(certificate: bytes) -> NodeName:
-    """Return the node a PEM certificate was issued to. Raises CertificateFault."""
+    """Return the node a PEM certificate was issued to. Raises CertificateError."""
     subject = load_certificate(certificate).subject
     found = subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     if not found:
@@ -149,7 +149,7 @@ def common_name(certificate: bytes) -> NodeName:
 
 
 def load_certificate(pem: bytes) -> x509.Certificate:
-    """Return the first certificate in this PEM. Raises CertificateFault."""
+    """Return the first certificate in this PEM. Raises CertificateError."""
     try:
         return x509.load_pem_x509_certificate(pem)
     except ValueError as error:
@@ -157,7 +157,7 @@ def load_certificate(pem: bytes) -> x509.Certificate:
 
 
 def load_certificates(pem: bytes) -> list[x509.Certificate]:
-    """Return all certificates in this PEM. Raises CertificateFault."""
+    """Return all certificates in this PEM. Raises CertificateError."""
     try:
         return x509.load_pem_x509_certificates(pem)
     except ValueError as error:

@@ -4,8 +4,8 @@ Third-party agents such as IPaddr2 know nothing about lifetimes. The guard is to
 expect their address before a `start` or `stop`, to hold it after a `start` or a monitor
 that finds it, and to release it after a `stop`. `clusterd:VIP` does this itself.
 
-For both kinds, the addresses are offered again when the guard is replaced, because the
-new guard may have lost its state and their lifetimes are short.
+For both kinds, the addresses are registered again when the guard is replaced, because
+the new guard may have lost its state and their lifetimes are short.
 """
 
 import socket

@@ -201,8 +201,8 @@ class RunManager:
                 self._workers.retire(worker)
         with nullcontext() if cgroup is None else temporarily_in_cgroup(cgroup):
             if start.program is not None:
-                hired = self._spawn_worker(start, start.program, environment)
-                return StartedProcess(hired.child, hired.record, cgroup, hired)
+                forked = self._spawn_worker(start, start.program, environment)
+                return StartedProcess(forked.child, forked.record, cgroup, forked)
             if start.body is not None:
                 body = partial(start.body, environment, None)
                 child = fork(body, orphans.pid_recorder(self._settings.runs))

@@ -239,7 +239,7 @@ class _Resource:
         return any(e.state not in DOWN for e in (self._unit, *self._family.daemons))
 
     def _health(self) -> tuple[int, str]:
-        """Return the answer to `status`, and the reason if it is not RUNNING."""
+        """Return the `status` exit code, and the reason if it is not RUNNING."""
         unit, daemons = self._unit, self._family.daemons
         is_up = unit.settled() in UP
         states = {each: each.settled() for each in daemons}

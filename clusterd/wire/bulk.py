@@ -69,7 +69,7 @@ def request_to_bytes(body: bytes) -> bytes:
 
 
 def request_from_bytes(data: bytes) -> bytes:
-    """Return the body of the request. Raises DecodeFault."""
+    """Return the body of the request. Raises DecodingError."""
     try:
         return peers_pb2.Question.FromString(data).body
     except DecodeError as error:

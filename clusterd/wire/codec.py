@@ -89,7 +89,7 @@ def encode(value: T, kind: type[T]) -> bytes:
 
 
 def decode(kind: type[T], data: bytes) -> T:
-    """Return the value of this class in `data`. Raises DecodeFault."""
+    """Return the value of this class in `data`. Raises DecodingError."""
     return _codec_of(kind).decode(data)
 
 

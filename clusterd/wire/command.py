@@ -18,7 +18,7 @@ def command_to_bytes(proposal: Proposal) -> bytes:
 
 
 def command_from_bytes(data: bytes) -> Proposal:
-    """Return the command. Raises DecodeFault or ForeignVersion."""
+    """Return the command. Raises DecodingError or UnsupportedVersionError."""
     return _PROPOSALS.unpack(data)
 
 
@@ -28,5 +28,5 @@ def state_to_bytes(state: Replicated) -> bytes:
 
 
 def state_from_bytes(data: bytes) -> Replicated:
-    """Return the state. Raises DecodeFault or ForeignVersion."""
+    """Return the state. Raises DecodingError or UnsupportedVersionError."""
     return _STATES.unpack(data)

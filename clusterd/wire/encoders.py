@@ -139,7 +139,7 @@ def _member(kind: object) -> Encoder:
 
 
 def _record(shape: reflect.Record) -> Encoder:
-    # A field whose value needs no change has no writer: one call less for most.
+    # Fields that need no conversion have no encoder, which saves a call.
     fields = tuple(
         (each.name, _field_encoder(each.type), each.required, each.default)
         for each in shape.fields

@@ -51,7 +51,7 @@ class Envelope(Generic[T]):
         return self._head + self._codec.encode(value)
 
     def unpack(self, data: bytes) -> T:
-        """Return the value. Raises DecodeFault, or ForeignVersion."""
+        """Return the value. Raises DecodingError, or UnsupportedVersionError."""
         head = _HEAD.match(data)
         if head is None:
             raise DecodingError(f"{self._subject} has no format version prefix")

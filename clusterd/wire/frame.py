@@ -117,7 +117,7 @@ def _welcome_to_wire(welcome: Welcome) -> peers_pb2.Welcome:
 
 
 def frame_from_bytes(data: bytes) -> Frame:
-    """Return the frame. Raises DecodeFault."""
+    """Return the frame. Raises DecodingError."""
     try:
         wire = peers_pb2.Frame.FromString(data)
     except DecodeError as error:

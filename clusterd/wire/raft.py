@@ -112,7 +112,7 @@ def entry_to_bytes(entry: Entry) -> bytes:
 
 
 def entry_from_bytes(data: bytes) -> Entry:
-    """Return the entry. Raises DecodeFault."""
+    """Return the entry. Raises DecodingError."""
     return _entry_from_wire(_parse(raft_pb2.Entry(), data))
 
 
@@ -124,7 +124,7 @@ def hard_state_to_bytes(state: HardState) -> bytes:
 
 
 def hard_state_from_bytes(data: bytes) -> HardState:
-    """Return the hard state. Raises DecodeFault."""
+    """Return the hard state. Raises DecodingError."""
     wire = _parse(raft_pb2.HardState(), data)
     return HardState(term=wire.term, vote=wire.vote, commit=wire.commit)
 
@@ -135,7 +135,7 @@ def snapshot_to_bytes(snapshot: Snapshot) -> bytes:
 
 
 def snapshot_from_bytes(data: bytes) -> Snapshot:
-    """Return the snapshot. Raises DecodeFault."""
+    """Return the snapshot. Raises DecodingError."""
     return _snapshot_from_wire(_parse(raft_pb2.Snapshot(), data))
 
 

@@ -74,10 +74,10 @@ def _deferred(kind: object, texts: st.SearchStrategy[str]) -> Any:
     return st.deferred(lambda: values_of(kind, texts))
 
 
-TRAVELLING = st.sampled_from(sorted(set(MessageKind) - LOCAL_KINDS, key=str))
+WIRE_KINDS = st.sampled_from(sorted(set(MessageKind) - LOCAL_KINDS, key=str))
 MESSAGES = st.builds(
     Message,
-    kind=TRAVELLING,
+    kind=WIRE_KINDS,
     to=NUMBERS,
     sender=NUMBERS,
     term=NUMBERS,

@@ -218,11 +218,11 @@ class CuttableProxy:
             writer.close()
 
 
-def run(scene: Callable[[], Awaitable[None]]) -> None:
+def run(scenario: Callable[[], Awaitable[None]]) -> None:
     """Run an async test in a new event loop, with a timeout."""
 
     async def play() -> None:
         async with asyncio.timeout(60):
-            await scene()
+            await scenario()
 
     asyncio.run(play())

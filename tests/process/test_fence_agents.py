@@ -108,12 +108,12 @@ def _run_calls(directory: Path, *orders: CallFenceAgent) -> list[Answer]:
     """Make the calls from node1, one after another."""
     (directory / "fence").symlink_to(AGENTS)
 
-    async def story() -> list[Answer]:
+    async def scenario() -> list[Answer]:
         here, there = FencingNode(N1, directory), FencingNode(N2, directory)
         async with here, there, meshed(here, there):
             return [await here.call(each) for each in orders]
 
-    return asyncio.run(story())
+    return asyncio.run(scenario())
 
 
 def _log(switch: Path) -> list[str]:

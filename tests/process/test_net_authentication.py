@@ -52,7 +52,7 @@ async def refused(endpoint: Endpoint, *frames: Frame) -> grpc.aio.AioRpcError:
 
 def test_different_ca_is_reported_by_both_sides() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, other = Endpoint(N1), Endpoint(N2, credentials(N2, OTHER_CA))
         async with running(one, other):
             one.network.set_peers({N2: other.address})
@@ -63,12 +63,12 @@ def test_different_ca_is_reported_by_both_sides() -> None:
         assert "issued by another cluster's CA" in ours.text
         assert "issued by another cluster's CA" in theirs.text
 
-    run(scene)
+    run(scenario)
 
 
 def test_client_certificate_from_another_ca_is_rejected() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         stranger = credentials(N2, OTHER_CA)
         shown = Credentials(
             certificate=stranger.certificate,
@@ -85,12 +85,12 @@ def test_client_certificate_from_another_ca_is_rejected() -> None:
 
         assert caught.value.code() is grpc.StatusCode.UNAVAILABLE
 
-    run(scene)
+    run(scenario)
 
 
 def test_expired_certificate_is_reported_by_both_sides() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         founded = NOW - 3 * YEAR
         authority = create_ca("blue", founded)
         one = Endpoint(N1, credentials(N1, authority))
@@ -108,32 +108,32 @@ def test_expired_certificate_is_reported_by_both_sides() -> None:
         assert "the peer rejects this node's certificate" in from_two.text
         assert "the certificate of `node2` expired on" in from_two.text
 
-    run(scene)
+    run(scenario)
 
 
 def test_node_with_an_expired_certificate_does_not_start() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         later = Endpoint(N1, clock=lambda: NOW + 3 * YEAR)
         with pytest.raises(CertificateError, match="expired on"):
             await later.network.start()
 
-    run(scene)
+    run(scenario)
 
 
 def test_node_with_another_nodes_certificate_does_not_start() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         copied = Endpoint(N1, credentials(N2))
         with pytest.raises(CertificateError, match="belongs to `node2`"):
             await copied.network.start()
 
-    run(scene)
+    run(scenario)
 
 
 def test_wrong_node_at_an_address_is_reported() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, three = Endpoint(N1), Endpoint(N2)
         async with running(one, three):
             one.network.set_peers({N2: one.address})
@@ -141,12 +141,12 @@ def test_wrong_node_at_an_address_is_reported() -> None:
 
         assert "belongs to a different node" in note.text
 
-    run(scene)
+    run(scenario)
 
 
 def test_plaintext_client_is_rejected() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one = Endpoint(N1)
         async with running(one), grpc.aio.insecure_channel(one.address) as channel:
             ask = channel.unary_unary("/clusterd.wire.v1.Peers/Ask", None, None)
@@ -155,12 +155,12 @@ def test_plaintext_client_is_rejected() -> None:
 
         assert caught.value.code() is grpc.StatusCode.UNAVAILABLE
 
-    run(scene)
+    run(scenario)
 
 
 def test_server_without_tls_is_reported() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async def chat(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             writer.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
             writer.close()
@@ -174,12 +174,12 @@ def test_server_without_tls_is_reported() -> None:
 
         assert "does not use TLS" in note.text
 
-    run(scene)
+    run(scenario)
 
 
 def test_hello_with_another_nodes_name_is_rejected() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one = Endpoint(N1)
         async with running(one):
             error = await refused(one, Hello(node=N1, instance="x"))
@@ -189,12 +189,12 @@ def test_hello_with_another_nodes_name_is_rejected() -> None:
         assert error.details() == SENDER_MISMATCH
         assert note.level is Level.ERROR
 
-    run(scene)
+    run(scenario)
 
 
 def test_user_certificate_is_rejected_on_the_peer_port() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         person = issue_user_credentials(CA, "alice", 3600.0, NOW)
         one = Endpoint(N1)
         async with running(one):
@@ -207,12 +207,12 @@ def test_user_certificate_is_rejected_on_the_peer_port() -> None:
         assert caught.value.code() is grpc.StatusCode.PERMISSION_DENIED
         assert caught.value.details() == "`user:alice` is a user, not a node"
 
-    run(scene)
+    run(scenario)
 
 
 def test_heartbeat_with_another_nodes_name_is_rejected() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one = Endpoint(N1)
         false = Renew(sender=N1, session=1, sequence=1, sent_at=1.0, boot="b")
         async with running(one):
@@ -221,24 +221,24 @@ def test_heartbeat_with_another_nodes_name_is_rejected() -> None:
         assert error.details() == SENDER_MISMATCH
         assert one.links == []
 
-    run(scene)
+    run(scenario)
 
 
 def test_stream_without_hello_is_rejected() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one = Endpoint(N1)
         async with running(one):
             error = await refused(one, Ping(1.0))
 
         assert error.details() == "the first frame must be Hello"
 
-    run(scene)
+    run(scenario)
 
 
 def test_unsupported_protocol_is_rejected_with_both_ranges() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one = Endpoint(N1)
         hello = Hello(node=N2, instance="x", protocol_min=7, protocol_max=9)
         async with running(one):
@@ -246,12 +246,12 @@ def test_unsupported_protocol_is_rejected_with_both_ranges() -> None:
 
         assert "`node2` supports 7 to 9, this node 1 to 1" in str(error.details())
 
-    run(scene)
+    run(scenario)
 
 
 def test_duplicate_daemon_is_rejected_and_the_first_stays_connected() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, first, second = Endpoint(N1), Endpoint(N2), Endpoint(N2)
         async with meshed(one, first), running(second):
             second.network.set_peers({N1: one.address})
@@ -265,25 +265,25 @@ def test_duplicate_daemon_is_rejected_and_the_first_stays_connected() -> None:
         assert one_is_there
         assert [each.name for each in first.notes] == ["peer-connected"]
 
-    run(scene)
+    run(scenario)
 
 
 def test_port_in_use_fails_at_start() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one = Endpoint(N1)
         async with running(one):
             two = Endpoint(N2, port=one.network.port)
             with pytest.raises(NetworkError, match="cannot listen on"):
                 await two.network.start()
 
-    run(scene)
+    run(scenario)
 
 
 def test_ca_rotation_closes_only_streams_with_the_old_ca() -> None:
     new = create_ca("blue", NOW)
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, other = Endpoint(N1), Endpoint(N2)
         async with meshed(one, other):
             intruder = open_channel(one.address, N1, credentials(N3))
@@ -312,4 +312,4 @@ def test_ca_rotation_closes_only_streams_with_the_old_ca() -> None:
             assert other.is_connected(N1)
             assert await one.network.request(N2, b"well", 5.0) == b"well for node1"
 
-    run(scene)
+    run(scenario)

@@ -25,7 +25,7 @@ LARGE = replace(APPEND, entries=(Entry(data=bytes(2 * BULK_THRESHOLD)),))
 def test_removed_node_is_cut_off_and_told():
     """Streams that were open before the removal end, too."""
 
-    async def scene():
+    async def scenario():
         member, removed = Endpoint(N1), Endpoint(N2, raft_id=2)
         async with meshed(member, removed):
             member.standings[2] = Standing.REMOVED
@@ -41,14 +41,14 @@ def test_removed_node_is_cut_off_and_told():
             assert (member.links, member.rafts) == ([], [])
             assert [each.name for each in member.notes].count("peer-refused") == 1
 
-    run(scene)
+    run(scenario)
 
 
 @pytest.mark.parametrize("standing", [Standing.UNKNOWN, Standing.LEAVING])
 def test_non_member_may_replicate_but_not_propose_or_ask(standing, monkeypatch):
     monkeypatch.setattr(authorization, "CATCH_UP_TIMEOUT", 0.1)
 
-    async def scene():
+    async def scenario():
         member, other = Endpoint(N1), Endpoint(N2, raft_id=2)
         member.standings[2] = standing
         async with meshed(member, other):
@@ -62,11 +62,11 @@ def test_non_member_may_replicate_but_not_propose_or_ask(standing, monkeypatch):
                 await other.network.request(N1, b"question", 5.0)
             assert other.removal_reporters == []
 
-    run(scene)
+    run(scenario)
 
 
 def test_request_of_a_new_member_waits_for_a_lagging_receiver():
-    async def scene():
+    async def scenario():
         lagging, new = Endpoint(N1), Endpoint(N2, raft_id=2)
         lagging.standings[2] = Standing.UNKNOWN
         async with meshed(lagging, new):
@@ -77,13 +77,13 @@ def test_request_of_a_new_member_waits_for_a_lagging_receiver():
             assert not done
             assert await asking == b"question for node2"
 
-    run(scene)
+    run(scenario)
 
 
 def test_older_daemon_is_identified_by_its_heartbeats():
     """It does not state its Raft ID when it calls."""
 
-    async def scene():
+    async def scenario():
         member, old = Endpoint(N1), Endpoint(N2, raft_id=0)
         member.standings[0] = Standing.UNKNOWN
         async with meshed(member, old):
@@ -94,11 +94,11 @@ def test_older_daemon_is_identified_by_its_heartbeats():
             with pytest.raises(PeerUnreachableError, match="Raft ID 2"):
                 await old.network.request(N1, b"question", 5.0)
 
-    run(scene)
+    run(scenario)
 
 
 def test_removed_node_does_not_lock_out_the_member_that_reuses_its_name():
-    async def scene():
+    async def scenario():
         member = Endpoint(N1)
         removed, successor = Endpoint(N2, raft_id=2), Endpoint(N2, raft_id=3)
         member.standings[2] = Standing.REMOVED
@@ -110,4 +110,4 @@ def test_removed_node_does_not_lock_out_the_member_that_reuses_its_name():
             await successor.connected(N1)
             assert await successor.network.request(N1, b"question", 5.0)
 
-    run(scene)
+    run(scenario)

@@ -116,7 +116,7 @@ async def join_as_node2(token: Token, now_wall: float = NOW) -> JoinResult:
 
 def test_join_returns_certificate_ca_and_members() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async with running_registrar() as registrar:
             enrolled = await join_as_node2(registrar.token())
 
@@ -127,12 +127,12 @@ def test_join_returns_certificate_ca_and_members() -> None:
         assert enrolled.reply.authority_key == CA.key
         assert [each.node for each in enrolled.reply.members] == [N1, N2]
 
-    run(scene)
+    run(scenario)
 
 
 def test_joined_node_can_connect_to_an_existing_member() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async with running_registrar() as registrar:
             enrolled = await join_as_node2(registrar.token())
         one, two = Endpoint(N1), Endpoint(N2, enrolled.credentials)
@@ -140,12 +140,12 @@ def test_joined_node_can_connect_to_an_existing_member() -> None:
             assert one.is_connected(N2)
             assert two.is_connected(N1)
 
-    run(scene)
+    run(scenario)
 
 
 def test_token_is_single_use() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async with running_registrar() as registrar:
             token = registrar.token()
             await join_as_node2(token)
@@ -156,12 +156,12 @@ def test_token_is_single_use() -> None:
         assert registrar.notes[0].name == "join-refused"
         assert "the token was used" in registrar.notes[0].text
 
-    run(scene)
+    run(scenario)
 
 
 def test_secret_is_not_sent_to_another_cluster() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async with (
             running_registrar(OTHER_CA) as stranger,
             running_registrar() as registrar,
@@ -174,12 +174,12 @@ def test_secret_is_not_sent_to_another_cluster() -> None:
         assert caught.value.found == fingerprint(OTHER_CA.certificate)
         assert stranger.notes == []
 
-    run(scene)
+    run(scenario)
 
 
 def test_secret_is_not_sent_to_a_server_with_a_copied_ca_certificate() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         liar = Registrar(OTHER_CA)
         borrowed = dataclasses.replace(
             credentials(N1, OTHER_CA), trusted_cas=CA.certificate
@@ -204,24 +204,24 @@ def test_secret_is_not_sent_to_a_server_with_a_copied_ca_certificate() -> None:
 
         assert heard == []
 
-    run(scene)
+    run(scenario)
 
 
 def test_unreachable_members_are_skipped() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async with running_registrar() as registrar:
             alive = f"{LOOPBACK}:{registrar.server.port}"
             enrolled = await join_as_node2(registrar.token(f"{LOOPBACK}:1", alive))
 
         assert enrolled.reply.raft_id == 2
 
-    run(scene)
+    run(scenario)
 
 
 def test_error_lists_each_unreachable_member_with_its_cause() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one = Endpoint(N1)
         async with running(one), running_registrar() as registrar:
             token = registrar.token(f"{LOOPBACK}:1", one.address)
@@ -232,7 +232,7 @@ def test_error_lists_each_unreachable_member_with_its_cause() -> None:
         assert "join port" in str(caught.value)
         assert "did not present a cluster CA" in caught.value.causes[one.address]
 
-    run(scene)
+    run(scenario)
 
 
 @pytest.mark.parametrize(
@@ -240,7 +240,7 @@ def test_error_lists_each_unreachable_member_with_its_cause() -> None:
 )
 def test_wrong_clock_is_reported(offset: float, words: str) -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async with running_registrar() as registrar:
             with pytest.raises(CertificateError) as caught:
                 await join_as_node2(registrar.token(), NOW + offset)
@@ -248,12 +248,12 @@ def test_wrong_clock_is_reported(offset: float, words: str) -> None:
         assert words in str(caught.value)
         assert "clock" in str(caught.value)
 
-    run(scene)
+    run(scenario)
 
 
 def test_unsupported_protocol_version_is_refused() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async with running_registrar() as registrar:
             request = JoinRequest(
                 node=N2,
@@ -268,12 +268,12 @@ def test_unsupported_protocol_version_is_refused() -> None:
         assert isinstance(answer, JoinRefused)
         assert "supports 8 to 9" in answer.reason
 
-    run(scene)
+    run(scenario)
 
 
 def test_malformed_join_request_is_rejected() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async with running_registrar() as registrar:
             believed = grpc.ssl_channel_credentials(CA.certificate)
             options = [("grpc.ssl_target_name_override", N1)]
@@ -287,12 +287,12 @@ def test_malformed_join_request_is_rejected() -> None:
 
         assert caught.value.code() is grpc.StatusCode.INVALID_ARGUMENT
 
-    run(scene)
+    run(scenario)
 
 
 def test_server_exception_becomes_a_join_error_with_a_hint() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         async def fail(_: JoinRequest) -> JoinResponse:
             raise LookupError("no such thing")
 
@@ -305,4 +305,4 @@ def test_server_exception_becomes_a_join_error_with_a_hint() -> None:
             await join_as_node2(registrar.token(f"{LOOPBACK}:{server.port}"))
         await server.stop()
 
-    run(scene)
+    run(scenario)

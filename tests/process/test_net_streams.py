@@ -53,7 +53,7 @@ def snapshot(size: int) -> Message:
 
 def test_heartbeats_and_raft_messages_arrive_with_the_authenticated_sender() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two, three = Endpoint(N1), Endpoint(N2), Endpoint(N3)
         async with meshed(one, two, three):
             one.network.send_link(N2, renew(N1))
@@ -64,12 +64,12 @@ def test_heartbeats_and_raft_messages_arrive_with_the_authenticated_sender() -> 
         assert sorted(two.links) == [(N1, renew(N1)), (N3, renew(N3))]
         assert two.rafts == [(N1, append(1))]
 
-    run(scene)
+    run(scenario)
 
 
 def test_raft_messages_arrive_in_order() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             for index in range(2000):
@@ -78,12 +78,12 @@ def test_raft_messages_arrive_in_order() -> None:
 
         assert [message.index for _, message in two.rafts] == list(range(2000))
 
-    run(scene)
+    run(scenario)
 
 
 def test_ack_returns_on_the_stream_of_the_renewal() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with running(one, two):
             one.network.set_peers({N2: two.address})  # Two does not dial one.
@@ -95,12 +95,12 @@ def test_ack_returns_on_the_stream_of_the_renewal() -> None:
 
         assert one.links == [(N2, ack(N2))]
 
-    run(scene)
+    run(scenario)
 
 
 def test_heartbeats_use_the_inbound_stream_while_the_outbound_is_down() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with running(one, two):
             one.network.set_peers({N2: two.address})
@@ -116,24 +116,24 @@ def test_heartbeats_use_the_inbound_stream_while_the_outbound_is_down() -> None:
 
         assert one.links[0] == (N2, renew(N2))
 
-    run(scene)
+    run(scenario)
 
 
 def test_request_is_answered_by_the_peer() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             answer = await one.network.request(N2, b"status", 2.0)
 
         assert answer == b"status for node1"
 
-    run(scene)
+    run(scenario)
 
 
 def test_failed_request_reports_the_cause() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             one.network.set_peers({N2: two.address, N3: "127.0.0.1:1"})
@@ -144,7 +144,7 @@ def test_failed_request_reports_the_cause() -> None:
             with pytest.raises(PeerUnreachableError, match="request timed out"):
                 await one.network.request(N2, b"never", 0.2)
 
-    run(scene)
+    run(scenario)
 
 
 async def answered(endpoint: Endpoint, peer: NodeName) -> bytes:
@@ -159,7 +159,7 @@ async def answered(endpoint: Endpoint, peer: NodeName) -> bytes:
 def test_requests_succeed_soon_after_the_peer_restarts() -> None:
     """The default gRPC back-off of up to two minutes must not apply."""
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with running(one):
             async with running(two):
@@ -174,12 +174,12 @@ def test_requests_succeed_soon_after_the_peer_restarts() -> None:
 
         assert answer == b"status for node1"
 
-    run(scene)
+    run(scenario)
 
 
 def test_request_channel_is_reset_with_the_heartbeat_stream() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with running(one, two), CuttableProxy(two.network.port) as wire:
             one.network.set_peers({N2: wire.address})
@@ -193,12 +193,12 @@ def test_request_channel_is_reset_with_the_heartbeat_stream() -> None:
 
         assert answer == b"status for node1"
 
-    run(scene)
+    run(scenario)
 
 
 def test_large_snapshot_arrives_without_delaying_heartbeats() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         large = snapshot(24 * 1024 * 1024)
         async with meshed(one, two):
@@ -212,12 +212,12 @@ def test_large_snapshot_arrives_without_delaying_heartbeats() -> None:
         assert came_first
         assert two.rafts == [(N1, large)]
 
-    run(scene)
+    run(scenario)
 
 
 def test_second_snapshot_is_dropped_during_a_transfer() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             one.network.send_raft(N2, snapshot(2_000_000))
@@ -226,11 +226,11 @@ def test_second_snapshot_is_dropped_during_a_transfer() -> None:
 
             assert one.network.statistics()[N2].dropped == 1
 
-    run(scene)
+    run(scenario)
 
 
 def test_restarted_peer_is_reconnected() -> None:
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with running(one):
             async with running(two):
@@ -248,12 +248,12 @@ def test_restarted_peer_is_reconnected() -> None:
 
         assert lost.fields["peer"] == N2
 
-    run(scene)
+    run(scenario)
 
 
 def test_silent_stream_is_closed_and_reconnects_after_healing() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with running(one, two), CuttableProxy(two.network.port) as wire:
             one.network.set_peers({N2: wire.address})
@@ -265,12 +265,12 @@ def test_silent_stream_is_closed_and_reconnects_after_healing() -> None:
 
         assert "nothing received for 1.0 s" in note.text
 
-    run(scene)
+    run(scenario)
 
 
 def test_server_closes_a_silent_stream_so_that_a_restarted_node_connects() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with running(one, two), CuttableProxy(two.network.port) as wire:
             one.network.set_peers({N2: wire.address})
@@ -285,12 +285,12 @@ def test_server_closes_a_silent_stream_so_that_a_restarted_node_connects() -> No
 
         assert two.links == [(N1, renew(N1))]
 
-    run(scene)
+    run(scenario)
 
 
 def test_messages_to_a_dead_or_unknown_peer_are_dropped_and_counted() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one = Endpoint(N1)
         async with running(one):
             one.network.set_peers({N2: "127.0.0.1:1"})
@@ -304,12 +304,12 @@ def test_messages_to_a_dead_or_unknown_peer_are_dropped_and_counted() -> None:
         assert counted[N3].dropped == 1000
         assert "connection refused" in counted[N2].last_error
 
-    run(scene)
+    run(scenario)
 
 
 def test_peer_removed_from_the_list_is_disconnected() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             one.network.set_peers({})
@@ -318,12 +318,12 @@ def test_peer_removed_from_the_list_is_disconnected() -> None:
 
             assert two.is_connected(N1)
 
-    run(scene)
+    run(scenario)
 
 
 def test_unchanged_peer_keeps_its_streams() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             one.network.set_peers({N1: one.address, N2: two.address})
@@ -332,12 +332,12 @@ def test_unchanged_peer_keeps_its_streams() -> None:
 
         assert [note.name for note in one.notes].count("peer-connected") == 1
 
-    run(scene)
+    run(scenario)
 
 
 def test_round_trip_time_is_measured() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             await one.until(lambda: one.network.statistics()[N2].rtt is not None)
@@ -346,12 +346,12 @@ def test_round_trip_time_is_measured() -> None:
         assert rtt is not None
         assert 0 < rtt < TIMEOUT
 
-    run(scene)
+    run(scenario)
 
 
 def test_stopped_network_leaves_no_task_or_port() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         before = asyncio.all_tasks()
         one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
@@ -362,12 +362,12 @@ def test_stopped_network_leaves_no_task_or_port() -> None:
 
         assert asyncio.all_tasks() <= before
 
-    run(scene)
+    run(scenario)
 
 
 def test_traffic_fails_over_when_one_of_two_links_is_cut() -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
         async with running(one, two), CuttableProxy(two.network.port) as first:
             one.network.set_peers({N2: f"{first.address},{two.address}"})
@@ -399,4 +399,4 @@ def test_traffic_fails_over_when_one_of_two_links_is_cut() -> None:
         assert links[1].loss < 0.5
         assert "nothing received" in links[0].last_error
 
-    run(scene)
+    run(scenario)

@@ -116,10 +116,10 @@ def run_effect(name: str, run: str = "1", **more: object) -> RunAgent:
     )
 
 
-def run(node: Node, story: Coroutine[None, None, None]) -> None:
+def run(node: Node, scenario: Coroutine[None, None, None]) -> None:
     """Run an async test, then kill the runner that it started."""
     try:
-        asyncio.run(story)
+        asyncio.run(scenario)
     finally:
         with contextlib.suppress(AssertionError):
             os.kill(node.runner_pid(), signal.SIGKILL)
@@ -129,7 +129,7 @@ def test_client_spawns_a_runner_that_a_second_client_reuses(tmp_path: Path) -> N
     node = Node(tmp_path)
     order = node.agent("A", "echo hello; exit 7")
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with node.daemon() as (client, recorder):
             first = await recorder.expect(RunnerAttached)
             client.perform(order)
@@ -142,7 +142,7 @@ def test_client_spawns_a_runner_that_a_second_client_reuses(tmp_path: Path) -> N
         assert first.boot == second.boot
         assert second.finished == ()
 
-    run(node, story())
+    run(node, scenario())
 
 
 def test_result_spanning_a_daemon_restart_is_delivered_once(tmp_path: Path) -> None:
@@ -150,7 +150,7 @@ def test_result_spanning_a_daemon_restart_is_delivered_once(tmp_path: Path) -> N
     order = node.agent("A", "sleep 0.3; exit 4")
     node.agent("Q", "exit 0")
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with node.daemon() as (client, recorder):
             await recorder.expect(RunnerAttached)
             client.perform(order)
@@ -171,13 +171,13 @@ def test_result_spanning_a_daemon_restart_is_delivered_once(tmp_path: Path) -> N
             assert last.run == "3"
             assert recorder.inputs == []
 
-    run(node, story())
+    run(node, scenario())
 
 
 def test_missing_agent_is_reported_with_the_search_path(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with node.daemon() as (client, recorder):
             await recorder.expect(RunnerAttached)
             client.perform(run_effect("nothing"))
@@ -188,14 +188,14 @@ def test_missing_agent_is_reported_with_the_search_path(tmp_path: Path) -> None:
         assert missing.errno == outside.errno == 2
         assert f"not found in {tmp_path}/missing" in missing.error
 
-    run(node, story())
+    run(node, scenario())
 
 
 def test_killed_runner_is_replaced(tmp_path: Path) -> None:
     node = Node(tmp_path)
     order = node.agent("A", "sleep 300")
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with node.daemon() as (client, recorder):
             first = await recorder.expect(RunnerAttached)
             client.perform(order)
@@ -206,7 +206,7 @@ def test_killed_runner_is_replaced(tmp_path: Path) -> None:
             assert not client.is_attached or second.boot != first.boot
             assert second.running == ()
 
-    run(node, story())
+    run(node, scenario())
 
 
 def test_kill_effect_and_noticed_input_pass_through(tmp_path: Path) -> None:
@@ -215,7 +215,7 @@ def test_kill_effect_and_noticed_input_pass_through(tmp_path: Path) -> None:
     text = "sleep 300 </dev/null >/dev/null 2>&1 & echo $! | tee $CLUSTERD_WATCH"
     node.agent("W", text)
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with node.daemon() as (client, recorder):
             await recorder.expect(RunnerAttached)
             client.perform(hanging)
@@ -229,27 +229,27 @@ def test_kill_effect_and_noticed_input_pass_through(tmp_path: Path) -> None:
         assert killed.signal == signal.SIGKILL
         assert noticed.instance == "vip"
 
-    run(node, story())
+    run(node, scenario())
 
 
 def test_failed_runner_start_is_logged_and_retried(tmp_path: Path) -> None:
     node = Node(tmp_path)
     (tmp_path / "scratch").write_text("a file where a folder should be")
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with node.daemon() as (client, recorder):
             await recorder.expect_note("runner-died")
             (tmp_path / "scratch").unlink()
             await recorder.expect(RunnerAttached)
             assert client.is_attached
 
-    run(node, story())
+    run(node, scenario())
 
 
 def test_runner_has_its_own_session(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with node.daemon() as (_, recorder):
             await recorder.expect(RunnerAttached)
             pid = node.runner_pid()
@@ -257,13 +257,13 @@ def test_runner_has_its_own_session(tmp_path: Path) -> None:
             assert os.getsid(pid) == pid
             assert os.getpgid(pid) == pid
 
-    run(node, story())
+    run(node, scenario())
 
 
 def test_runner_exits_on_shutdown_and_is_not_respawned(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with node.daemon() as (client, recorder):
             await recorder.expect(RunnerAttached)
             client.shut_down_runner()
@@ -273,7 +273,7 @@ def test_runner_exits_on_shutdown_and_is_not_respawned(tmp_path: Path) -> None:
             assert not client.is_attached
             assert not node.settings.socket.exists()
 
-    run(node, story())
+    run(node, scenario())
 
 
 def test_runner_imports_no_heavy_libraries(tmp_path: Path) -> None:
@@ -282,11 +282,11 @@ def test_runner_imports_no_heavy_libraries(tmp_path: Path) -> None:
         "print([m for m in ('asyncio', 'grpc', 'google', 'yaml') if m in sys.modules])"
     )
 
-    async def story() -> str:
+    async def scenario() -> str:
         process = await asyncio.create_subprocess_exec(
             sys.executable, "-c", code, stdout=asyncio.subprocess.PIPE
         )
         out, _ = await process.communicate()
         return out.decode()
 
-    assert asyncio.run(story()) == "[]\n"
+    assert asyncio.run(scenario()) == "[]\n"

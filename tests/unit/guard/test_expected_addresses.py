@@ -8,7 +8,7 @@ from clusterd.netlink.addresses import Removal
 from tests.unit.guard.fake_kernel import VIP, FakeKernel, after, lease, make_enforcer
 
 IP = VIP.address.ip
-COMING = Expect(resource="vip", ip=IP, session=1)
+EXPECT = Expect(resource="vip", ip=IP, session=1)
 
 
 def expecting(*, with_nft: bool = True) -> tuple[FakeKernel, LeaseEnforcer]:
@@ -16,7 +16,7 @@ def expecting(*, with_nft: bool = True) -> tuple[FakeKernel, LeaseEnforcer]:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel, with_nft=with_nft)
     lease(enforcer, 101.0, vip="kernel")
-    assert enforcer.handle(COMING) == {"ok": True}
+    assert enforcer.handle(EXPECT) == {"ok": True}
     return kernel, enforcer
 
 
@@ -58,7 +58,7 @@ def test_expect_from_an_ended_session_is_refused(until: float, session: int) -> 
     kernel, enforcer = expecting()
     lease(enforcer, until, session)
 
-    response = enforcer.handle(COMING)
+    response = enforcer.handle(EXPECT)
 
     assert response is not None
     assert response["ok"] is False
@@ -80,7 +80,7 @@ def test_restarted_guard_keeps_the_expected_address_in_the_filter(
 def test_removal_by_an_announced_stop_is_not_reported_or_undone():
     kernel, enforcer = expecting()
     enforcer.handle(VIP)
-    enforcer.handle(COMING)
+    enforcer.handle(EXPECT)
     assert VIP.address in kernel.valid, "the agent's stop must see its address"
     del kernel.valid[VIP.address]
 

@@ -69,7 +69,7 @@ def test_clear_returns_the_number_of_dropped_items() -> None:
 
 def test_take_waits_for_the_first_item() -> None:
 
-    async def scene() -> list[int]:
+    async def scenario() -> list[int]:
         queue: SendQueue[int] = SendQueue(items=3, weight=100, overflow=Overflow.OLDEST)
         reader = asyncio.create_task(queue.take(100))
         await asyncio.sleep(0)
@@ -77,4 +77,4 @@ def test_take_waits_for_the_first_item() -> None:
         queue.put(7)
         return await reader
 
-    assert asyncio.run(scene()) == [7]
+    assert asyncio.run(scenario()) == [7]

@@ -21,18 +21,18 @@ def test_queued_raft_messages_share_one_frame_in_order() -> None:
 
 def test_silence_is_not_detected_before_the_timeout() -> None:
 
-    async def scene() -> float:
+    async def scenario() -> float:
         clock = asyncio.get_running_loop()
         began = clock.time()
         await await_silence(lambda: began, 0.2)
         return clock.time() - began
 
-    assert asyncio.run(scene()) > 0.2
+    assert asyncio.run(scenario()) > 0.2
 
 
 def test_local_stall_is_not_mistaken_for_peer_silence() -> None:
 
-    async def scene() -> bool:
+    async def scenario() -> bool:
         clock = asyncio.get_running_loop()
         heard = [clock.time()]
         watching = asyncio.create_task(await_silence(lambda: heard[0], 0.2))
@@ -46,12 +46,12 @@ def test_local_stall_is_not_mistaken_for_peer_silence() -> None:
         watching.cancel()
         return timed_out
 
-    assert not asyncio.run(scene())
+    assert not asyncio.run(scenario())
 
 
 def test_first_of_cancels_the_others_and_propagates_the_error() -> None:
 
-    async def scene() -> list[str]:
+    async def scenario() -> list[str]:
         ended: list[str] = []
 
         async def lasts() -> None:
@@ -68,4 +68,4 @@ def test_first_of_cancels_the_others_and_propagates_the_error() -> None:
             await first_of(lasts(), fails())
         return ended
 
-    assert asyncio.run(scene()) == ["lasts"]
+    assert asyncio.run(scenario()) == ["lasts"]

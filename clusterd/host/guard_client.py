@@ -317,7 +317,7 @@ class GuardClient:
                 self._log(
                     Level.WARNING,
                     "address-lost",
-                    f"address {ip} of `{name}` disappeared",
+                    f"address {ip} of `{name}` vanished",
                 )
             case {"event": "trouble", "text": str() as text}:
                 self._log(Level.WARNING, "guard-trouble", text)

@@ -325,13 +325,15 @@ def test_a_copied_data_folder_is_refused_by_everybody(stricken: Stricken) -> Non
 
     doubled = stricken.cluster.launch(copy)
     try:
-        stricken.until("a refusal", lambda: "it refused: " in stricken.log(copy))
+        stricken.until(
+            "a refusal", lambda: "refused by the peer: " in stricken.log(copy)
+        )
         stricken.until_well()
     finally:
         copy.send_signal(SIGKILL, DAEMON)
         doubled.wait(LIMIT)
 
-    assert "stop one of them, and join it under a name of its own" in stricken.log(copy)
+    assert "stop one of them, and join it under a different name" in stricken.log(copy)
     kinds = {each["kind"] for each in stricken.cluster.history(since)}
     assert not kinds & {"node-lost", "coordinator", "failed"}
 

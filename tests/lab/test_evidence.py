@@ -37,10 +37,10 @@ OWN_CGROUP = "/sys/fs/cgroup/companions"
 KILL = """
 import json, sys, time
 from pathlib import Path
-from clusterd.host.owned_objects import Belongings
+from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.killing import kill_pass
 names, cgroups, socket = json.loads(sys.argv[1])
-while kill_pass(names, cgroups and Path(cgroups), Belongings.beside(Path(socket))):
+while kill_pass(names, cgroups and Path(cgroups), OwnedObjects.beside(Path(socket))):
     time.sleep(0.005)
 """
 

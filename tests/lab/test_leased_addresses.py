@@ -1,6 +1,6 @@
 """Leased addresses against the real kernel: what they must leave intact, and at size.
 
-`Grip` runs in the test's own thread. A frozen guard is one whose methods are not
+The guard code runs in this thread. A frozen guard is one whose methods are not
 called; a killed one is replaced by a new `Guard` on the same directory.
 """
 

@@ -33,11 +33,11 @@ UNITS = {
 AS_THE_GUARD = """
 import sys, time
 from pathlib import Path
-from clusterd.host.owned_objects import Belongings
+from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.killing import kill_pass
-belongings = Belongings(Path("/run/belongings"))
-belongings.note("it", ["clusterd.runner.unit", sys.argv[1], "start"], {})
-while kill_pass(["it"], None, belongings):
+owned = OwnedObjects(Path("/run/belongings"))
+owned.record_call("it", ["clusterd.runner.unit", sys.argv[1], "start"], {})
+while kill_pass(["it"], None, owned):
     time.sleep(0.005)
 """
 
@@ -160,7 +160,7 @@ def test_a_failed_job_tells_why(host: SystemdHost) -> None:
     code, text = host.clusterctl("run", "systemd:bad", "start")
 
     assert code == 1
-    assert "bad.service: the start ended with `failed`" in text
+    assert "bad.service: start job failed with result `failed`" in text
     assert "exit status 4" in host.clusterctl("run", "systemd:bad", "monitor")[1]
 
 

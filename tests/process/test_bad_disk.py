@@ -69,7 +69,7 @@ def _truncate(log: Path) -> None:
         pytest.param(_damage, "entry ", id="damaged entry"),
         pytest.param(_truncate, "database", id="half of it"),
         pytest.param(_overwrite, "not a database", id="something else"),
-        pytest.param(Path.unlink, "there is no log here", id="nothing"),
+        pytest.param(Path.unlink, "log is missing", id="nothing"),
     ],
 )
 def test_a_corrupted_log_is_refused_with_place_and_cure(
@@ -131,7 +131,7 @@ def test_the_log_of_another_node_is_refused(node: LocalDaemon) -> None:
     ("issued", "words"),
     [
         pytest.param(-40 * YEAR, "expired", id="expired"),
-        pytest.param(40 * YEAR, "valid from", id="clock before it"),
+        pytest.param(40 * YEAR, "not valid before", id="clock before it"),
     ],
 )
 def test_an_authority_out_of_its_time_is_refused(

@@ -1,4 +1,4 @@
-"""HAProxy statistics, as exchanged between nodes for `clusterctl balancer`."""
+"""HAProxy statistics, as exchanged between nodes for `clusterctl lb`."""
 
 from dataclasses import dataclass
 

@@ -110,10 +110,9 @@ class Checks:
         count = fail_count(self.w, self.leaf, self.node)
         limit = self.leaf.threshold
         often = "once" if count == 1 else f"{count} times"
+        summary = f"failed {often} there" if count else "no failures there"
         if count >= INFINITY:
-            often = "fatally"
-        never = "no failures there"
-        summary = f"failed {often} there" if count else never
+            summary = "fatal failure there"
         if 0 < limit < INFINITY:
             summary = f"{summary} (migration threshold {limit})"
         found = self._banned(Subject.FAILURES, summary)

@@ -62,7 +62,7 @@ def votes_of(state: ClusterState) -> Votes:
 def apply_events(
     state: ClusterState, events: Iterable[Event]
 ) -> tuple[ClusterState, Cib]:
-    """Return the state after `events` and its CIB. Raises NoSuchThing.
+    """Return the state after `events` and its CIB. Raises UnknownObjectError.
 
     Quorum follows from the node events, unless a quorum event sets it.
     """

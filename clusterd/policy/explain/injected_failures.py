@@ -15,7 +15,7 @@ def failing_actions(
 ) -> dict[Action, int]:
     """Return the actions that `failures` name, with their exit codes.
 
-    Raises NoSuchThing if the plan does no such operation.
+    Raises UnknownObjectError if the plan does no such operation.
     """
     found: dict[Action, int] = {}
     operations = list(_operations(decision, describer))

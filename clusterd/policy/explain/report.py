@@ -31,7 +31,10 @@ from clusterd.policy.world.world import World
 def explain(
     decision: Decision, name: str, describer: Describer | None = None
 ) -> Explanation:
-    """Explain the placement of `name`, a resource of any kind. Raises NoSuchThing."""
+    """Explain the placement of `name`, a resource of any kind.
+
+    Raises UnknownObjectError.
+    """
     reporter = _Reporter(decision=decision, describer=describer or CibDescriber())
     found = resources_named(decision.world, name)
     return Explanation(
@@ -48,7 +51,7 @@ def why_not(
 ) -> tuple[WhyNot, ...]:
     """Return why `name` is (or is not) on `node`, for each primitive in it.
 
-    For a clone, the instance most relevant to the node is used. Raises NoSuchThing.
+    For a clone, the instance most relevant to the node is used. Raises UnknownObjectError.
     """
     w = decision.world
     place = w.node(node)
@@ -66,7 +69,7 @@ def why_not(
 def resources_named(w: World, name: str) -> list[Resource]:
     """Return the resource of that id, or all instances with that base name.
 
-    Raises NoSuchThing.
+    Raises UnknownObjectError.
     """
     if name in w.by_id:
         return [w.by_id[name]]

@@ -66,7 +66,7 @@ class WhatIfAnalysis:
     def analyze(self, name: str) -> Iterator[WhatIf]:
         """Yield the effect of losing each of its nodes, and of each node's return.
 
-        Raises NoSuchThing.
+        Raises UnknownObjectError.
         """
         named = resources_named(self.decision.world, name)
         leaves = [leaf for each in named for leaf in each.leaves()]

@@ -181,9 +181,9 @@ def test_recurring_monitor_gets_interval_and_check_level(shop: Path) -> None:
     ("words", "code", "expected"),
     [
         (("port=80",), 0, "valid"),
-        (("prt=80",), 64, 'parameter "prt" unknown (did you mean "port"?)'),
+        (("prt=80",), 64, 'unknown parameter "prt" (did you mean "port"?)'),
         ((), 64, '"port" is required'),
-        (("port=many",), 64, "is an integer"),
+        (("port=many",), 64, "must be an integer"),
         (("port=0",), 64, "validate-all returned 6: no such port"),
         (("port",), 64, "expected NAME=VALUE"),
         (("port=1", "port=2"), 64, "given twice"),

@@ -293,7 +293,7 @@ def test_invalid_configuration_is_reported_with_location(
     done = _run(server.path, "config", "apply", str(file))
 
     assert done.returncode == 64
-    assert "no resource is named `vpi`" in done.stderr
+    assert "unknown resource `vpi`" in done.stderr
     assert f"--> {file}:20:" in done.stderr
     assert server.backend.replicated.version == 1
 

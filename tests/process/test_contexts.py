@@ -97,5 +97,5 @@ def test_invalid_access_file_is_rejected_with_hint(tmp_path: Path) -> None:
     done = Workstation(tmp_path).ctl("context", "add", "-", stdin="cluster: demo\n")
 
     assert done.returncode == USAGE
-    assert "does not say `user:`" in done.stderr
+    assert "the `user:` line is missing" in done.stderr
     assert "clusterctl user create" in done.stderr

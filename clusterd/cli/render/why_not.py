@@ -16,6 +16,8 @@ from clusterd.policy.explain.findings import Check, Subject, WhyNot
 
 _TEXT_COLUMN = 20
 """The column at which a check's description starts."""
+_LABELS = {"previous home": "previous node", "copies": "instances"}
+"""Display names for `Subject` values, which are fixed because JSON output has them."""
 
 
 def render_why_not(results: tuple[WhyNot, ...], width: int, *, is_live: bool) -> Lines:
@@ -59,25 +61,29 @@ def _summary(result: WhyNot) -> str:
             return f"will not run on {name} now."
 
 
+def _label(check: Check) -> str:
+    return _LABELS.get(check.subject.value, check.subject.value)
+
+
 def _check(check: Check, sign: str, style: Style, tail: str) -> Line:
     is_redundant = not check.source or check.source in check.text
     source = "" if is_redundant else f" ({check.source})"
     rule = Span(f"  [{check.rule}]", Style.DIM) if check.rule else ""
-    name = f" {check.subject.value:<15} "
+    name = f" {_label(check):<15} "
     return line("  ", Span(sign, style), name, f"{check.text}{source}", rule, tail)
 
 
 def _underlying_causes(check: Check) -> Iterator[Line]:
     behind = check.behind
     while behind is not None:
-        yield line(" " * _TEXT_COLUMN, "└ ", f"{behind.subject.value}: {behind.text}")
+        yield line(" " * _TEXT_COLUMN, "└ ", f"{_label(behind)}: {behind.text}")
         behind = behind.behind
 
 
 def _remaining_checks(checks: tuple[Check, ...], width: int) -> Lines:
     """Summarize the checks after the blocking one."""
     labels = [
-        f"{check.subject.value} ({'ok' if check.passed else check.text})"
+        f"{_label(check)} ({'ok' if check.passed else check.text})"
         for check in checks
         if check.subject is not Subject.SCORE
     ]

@@ -7,7 +7,7 @@ import time
 from clusterd.ocf.faults import Failed
 from clusterd.ocf.safe_files import open_file
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from typing import TypedDict
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
         reason: str
 
 
-_ADVICE = {
+_HINTS = {
     "cannot assign requested address": "start the resource for that address first, or "
     "set net.ipv4.ip_nonlocal_bind=1",
     "address already in use": "check whether haproxy.service is also running",
@@ -39,32 +39,34 @@ class HAProxyClient:
     def __init__(self, *, admin: str, master: str, patience: float) -> None:
         self._admin = admin
         self._master = master
-        self._patience = patience
+        self._timeout = patience
 
     def worker_pid(self) -> str:
         """Return the pid of the current worker."""
-        answer = self._ask(self._admin, "show info")
-        facts = dict(line.partition(": ")[::2] for line in answer.splitlines())
-        if not facts.get("Pid"):
+        response = self._command(self._admin, "show info")
+        fields = dict(line.partition(": ")[::2] for line in response.splitlines())
+        if not fields.get("Pid"):
             raise Failed("invalid response from the admin socket")
-        if facts.get("Stopping", "0") != "0":
+        if fields.get("Stopping", "0") != "0":
             raise Failed("the worker is stopping")
-        return facts["Pid"]
+        return fields["Pid"]
 
     def reload_status(self) -> tuple[int, int]:
         """Return the numbers of consecutive failed reloads and of old workers.
 
         A master before version 2.5 does not report failures.
         """
-        return parse_workers(self._ask(self._master, "show proc"))
+        return parse_workers(self._command(self._master, "show proc"))
 
     def statistics(self) -> "list[Line]":
         """Return all frontends, backends and servers."""
-        return parse_statistics(self._ask(self._admin, "show stat -1 7 -1"))
+        return parse_statistics(self._command(self._admin, "show stat -1 7 -1"))
 
     def set_server(self, server: str, state: str) -> None:
         """Set the state of a server, `backend/name`, until the next reload."""
-        if said := self._ask(self._admin, f"set server {server} state {state}").strip():
+        if said := self._command(
+            self._admin, f"set server {server} state {state}"
+        ).strip():
             raise Failed(said)
 
     def reload(self, log: str, seconds: float) -> None:
@@ -76,12 +78,12 @@ class HAProxyClient:
         before, mark = self.worker_pid(), _size(log)
         until = time.monotonic() + seconds
         try:
-            answer = query_socket(self._master, "reload\n", seconds)
+            response = query_socket(self._master, "reload\n", seconds)
         except OSError:
-            answer = ""
+            response = ""
         problem = "the old worker is still serving"
         while time.monotonic() < until:
-            said = answer or _read_from(log, mark)
+            said = response or _read_from(log, mark)
             if "Loading failure" in said or said.startswith("Success=0"):
                 raise Failed(f"the old worker keeps serving: {summarize_alerts(said)}")
             try:
@@ -89,17 +91,17 @@ class HAProxyClient:
                     # Wait for an older master to reopen its socket.
                     self.reload_status()
                     return
-            except (OSError, Failed) as fault:  # The workers are changing over.
-                problem = describe_error(fault)
+            except (OSError, Failed) as error:  # The workers are changing over.
+                problem = describe_error(error)
             time.sleep(0.01)
         raise Failed(f"reload was not confirmed: {problem}")
 
-    def _ask(self, path: str, question: str) -> str:
+    def _command(self, path: str, question: str) -> str:
         try:
-            return query_socket(path, f"{question}\n", self._patience)
-        except OSError as fault:
+            return query_socket(path, f"{question}\n", self._timeout)
+        except OSError as error:
             name = os.path.basename(path)  # noqa: PTH119  # pathlib costs 9 ms.
-            raise OSError(f"{name} does not respond: {describe_error(fault)}") from None
+            raise OSError(f"{name} does not respond: {describe_error(error)}") from None
 
 
 def parse_workers(text: str) -> tuple[int, int]:
@@ -163,7 +165,7 @@ def summarize_alerts(output: str) -> str:
 
 def hint_for(said: str) -> str:
     """Return a hint to append to a known error message; otherwise empty."""
-    known = (text for sign, text in _ADVICE.items() if sign in said.lower())
+    known = (text for sign, text in _HINTS.items() if sign in said.lower())
     return "".join(f"; {text}" for text in known)
 
 
@@ -204,7 +206,7 @@ def query_socket(path: str, question: str, seconds: float) -> str:
         connection.sendall(question.encode())
         # Otherwise HAProxy's master waits for another command.
         connection.shutdown(_socket.SHUT_WR)
-        answer = b""
+        response = b""
         while True:
             left = until - time.monotonic()
             if left <= 0:
@@ -212,7 +214,7 @@ def query_socket(path: str, question: str, seconds: float) -> str:
             connection.settimeout(left)
             more = connection.recv(_CHUNK)
             if not more:
-                return answer.decode(errors="replace")
-            answer += more
+                return response.decode(errors="replace")
+            response += more
     finally:
         connection.close()

@@ -14,8 +14,8 @@ def validate_expectation(text: str) -> None:
 
         try:
             re.compile(text.removeprefix(_REGEX))
-        except re.error as fault:
-            raise ValueError(f"must be a regular expression: {fault}") from None
+        except re.error as error:
+            raise ValueError(f"must be a regular expression: {error}") from None
     elif text.startswith(_JSON):
         pointer, mark, _ = text.removeprefix(_JSON).partition("=")
         if not mark or (pointer and not pointer.startswith("/")):
@@ -26,22 +26,22 @@ def check_body(body: bytes, expected: str) -> str:
     """Return the mismatch, worded to follow "URL returned"; empty if it matches."""
     if expected.startswith(_JSON):
         pointer, _, value = expected.removeprefix(_JSON).partition("=")
-        return _complaint_about_json(body, pointer, value)
+        return _check_json(body, pointer, value)
     if expected.startswith(_REGEX):
         import re  # noqa: PLC0415  # 5 ms, only for patterns.
 
         pattern = expected.removeprefix(_REGEX)
-        is_there = bool(re.search(pattern, body.decode(errors="replace")))
+        matches = bool(re.search(pattern, body.decode(errors="replace")))
     else:
-        is_there = expected.encode() in body
-    return "" if is_there else f"a body without `{expected}`"
+        matches = expected.encode() in body
+    return "" if matches else f"a body without `{expected}`"
 
 
-def _complaint_about_json(body: bytes, pointer: str, value: str) -> str:
+def _check_json(body: bytes, pointer: str, value: str) -> str:
     import json  # noqa: PLC0415  # 6 ms, only for JSON.
 
     try:
-        found = _pointed_at(json.loads(body), pointer)
+        found = _resolve_pointer(json.loads(body), pointer)
     except (ValueError, RecursionError):
         return "a body that is not JSON"
     except LookupError:
@@ -50,7 +50,7 @@ def _complaint_about_json(body: bytes, pointer: str, value: str) -> str:
     return "" if text == value else f"`{text[:80]}` at `{pointer}`, not `{value}`"
 
 
-def _pointed_at(document: object, pointer: str) -> object:
+def _resolve_pointer(document: object, pointer: str) -> object:
     """Resolve a JSON pointer; raise LookupError if the value does not exist."""
     for word in pointer.split("/")[1:]:
         key = word.replace("~1", "/").replace("~0", "~")

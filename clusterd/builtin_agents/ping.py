@@ -4,7 +4,7 @@ Running `ping` would fork once per host, and on a busy node a slow fork would lo
 an unreachable host.
 """
 
-# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+# The C module: importing `socket` would add `enum` and `selectors`, 6 ms.
 import _socket
 import os
 import select
@@ -13,7 +13,7 @@ import time
 
 from clusterd.ocf.connection import parse_address, resolve
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
@@ -36,24 +36,24 @@ def find_unreachable(
     A name that does not resolve counts as unreachable. Raises PermissionError without
     the right to open raw sockets.
     """
-    silent = list(dict.fromkeys(hosts))
-    with_sockets = {family: _Echo(family) for family in _REQUEST}
+    pending = list(dict.fromkeys(hosts))
+    sockets = {family: _EchoSocket(family) for family in _REQUEST}
     try:
-        known = _addresses(silent, time.monotonic() + attempts * seconds)
+        known = _addresses(pending, time.monotonic() + attempts * seconds)
         for number in range(attempts):
             until = time.monotonic() + seconds
-            asked = _ask(silent, number, with_sockets, known)
-            answered = _await_answers(asked, with_sockets, until)
-            silent = [host for host in silent if host not in answered]
-            if not silent:
+            targets = _send_requests(pending, number, sockets, known)
+            replied = _await_replies(targets, sockets, until)
+            pending = [host for host in pending if host not in replied]
+            if not pending:
                 break
     finally:
-        for each in with_sockets.values():
+        for each in sockets.values():
             each.close()
-    return silent
+    return pending
 
 
-class _Echo:
+class _EchoSocket:
     """A raw ICMP socket of one family; a random payload identifies our replies."""
 
     def __init__(self, family: int) -> None:
@@ -70,7 +70,7 @@ class _Echo:
     def close(self) -> None:
         self._socket.close()
 
-    def ask(self, address: "Address", number: int) -> None:
+    def send_request(self, address: "Address", number: int) -> None:
         body = self._mark + bytes([number])
         kind = _REQUEST[self._family]
         packet = _HEAD.pack(kind, 0, 0, 0, number) + body
@@ -79,7 +79,7 @@ class _Echo:
         packet = _HEAD.pack(kind, 0, total, 0, number) + body
         self._socket.sendto(packet, address)
 
-    def answers(self) -> set[str]:
+    def read_replies(self) -> set[str]:
         """Return the addresses that have replied since the last call."""
         found: set[str] = set()
         while True:
@@ -136,38 +136,38 @@ def _addresses(
     return found
 
 
-def _ask(
+def _send_requests(
     hosts: "Sequence[str]",
     number: int,
-    sockets: "dict[int, _Echo]",
+    sockets: "dict[int, _EchoSocket]",
     known: "dict[str, tuple[int, Address]]",
 ) -> dict[str, str]:
     """Send a request to each host; return the address used for each."""
-    asked = {}
+    targets = {}
     for host in hosts:
         if host not in known:
             continue
         family, address = known[host]
         try:
-            sockets[family].ask(address, number)
-            asked[host] = str(address[0])
+            sockets[family].send_request(address, number)
+            targets[host] = str(address[0])
         except OSError:  # No route: counts as unreachable.
             continue
-    return asked
+    return targets
 
 
-def _await_answers(
-    asked: dict[str, str], sockets: "dict[int, _Echo]", until: float
+def _await_replies(
+    targets: dict[str, str], sockets: "dict[int, _EchoSocket]", until: float
 ) -> set[str]:
     poll = select.poll()
     for each in sockets.values():
         poll.register(each.fileno(), select.POLLIN)
-    answered: set[str] = set()
+    replied: set[str] = set()
     is_over = False
-    while not is_over and not answered.issuperset(asked.values()):
+    while not is_over and not replied.issuperset(targets.values()):
         left = until - time.monotonic()
         is_over = left <= 0  # Poll once more for replies that are already queued.
         if poll.poll(max(0.0, left) * 1000):
             for each in sockets.values():
-                answered |= each.answers()
-    return {host for host, address in asked.items() if address in answered}
+                replied |= each.read_replies()
+    return {host for host, address in targets.items() if address in replied}

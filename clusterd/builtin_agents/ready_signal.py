@@ -22,20 +22,20 @@ class NotifySignal:
         self._socket.bind("")
         name = self._socket.getsockname()[1:].decode()
         self.environment = {"NOTIFY_SOCKET": f"@{name}"}
-        self._told: dict[str, str] = {}
+        self._fields: dict[str, str] = {}
 
     def missing(self) -> str:
         """Return why the process is not ready yet; empty once it is."""
-        while self._told.get("READY") != "1":
+        while self._fields.get("READY") != "1":
             try:
                 words = self._socket.recv(65536).decode(errors="replace")
             except BlockingIOError:
-                status = self._told.get("STATUS", "")
+                status = self._fields.get("STATUS", "")
                 return "the process has not sent READY=1" + (
                     f" (status: `{status}`)" if status else ""
                 )
             pairs = (line.partition("=") for line in words.splitlines())
-            self._told |= {name: value for name, _, value in pairs}
+            self._fields |= {name: value for name, _, value in pairs}
         self._socket.close()
         return ""
 
@@ -88,5 +88,5 @@ def validate_ready(ready: str) -> None:
         )
     try:
         re.compile(pattern)
-    except re.error as fault:
-        raise NotConfigured(f"parameter `ready`: `{pattern}`: {fault}") from None
+    except re.error as error:
+        raise NotConfigured(f"parameter `ready`: `{pattern}`: {error}") from None

@@ -20,7 +20,7 @@ from clusterd.ocf.process import (
     remove,
 )
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -44,18 +44,18 @@ class SystemdUnit:
         """
         from clusterd.ocf.readiness import await_ready  # noqa: PLC0415  # Not for monitors.
 
-        process = self._ask("start")
+        process = self._run_and_record("start")
         await_ready(process, is_ready, self._call)
         return process
 
     def stop(self) -> None:
         """Stop the unit, if it is running. Raises Failed."""
-        self._act("stop")
+        self._run_helper("stop")
         forget(self._call)
 
     def reload(self) -> None:
         """Run the unit's reload command. Raises Failed."""
-        self._act("reload")
+        self._run_helper("reload")
 
     def refresh_main_process(self) -> None:
         """Query systemd for the main process if the recorded one has exited.
@@ -66,13 +66,13 @@ class SystemdUnit:
         known = recall(self._call)
         is_exclusive = bool(self._call.environment.get("CLUSTERD_GUARD"))
         if is_exclusive or known is None or not known.is_alive:
-            self._ask("status")
+            self._run_and_record("status")
 
-    def _ask(self, action: str) -> Process:
+    def _run_and_record(self, action: str) -> Process:
         """Run `start` or `status`; record and return the main process."""
         file = self._call.file("unit")
         remove(file)
-        self._act(action, watch=file)
+        self._run_helper(action, watch=file)
         pid = read_text(file).partition("\n")[0]
         process = identify(int(pid)) if pid else None
         if process is None:
@@ -80,19 +80,19 @@ class SystemdUnit:
         remember(self._call, process)
         return process
 
-    def _act(self, action: str, watch: str = "") -> None:
+    def _run_helper(self, action: str, watch: str = "") -> None:
         from clusterd.ocf.command import run_command  # noqa: PLC0415  # 10 ms.
 
         limit = self._call.remaining(reserve=min(2.0, self._call.timeout / 10))
         tree = os.path.dirname(os.path.dirname(clusterd.__file__))  # noqa: PTH120  # pathlib costs 9 ms.
         ours = {"CLUSTERD_TIMEOUT": f"{limit:g}", "PYTHONPATH": tree}
-        told = {**self._call.environment, **ours, "CLUSTERD_WATCH": watch}
+        environment = {**self._call.environment, **ours, "CLUSTERD_WATCH": watch}
         argv = [sys.executable, "-m", _PROGRAM, self._name, action]
-        done = run_command(argv, limit, environment=told)
+        done = run_command(argv, limit, environment=environment)
         if done.status == 0:
             return
-        said = done.output.strip().rpartition(_REASON)[2].strip()
+        reason = done.output.strip().rpartition(_REASON)[2].strip()
         is_absent = done.status in _ABSENT
         if is_absent and not self._call.is_probe:
-            raise NotInstalled(said)
-        raise (NotRunning if is_absent or done.status == _DEAD else Failed)(said)
+            raise NotInstalled(reason)
+        raise (NotRunning if is_absent or done.status == _DEAD else Failed)(reason)

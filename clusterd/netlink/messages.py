@@ -204,9 +204,9 @@ def _failure(message: Message) -> NetlinkError | None:
     (code,) = struct.unpack_from("=i", message.body)
     if code == 0:
         return None
-    said = _explanation(message)
+    detail = _explanation(message)
     reason = os.strerror(-code)
-    return NetlinkError(-code, f"{reason} ({said})" if said else reason)
+    return NetlinkError(-code, f"{reason} ({detail})" if detail else reason)
 
 
 def _explanation(message: Message) -> str:
@@ -215,5 +215,5 @@ def _explanation(message: Message) -> str:
         return ""
     (length,) = struct.unpack_from("=I", message.body, 4)
     echoed = _HEADER.size if message.flags & _NLM_F_CAPPED else (length + 3) & ~3
-    said = parse_attributes(message.body[4 + echoed :]).get(_NLMSGERR_ATTR_MSG, b"")
-    return said.rstrip(b"\0").decode(errors="replace")
+    detail = parse_attributes(message.body[4 + echoed :]).get(_NLMSGERR_ATTR_MSG, b"")
+    return detail.rstrip(b"\0").decode(errors="replace")

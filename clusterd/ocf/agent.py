@@ -5,7 +5,7 @@ from clusterd.ocf.faults import NotConfigured
 from clusterd.ocf.parameter import Parameter
 from clusterd.ocf.safe_files import replace_file
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
@@ -119,19 +119,19 @@ def read_parameters(agent: type[Agent], call: Call) -> dict[str, object]:
     with a typo in its configuration can still be stopped.
     """
     values: dict[str, object] = {}
-    mistakes: list[str] = []
+    errors: list[str] = []
     strict = call.action in _STRICT
     for parameter in agent.parameters():
         text = call.environment.get(RESKEY + parameter.name, "")
         try:
             values[parameter.name] = _value(parameter, text)
-        except ValueError as fault:
-            mistakes += [str(fault)] if strict or parameter.required else []
+        except ValueError as error:
+            errors += [str(error)] if strict or parameter.required else []
             values[parameter.name] = parameter.parse(parameter.default or "")
     if strict:
-        mistakes += _unknown(agent, call.environment)
-    if mistakes:
-        raise NotConfigured("; ".join(mistakes))
+        errors += _unknown(agent, call.environment)
+    if errors:
+        raise NotConfigured("; ".join(errors))
     return values
 
 
@@ -147,10 +147,10 @@ def _value(parameter: Parameter, text: str) -> object:
         return parameter.parse(parameter.default or "")
     try:
         return parameter.parse(text)
-    except ValueError as fault:
+    except ValueError as error:
         shown = "that value" if parameter.private else f"`{text}`"
         raise ValueError(
-            f"parameter `{parameter.name}` {fault}, not {shown}"
+            f"parameter `{parameter.name}` {error}, not {shown}"
             + _did_you_mean(text, parameter.choices)
         ) from None
 
@@ -173,5 +173,5 @@ def _did_you_mean(word: str, known: "tuple[str, ...] | list[str]") -> str:
         return ""
     import difflib  # noqa: PLC0415  # 5 ms; only after an error.
 
-    nearest = difflib.get_close_matches(word, known, n=1)
-    return f" (did you mean `{nearest[0]}`?)" if nearest else ""
+    matches = difflib.get_close_matches(word, known, n=1)
+    return f" (did you mean `{matches[0]}`?)" if matches else ""

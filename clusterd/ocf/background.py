@@ -2,7 +2,7 @@
 
 import os
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
@@ -21,17 +21,17 @@ def in_background(work: "Callable[[], None]", *, keep: "Collection[int]" = ()) -
         os.setsid()
         if os.fork():  # Double fork: the agent need not reap the grandchild.
             return
-        _let_go(keep)
+        _detach(keep)
         work()
     finally:
         os._exit(0)
 
 
-def _let_go(keep: "Collection[int]") -> None:
+def _detach(keep: "Collection[int]") -> None:
     os.chdir("/")
-    nowhere = os.open("/dev/null", os.O_RDWR)
+    null = os.open("/dev/null", os.O_RDWR)
     for standard in range(3):
-        os.dup2(nowhere, standard)
+        os.dup2(null, standard)
     start = 3
     for descriptor in sorted(keep):
         os.closerange(start, descriptor)

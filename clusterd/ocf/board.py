@@ -41,17 +41,17 @@ class Board:
         """
         try:
             require_tool("attrd_updater", "-n", self._name, "-D")
-        except Failed as fault:
-            log_warning(str(fault))
+        except Failed as error:
+            log_warning(str(error))
         remove(self._path)
 
     def read(self) -> dict[str, str]:
         """Return the published values by node name. Raises Failed."""
-        code, said = run_tool("attrd_updater", "-n", self._name, "-Q", "-A")
-        if code and "does not exist" not in said:
-            raise Failed(f"cannot read attribute `{self._name}`: {said.strip()}")
+        code, output = run_tool("attrd_updater", "-n", self._name, "-Q", "-A")
+        if code and "does not exist" not in output:
+            raise Failed(f"cannot read attribute `{self._name}`: {output.strip()}")
         found = {}
-        for line in said.splitlines():
+        for line in output.splitlines():
             # name="galera-db" host="n1" value="serving"
             words = line.split('"')
             if len(words) >= 6 and words[2].strip() == "host=" and words[5]:

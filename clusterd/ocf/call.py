@@ -3,7 +3,7 @@
 import os
 import time
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -26,7 +26,7 @@ class Call:
         self.instance = environment.get("OCF_RESOURCE_INSTANCE", "") or "default"
         self.timeout = _milliseconds(environment, "timeout") or DEFAULT_TIMEOUT
         self.interval = _milliseconds(environment, "interval")
-        self.check_level = _whole(environment.get("OCF_CHECK_LEVEL", ""))
+        self.check_level = _parse_int(environment.get("OCF_CHECK_LEVEL", ""))
         self.deadline = time.monotonic() + self.timeout
         directory = environment.get("HA_RSCTMP", "") or "/run/resource-agents"
         self.directory = os.path.abspath(directory)  # noqa: PTH100  # pathlib costs 9 ms.
@@ -65,7 +65,7 @@ def _milliseconds(environment: "Mapping[str, str]", name: str) -> float:
         return 0.0
 
 
-def _whole(text: str) -> int:
+def _parse_int(text: str) -> int:
     try:
         return int(text or "0")
     except ValueError:

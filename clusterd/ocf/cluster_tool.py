@@ -15,32 +15,32 @@ def run_tool(name: str, *words: str) -> tuple[int, str]:
 
     Raises Failed if the command is not installed.
     """
-    folder = os.environ.get("HA_SBIN_DIR", "")
-    argv = [f"{folder}/{name}" if folder else name, *words]
-    here, there = os.pipe()
-    actions = [(os.POSIX_SPAWN_DUP2, there, 1), (os.POSIX_SPAWN_DUP2, there, 2)]
+    directory = os.environ.get("HA_SBIN_DIR", "")
+    argv = [f"{directory}/{name}" if directory else name, *words]
+    read_end, write_end = os.pipe()
+    actions = [(os.POSIX_SPAWN_DUP2, write_end, 1), (os.POSIX_SPAWN_DUP2, write_end, 2)]
     try:
         pid = os.posix_spawnp(argv[0], argv, os.environ, file_actions=actions)
     except FileNotFoundError:
-        os.close(here)
+        os.close(read_end)
         raise Failed(
             f"`{name}` not found; is the agent running in a cluster?"
         ) from None
     finally:
-        os.close(there)
-    with os.fdopen(here, encoding="utf-8", errors="replace") as pipe:
-        said = pipe.read()
+        os.close(write_end)
+    with os.fdopen(read_end, encoding="utf-8", errors="replace") as pipe:
+        output = pipe.read()
     _, status = os.waitpid(pid, 0)
-    return os.waitstatus_to_exitcode(status), said
+    return os.waitstatus_to_exitcode(status), output
 
 
 def require_tool(name: str, *words: str) -> str:
     """Run a cluster command and return its output; raise Failed if it fails."""
-    code, said = run_tool(name, *words)
+    code, output = run_tool(name, *words)
     if code:
         line = " ".join([name, *words])
-        raise Failed(f"`{line}` failed with exit code {code}: {said.strip()}")
-    return said
+        raise Failed(f"`{line}` failed with exit code {code}: {output.strip()}")
+    return output
 
 
 def this_node(call: Call) -> str:

@@ -5,7 +5,7 @@ import subprocess
 
 from clusterd.ocf.faults import Failed
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 

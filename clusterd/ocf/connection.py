@@ -1,10 +1,10 @@
 """Open TCP and unix socket connections with a deadline that includes name lookup."""
 
-# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+# The C module: importing `socket` would add `enum` and `selectors`, 6 ms.
 import _socket
 import time
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     # Host and port; a link-local host includes its interface (`fe80::1%eth0`).
     Address = tuple[str | int | bytes, ...]
@@ -23,18 +23,18 @@ def left(until: float) -> float:
 
 def connect(host: str, port: int, until: float) -> _socket.socket:
     """Connect to the first address of a host that accepts; raises OSError."""
-    fault: OSError = OSError(f"`{host}` has no address")
+    last_error: OSError = OSError(f"`{host}` has no address")
     for family, address in resolve(host, port, until):
         connection = _socket.socket(family, _socket.SOCK_STREAM)
         try:
             connection.settimeout(left(until))
             connection.connect(address)
-        except OSError as refused:
+        except OSError as error:
             connection.close()
-            fault = refused
+            last_error = error
         else:
             return connection
-    raise fault
+    raise last_error
 
 
 def resolve(host: str, port: int, until: float) -> "list[tuple[int, Address]]":
@@ -94,12 +94,12 @@ def _look_up(host: str, port: int, until: float) -> "list[tuple[int, Address]]":
 
     def look() -> None:
         try:
-            answers = _socket.getaddrinfo(
+            results = _socket.getaddrinfo(
                 host, port, 0, _socket.SOCK_STREAM, _socket.IPPROTO_TCP
             )
         except OSError:
             return
-        found.extend((each[0], each[4]) for each in answers)
+        found.extend((each[0], each[4]) for each in results)
 
     thread = threading.Thread(target=look, daemon=True)
     thread.start()

@@ -13,7 +13,7 @@ from clusterd.ocf.service import Service
 from clusterd.ocf.strikes import Strikes
 from clusterd.ocf.which import find_program
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -37,36 +37,42 @@ class Daemon(Agent):
     )
     umask = Text("022", help="Umask of the command, in octal.")
     limits = Text(
-        help="Its limits, blanks between: `nofile=65536 core=unlimited`. Two values "
-        "are the soft and the hard one: `nproc=100:200`. By default those of the agent."
+        help="Resource limits, separated by spaces: `nofile=65536 core=unlimited`. "
+        "Write `nproc=100:200` for different soft and hard limits. Default: those of "
+        "the agent."
     )
     log_file = Text(
-        help="Where its output goes: a file, appended to, or `journal`, systemd's "
-        "(`journalctl -t RESOURCE`). By default a file in the state directory that is "
-        "emptied at 4 MiB."
+        help="File to append the output to, or `journal` for the systemd journal "
+        "(`journalctl -t RESOURCE`). Default: a file in the state directory, truncated "
+        "at 4 MiB."
     )
     failures = Integer(
         2,
         minimum=1,
         maximum=100,
         reloadable=True,
-        help="Consecutive bad checks before monitor fails. A missing process fails at "
-        "once.",
+        help="Number of consecutive failed checks after which monitor fails. A missing "
+        "process fails at once.",
     )
     settle = Seconds(
         "500ms",
         reloadable=True,
-        help="How long the process must live to count as started, where nothing else "
-        "tells it.",
+        help="Time the process must keep running to count as started, if no health "
+        "check is configured.",
     )
-    stop_signal = Text("TERM", reloadable=True, help="The polite signal to stop.")
+    stop_signal = Text(
+        "TERM", reloadable=True, help="Signal that requests a graceful shutdown."
+    )
     stop_timeout = Seconds(
         "30s",
         reloadable=True,
-        help="How long it may take to follow. At most 70 % of the limit of stop.",
+        help="Time allowed for a graceful shutdown. At most 70 % of the stop timeout "
+        "is used.",
     )
     reload_signal = Text(
-        "HUP", reloadable=True, help="The signal on which it reads its files anew."
+        "HUP",
+        reloadable=True,
+        help="Signal that makes the process reload its configuration.",
     )
 
     def complaint(self) -> str:
@@ -122,8 +128,8 @@ class Daemon(Agent):
 
     def stop(self) -> None:
         """Send the stop signal, then kill any remaining processes."""
-        polite = ((self.stop_signal, self.stop_timeout),)
-        Service(self.call).stop(polite=polite)
+        signals = ((self.stop_signal, self.stop_timeout),)
+        Service(self.call).stop(polite=signals)
         Strikes(self.call).clear()
 
     def monitor(self) -> None:
@@ -132,12 +138,12 @@ class Daemon(Agent):
         self.report_process(process.pid)
         strikes = Strikes(self.call)
         try:
-            complaint = self.complaint()
+            problem = self.complaint()
         except Degraded:  # A degraded service is still up.
             strikes.clear()
             raise
-        if complaint:
-            raise strikes.bad(complaint, allowed=self.failures)
+        if problem:
+            raise strikes.bad(problem, allowed=self.failures)
         strikes.clear()
 
     def reload(self) -> None:
@@ -153,9 +159,9 @@ class Daemon(Agent):
         """Check the parameters; at level 10 also the program, user and directory."""
         self.check_parameters()
         if self.call.check_level >= 10:
-            self._check_machine()
+            self._check_node()
 
-    def _check_machine(self) -> None:
+    def _check_node(self) -> None:
         from clusterd.ocf.launch import owner  # noqa: PLC0415  # Not for monitors.
 
         if find_program(self._argv()[0]) is None:
@@ -167,13 +173,13 @@ class Daemon(Agent):
     def _readiness(self) -> "Callable[[], str]":
         """Return the check that start polls until it returns an empty string."""
         if self.is_checked:
-            return self._missing
+            return self._readiness_problem
         until = time.monotonic() + self.settle
         return lambda: (
             "" if time.monotonic() >= until else "the `settle` time has not passed"
         )
 
-    def _missing(self) -> str:
+    def _readiness_problem(self) -> str:
         try:
             return self.complaint()
         except Degraded:  # A degraded service is still up.
@@ -201,5 +207,5 @@ def split_words(name: str, text: str) -> list[str]:
 
     try:
         return shlex.split(text)
-    except ValueError as fault:
-        raise NotConfigured(f"parameter `{name}`: {fault}") from None
+    except ValueError as error:
+        raise NotConfigured(f"parameter `{name}`: {error}") from None

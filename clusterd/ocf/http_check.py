@@ -5,14 +5,14 @@ tests this service and nothing else. The protocol is handled by h11, the SDK's o
 third-party dependency. clusterd's runner preloads it; elsewhere `fetch` imports it.
 """
 
-# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+# The C module: importing `socket` would add `enum` and `selectors`, 6 ms.
 import _socket
 import time
 
 from clusterd.ocf.connection import connect, connect_unix, left
 from clusterd.ocf.faults import NotInstalled
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     import ssl
     from collections.abc import Mapping
@@ -84,8 +84,8 @@ class Trust:
 
         try:
             context = ssl.create_default_context(cafile=self.ca_file or None)
-        except OSError as fault:
-            raise ValueError(f"`{self.ca_file}`: {fault.strerror or fault}") from None
+        except OSError as error:
+            raise ValueError(f"`{self.ca_file}`: {error.strerror or error}") from None
         if self.insecure:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE
@@ -96,9 +96,9 @@ class Trust:
             key = self.client_key or None
             try:
                 context.load_cert_chain(self.client_cert, key, password="")
-            except OSError as fault:
+            except OSError as error:
                 files = f"{self.client_cert} {self.client_key}".strip()
-                raise ValueError(f"`{files}`: {fault.strerror or fault}") from None
+                raise ValueError(f"`{files}`: {error.strerror or error}") from None
         return context
 
 
@@ -177,10 +177,14 @@ def fetch(
 def complaint_about(text: str, seconds: float) -> str:
     """GET the URL `text`; return the problem, or an empty string for 200 to 399."""
     try:
-        answer = fetch(parse_url(text), method="GET", seconds=seconds, trust=Trust())
-    except (OSError, ValueError) as fault:
-        return f"{text}: {str(fault) or type(fault).__name__}"
-    return "" if 200 <= answer.status < 400 else f"{text} returned HTTP {answer.status}"
+        response = fetch(parse_url(text), method="GET", seconds=seconds, trust=Trust())
+    except (OSError, ValueError) as error:
+        return f"{text}: {str(error) or type(error).__name__}"
+    return (
+        ""
+        if 200 <= response.status < 400
+        else f"{text} returned HTTP {response.status}"
+    )
 
 
 def _new_client() -> "h11.Connection":
@@ -239,9 +243,9 @@ class _Stream:
         plain.settimeout(left(self._until))
         secured = trust.context().wrap_socket(plain, server_hostname=host)
         self._connection = secured
-        ends = (secured.getpeercert() or {}).get("notAfter")
-        if isinstance(ends, str):
-            self.trusted_until = ssl.cert_time_to_seconds(ends)
+        expiry = (secured.getpeercert() or {}).get("notAfter")
+        if isinstance(expiry, str):
+            self.trusted_until = ssl.cert_time_to_seconds(expiry)
 
     def send(self, data: bytes) -> None:
         self._connection.settimeout(left(self._until))

@@ -5,7 +5,7 @@ and no inherited descriptors. If it kept the agent's pipes, the runner would wai
 them, and a later write to them would kill it.
 """
 
-# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+# The C module: importing `socket` would add `enum` and `selectors`, 6 ms.
 import _socket
 import errno
 import fcntl
@@ -41,7 +41,7 @@ from clusterd.ocf.safe_files import (
 from clusterd.ocf.termination import kill_parent
 from clusterd.ocf.which import SEARCH, find_program
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import NoReturn
@@ -94,25 +94,25 @@ def launch(call: Call, what: Launch) -> Process:
     if program is None:
         raise NotInstalled(f"executable `{what.argv[0]}` not found")
     environment = _environment(call, what)
-    whose = owner(what.user, what.group)
-    verdict, told = os.pipe()  # Closed by exec; only errors follow the pid.
+    account = owner(what.user, what.group)
+    read_end, status_pipe = os.pipe()  # Closed by exec; only errors follow the pid.
 
     def be_parent() -> None:
         if os.fork() == 0:
-            _become(program, what, environment, whose, told, call)
+            _exec_child(program, what, environment, account, status_pipe, call)
         stand_by(call)
 
-    in_background(be_parent, keep=(told,))
-    os.close(told)
-    with os.fdopen(verdict) as pipe:
-        pid, _, complaint = pipe.read().partition("\n")
+    in_background(be_parent, keep=(status_pipe,))
+    os.close(status_pipe)
+    with os.fdopen(read_end) as pipe:
+        pid, _, failure = pipe.read().partition("\n")
     process = last_with(int(pid)) if pid else None
     if process is None:
         raise Failed(f"cannot fork a process for `{what.argv[0]}`")
-    if complaint:
+    if failure:
         kill_parent(process, call)
         forget(call)
-        raise _fault(complaint)
+        raise _parse_failure(failure)
     return process
 
 
@@ -172,41 +172,41 @@ def owner(user: str, group: str = "") -> tuple[str, int, int] | None:
     return entry.pw_name, entry.pw_uid, gid
 
 
-def _become(
+def _exec_child(
     program: str,
     what: Launch,
     environment: dict[str, str],
-    whose: tuple[str, int, int] | None,
-    told: int,
+    account: tuple[str, int, int] | None,
+    status_pipe: int,
     call: Call,
 ) -> "NoReturn":
     """Prepare the forked child and exec the program; report errors on the pipe."""
     step = "cannot prepare the process"
-    os.write(told, f"{os.getpid()}\n".encode())
+    os.write(status_pipe, f"{os.getpid()}\n".encode())
     try:
         os.setsid()
         if myself := identify(os.getpid()):
             remember(call, myself)
         step = f"cannot write to log `{what.log}`"
-        told = _redirect(_open_log(what.log, call.instance), told)
+        status_pipe = _redirect(_open_log(what.log, call.instance), status_pipe)
         _default_signals()
         for name, limit in what.limits.items():
             step = f"cannot set limit `{name}`"
             resource.setrlimit(getattr(resource, name), limit)
-        if whose is not None:
-            step = f"cannot switch to user `{whose[0]}`"
-            os.initgroups(whose[0], whose[2])
-            os.setgid(whose[2])
-            os.setuid(whose[1])
+        if account is not None:
+            step = f"cannot switch to user `{account[0]}`"
+            os.initgroups(account[0], account[2])
+            os.setgid(account[2])
+            os.setuid(account[1])
         step = f"cannot enter directory `{what.directory}`"
         os.chdir(what.directory)
         os.umask(what.umask)
         step = f"cannot execute `{program}`"
         os.execve(program, what.argv, environment)  # noqa: S606  # No shell, on purpose.
-    except OSError as fault:
-        os.write(told, f"{fault.errno} {step}: {fault.strerror}".encode())
-    except ValueError as fault:  # A limit that only the superuser may raise.
-        os.write(told, f"{errno.EPERM} {step}: {fault}".encode())
+    except OSError as error:
+        os.write(status_pipe, f"{error.errno} {step}: {error.strerror}".encode())
+    except ValueError as error:  # A limit that only the superuser may raise.
+        os.write(status_pipe, f"{errno.EPERM} {step}: {error}".encode())
     finally:
         os._exit(127)
 
@@ -222,15 +222,15 @@ def _open_log(log: str, name: str) -> int:
     return stream.detach()
 
 
-def _redirect(log: int, told: int) -> int:
+def _redirect(log: int, status_pipe: int) -> int:
     """Redirect descriptors 0 to 2 and close all others except the status pipe.
 
     Returns the pipe's new descriptor.
     """
-    nowhere = _away(os.open("/dev/null", os.O_RDONLY))
-    output = _away(log)
-    pipe = _away(told)
-    os.dup2(nowhere, 0)
+    null = _dup_high(os.open("/dev/null", os.O_RDONLY))
+    output = _dup_high(log)
+    pipe = _dup_high(status_pipe)
+    os.dup2(null, 0)
     os.dup2(output, 1)
     os.dup2(output, 2)
     os.dup2(pipe, 3, inheritable=False)
@@ -238,7 +238,7 @@ def _redirect(log: int, told: int) -> int:
     return 3
 
 
-def _away(descriptor: int) -> int:
+def _dup_high(descriptor: int) -> int:
     """Duplicate a descriptor above 3; the agent may have started with 0 to 2 closed."""
     return fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, 10)
 
@@ -250,11 +250,11 @@ def _default_signals() -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
 
-def _fault(complaint: str) -> Exception:
-    number, _, sentence = complaint.partition(" ")
+def _parse_failure(failure: str) -> Exception:
+    number, _, message = failure.partition(" ")
     if number == "13":
-        return NoPermission(sentence)
-    return BadArguments(sentence)
+        return NoPermission(message)
+    return BadArguments(message)
 
 
 def parse_limits(text: str) -> dict[str, tuple[int, int]]:

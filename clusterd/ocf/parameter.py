@@ -7,7 +7,7 @@ A parameter is a class attribute of an agent and reads as a value of its type:
     connect(self.port)   # an int
 """
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from typing import Protocol
 

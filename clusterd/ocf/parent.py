@@ -13,7 +13,7 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.process import MARK, Process, exit_status, mark_of
 from clusterd.ocf.which import find_program
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from typing import NoReturn
 
@@ -40,12 +40,12 @@ def end_of(process: Process) -> str:
     if not os.WIFSIGNALED(status):
         return f"{gone}: exited with status {os.waitstatus_to_exitcode(status)}"
     number = os.WTERMSIG(status)
-    if number == signal.SIGKILL and _lacked_memory(process.pid):
+    if number == signal.SIGKILL and _was_oom_killed(process.pid):
         return f"{gone}: killed by the OOM killer"
     return f"{gone}: killed by {signal.Signals(number).name}"
 
 
-def _lacked_memory(pid: int) -> bool:
+def _was_oom_killed(pid: int) -> bool:
     """Return whether the kernel log shows an OOM kill of this process."""
     victim = f"Killed process {pid} ".encode()
     try:

@@ -10,7 +10,7 @@ from clusterd.ocf.agent import write_file
 from clusterd.ocf.call import Call
 from clusterd.ocf.safe_files import open_file, remove_file
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
@@ -20,7 +20,7 @@ MARK = "CLUSTERD_RESOURCE"
 clusterd's runner sets it, and the guard uses it to find the processes to kill.
 """
 
-_GONE = ("Z", "X")
+_DEAD_STATES = ("Z", "X")
 # Fields of /proc/PID/stat after the command's closing bracket, see proc(5).
 _STATE, _PARENT, _SESSION, _STARTED, _EXIT_STATUS = 0, 1, 3, 19, 49
 
@@ -88,21 +88,27 @@ def forget(call: Call) -> None:
 def started_at(pid: int) -> int | None:
     """Return the start time in clock ticks since boot; None if gone or a zombie."""
     fields = _stat(pid)
-    return int(fields[_STARTED]) if fields and fields[_STATE] not in _GONE else None
+    return (
+        int(fields[_STARTED]) if fields and fields[_STATE] not in _DEAD_STATES else None
+    )
 
 
 def exit_status(process: Process) -> int | None:
     """Return the wait status of a zombie; None if it runs or has been reaped."""
     fields = _stat(process.pid)
-    is_it = bool(fields) and int(fields[_STARTED]) == process.started
-    return int(fields[_EXIT_STATUS]) if is_it and fields[_STATE] in _GONE else None
+    is_same = bool(fields) and int(fields[_STARTED]) == process.started
+    return (
+        int(fields[_EXIT_STATUS])
+        if is_same and fields[_STATE] in _DEAD_STATES
+        else None
+    )
 
 
 def parent_of(process: Process) -> int:
     """Return the parent's pid, also for a zombie; 0 if the process has been reaped."""
     fields = _stat(process.pid)
-    is_it = bool(fields) and int(fields[_STARTED]) == process.started
-    return int(fields[_PARENT]) if is_it else 0
+    is_same = bool(fields) and int(fields[_STARTED]) == process.started
+    return int(fields[_PARENT]) if is_same else 0
 
 
 def relatives(call: Call, process: Process) -> list[Process]:
@@ -181,7 +187,11 @@ def _in_session(of: Process) -> "Iterator[Process]":
     session = str(of.session)
     for entry in os.listdir("/proc"):  # noqa: PTH208  # pathlib costs 9 ms.
         fields = _stat(int(entry)) if entry.isdigit() else []
-        if fields and fields[_STATE] not in _GONE and fields[_SESSION] == session:
+        if (
+            fields
+            and fields[_STATE] not in _DEAD_STATES
+            and fields[_SESSION] == session
+        ):
             yield Process(int(entry), int(fields[_STARTED]), of.boot, of.session)
 
 

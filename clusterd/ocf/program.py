@@ -9,7 +9,7 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.faults import AgentFault, NotRunning
 from clusterd.ocf.journal import exit_reason
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from typing import NoReturn
@@ -54,7 +54,7 @@ def perform(
         return exit_code.SUCCESS
     if action == "meta-data":
         return _print_metadata(agent)
-    return _answer(agent, Call(action, environment))
+    return _run_and_report(agent, Call(action, environment))
 
 
 def usage(agent: type[Agent]) -> str:
@@ -64,31 +64,31 @@ def usage(agent: type[Agent]) -> str:
     return f"usage: {agent.__name__} {{{actions}}}\n"
 
 
-def _answer(agent: type[Agent], call: Call) -> int:
+def _run_and_report(agent: type[Agent], call: Call) -> int:
     """Run the action and convert an exception into an exit code."""
     environment = call.environment
     try:
-        return _carry_out(agent, call)
-    except NotRunning as fault:
+        return _dispatch(agent, call)
+    except NotRunning as error:
         # A stopped resource is a normal probe result and needs no exit reason.
-        return _tell("" if call.is_probe else str(fault), fault.code, environment)
-    except AgentFault as fault:
-        return _tell(str(fault), fault.code, environment)
-    except PermissionError as fault:
-        return _tell(str(fault), exit_code.NO_PERMISSION, environment)
-    except OSError as fault:
-        return _tell(str(fault), exit_code.GENERIC_ERROR, environment)
+        return _report("" if call.is_probe else str(error), error.code, environment)
+    except AgentFault as error:
+        return _report(str(error), error.code, environment)
+    except PermissionError as error:
+        return _report(str(error), exit_code.NO_PERMISSION, environment)
+    except OSError as error:
+        return _report(str(error), exit_code.GENERIC_ERROR, environment)
     # Report a bug as a failure, with a traceback.
-    except Exception as fault:  # noqa: BLE001
-        return _tell_bug(fault, environment)
+    except Exception as error:  # noqa: BLE001
+        return _report_bug(error, environment)
 
 
-def _carry_out(agent: type[Agent], call: Call) -> int:
+def _dispatch(agent: type[Agent], call: Call) -> int:
     offered = {operation.name: operation.method for operation in agent.operations}
     offered["validate-all"] = "validate_all"
     method = offered.get(call.action)
     if method is None:
-        return _tell(
+        return _report(
             f"unknown action `{call.action}`; {usage(agent).strip()}",
             exit_code.UNIMPLEMENTED,
             call.environment,
@@ -104,16 +104,16 @@ def _print_metadata(agent: type[Agent]) -> int:
     return exit_code.SUCCESS
 
 
-def _tell(reason: str, code: int, environment: "Mapping[str, str]") -> int:
+def _report(reason: str, code: int, environment: "Mapping[str, str]") -> int:
     if reason:
         exit_reason(reason, environment)
     return code
 
 
-def _tell_bug(fault: Exception, environment: "Mapping[str, str]") -> int:
+def _report_bug(error: Exception, environment: "Mapping[str, str]") -> int:
     import traceback  # noqa: PLC0415  # 10 ms; only after a bug.
 
-    traceback.print_exception(fault)
-    reason = f"bug in the agent: {type(fault).__name__}: {fault}"
+    traceback.print_exception(error)
+    reason = f"bug in the agent: {type(error).__name__}: {error}"
     exit_reason(reason, environment)
     return exit_code.GENERIC_ERROR

@@ -9,11 +9,11 @@ from clusterd.ocf.faults import Failed
 from clusterd.ocf.parent import end_of
 from clusterd.ocf.process import Process, exit_status, identify, read_text
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-_FOR_TELLING = 2.0
+_REPORT_RESERVE = 2.0
 """Seconds of the timeout, at most a quarter, reserved for reporting the failure.
 
 Interpreter startup uses some time before the agent's clock starts, and a killed agent
@@ -30,16 +30,16 @@ def await_ready(process: Process, is_ready: "Callable[[], str]", call: Call) -> 
     exit counts even after a passed check, which another process on the same port may
     have answered.
     """
-    reserve = min(_FOR_TELLING, call.timeout / 4)
+    reserve = min(_REPORT_RESERVE, call.timeout / 4)
     step = _STEP_FIRST
     watch = os.pidfd_open(process.pid)
     try:
-        while missing := is_ready():
+        while problem := is_ready():
             if has_exited(watch, step):
                 break
             if not call.remaining(reserve=reserve):
                 limit = call.timeout - reserve
-                raise Failed(f"not ready within {limit:.1f} s: {missing}")
+                raise Failed(f"not ready within {limit:.1f} s: {problem}")
             step = min(_STEP_LAST, step * _STEP_GROWTH)
         if has_exited(watch, 0):
             raise Failed(end_of(process))
@@ -52,7 +52,7 @@ def await_daemon(program: Process, pidfile: str, call: Call) -> Process:
 
     Raises Failed if it fails, or shortly before the operation times out.
     """
-    reserve = min(_FOR_TELLING, call.timeout / 4)
+    reserve = min(_REPORT_RESERVE, call.timeout / 4)
     watch = os.pidfd_open(program.pid)
     try:
         if not has_exited(watch, call.remaining(reserve=reserve)):

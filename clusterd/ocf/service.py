@@ -20,7 +20,7 @@ from clusterd.ocf.process import (
 )
 from clusterd.ocf.safe_files import open_file
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 LOG_LIMIT = 4 * 1024 * 1024
 """Size in bytes at which the log in the state directory, a tmpfs, is truncated."""
-_LAST_WORDS = 300
+_LOG_TAIL_BYTES = 300
 
 
 class Service:
@@ -50,7 +50,7 @@ class Service:
         if process is None:
             raise NotRunning("not started")
         if process.is_alive:
-            self._shorten_log()
+            self._truncate_log()
             return process
         orphans = relatives(self._call, process)
         if orphans:
@@ -92,19 +92,19 @@ class Service:
         from clusterd.ocf.launch import launch  # noqa: PLC0415  # See above.
         from clusterd.ocf.readiness import await_ready  # noqa: PLC0415  # See above.
 
-        self._clear_remains()
+        self._stop_leftovers()
         if read_text(what.pidfile).strip().isdigit():  # A stale pid file.
             remove(what.pidfile)
         if what.log == self.log:
             remove(self.log)
-        words = _last_words(what.log)
+        old_tail = _log_tail(what.log)
         process = launch(self._call, what)
         try:
             if what.pidfile:
                 process = self._daemon_of(process, what.pidfile)
             await_ready(process, is_ready, self._call)
-        except Failed as fault:
-            raise Failed(f"{fault}{self._hint(what.log, words)}") from None
+        except Failed as error:
+            raise Failed(f"{error}{self._hint(what.log, old_tail)}") from None
         return process
 
     def _hint(self, log: str, before: str) -> str:
@@ -113,8 +113,8 @@ class Service:
 
         if log == JOURNAL:
             return f"; see `journalctl -t {self._call.instance}`"
-        said = _last_words(log)
-        return f"; last output: {said}" if said and said != before else ""
+        tail = _log_tail(log)
+        return f"; last output: {tail}" if tail and tail != before else ""
 
     def _daemon_of(self, program: Process, pidfile: str) -> Process:
         from clusterd.ocf.readiness import await_daemon  # noqa: PLC0415  # See above.
@@ -154,14 +154,14 @@ class Service:
             kill_parent(process, self._call)
         forget(self._call)
 
-    def _clear_remains(self) -> None:
+    def _stop_leftovers(self) -> None:
         process = recall(self._call)
         if process is not None:
             if relatives(self._call, process):
                 log_info(f"stopping processes left over from process {process.pid}")
             self.stop(polite=())
 
-    def _shorten_log(self) -> None:
+    def _truncate_log(self) -> None:
         try:
             if os.stat(self.log).st_size > LOG_LIMIT:  # noqa: PTH116  # pathlib costs 9 ms.
                 os.close(open_file(self.log, os.O_WRONLY | os.O_TRUNC))
@@ -169,12 +169,12 @@ class Service:
             return
 
 
-def _last_words(path: str) -> str:
+def _log_tail(path: str) -> str:
     """Return the end of a log, as one line."""
     try:
         with open(path, "rb", opener=open_file) as file:
             size = file.seek(0, os.SEEK_END)
-            file.seek(max(0, size - _LAST_WORDS))
+            file.seek(max(0, size - _LOG_TAIL_BYTES))
             return " ".join(file.read().decode(errors="replace").split())
     except OSError:
         return ""

@@ -7,7 +7,7 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Degraded, Failed
 from clusterd.ocf.process import read_text, remove
 
-_MUCH = 40.0
+_HIGH_PRESSURE = 40.0
 
 
 class Strikes:
@@ -62,7 +62,7 @@ def load() -> str:
     found = f"; load {average:.1f} on {cores} cores" if average > 2 * cores else ""
     for resource in ("io", "memory"):
         share = pressure(read_text(f"/proc/pressure/{resource}"))
-        if share > _MUCH:
+        if share > _HIGH_PRESSURE:
             found += f"; tasks stalled on {resource} {share:.0f} % of the time"
     return found
 

@@ -42,15 +42,15 @@ def signal_number(name: str) -> signal.Signals:
 def send_signal(process: Process, name: str) -> None:
     """Signal a process, unless it has exited or its pid has been reused."""
     try:
-        watch = os.pidfd_open(process.pid)
+        pidfd = os.pidfd_open(process.pid)
     except ProcessLookupError:
         return
     try:
         # Open the pidfd first, then verify the identity: this rules out pid reuse.
         if process.is_alive:
-            signal.pidfd_send_signal(watch, signal_number(name))
+            signal.pidfd_send_signal(pidfd, signal_number(name))
     finally:
-        os.close(watch)
+        os.close(pidfd)
 
 
 def wait_for_exit(processes: list[Process], seconds: float) -> None:
@@ -58,29 +58,29 @@ def wait_for_exit(processes: list[Process], seconds: float) -> None:
     until = time.monotonic() + seconds
     for process in processes:
         try:
-            watch = os.pidfd_open(process.pid)
+            pidfd = os.pidfd_open(process.pid)
         except ProcessLookupError:
             continue
-        has_exited(watch, until - time.monotonic())
-        os.close(watch)
+        has_exited(pidfd, until - time.monotonic())
+        os.close(pidfd)
 
 
 def stop_main_process(process: Process, name: str, limit: float, call: Call) -> bool:
     """Signal the main process and wait for it; return whether it still runs."""
     number = signal_number(name)
     try:
-        watch = os.pidfd_open(process.pid)
+        pidfd = os.pidfd_open(process.pid)
     except ProcessLookupError:
         return False
     try:
         # Open the pidfd first, then verify the identity: this rules out pid reuse.
         if not process.is_alive:
             return False
-        signal.pidfd_send_signal(watch, number)
+        signal.pidfd_send_signal(pidfd, number)
         allowed = min(limit, call.remaining(reserve=call.timeout * _FOR_TERM))
-        return not has_exited(watch, allowed)
+        return not has_exited(pidfd, allowed)
     finally:
-        os.close(watch)
+        os.close(pidfd)
 
 
 def stop_session(process: Process, known: list[Process], call: Call) -> None:
@@ -92,15 +92,15 @@ def stop_session(process: Process, known: list[Process], call: Call) -> None:
         (signal.SIGTERM, min(_ENOUGH_FOR_KILL, call.timeout * _FOR_KILL)),
         (signal.SIGKILL, min(1.0, call.timeout * 0.05)),
     ):
-        left = _left(process, known, call)
-        if not left:
+        remaining = _remaining(process, known, call)
+        if not remaining:
             return
         if number is signal.SIGKILL:
-            log_warning(f"killing {pids(left)}")
-        _send_and_wait(left, number, call, reserve)
-    left = _left(process, known, call)
-    if left:
-        raise Failed(f"{pids(left)} is still running after SIGKILL")
+            log_warning(f"killing {pids(remaining)}")
+        _send_and_wait(remaining, number, call, reserve)
+    remaining = _remaining(process, known, call)
+    if remaining:
+        raise Failed(f"{pids(remaining)} is still running after SIGKILL")
 
 
 def kill_all(processes: list[Process], call: Call) -> None:
@@ -109,8 +109,8 @@ def kill_all(processes: list[Process], call: Call) -> None:
         return
     log_warning(f"killing {pids(processes)}")
     _send_and_wait(processes, signal.SIGKILL, call, min(1.0, call.timeout * 0.05))
-    if left := [each for each in processes if each.is_alive]:
-        raise Failed(f"{pids(left)} is still running after SIGKILL")
+    if remaining := [each for each in processes if each.is_alive]:
+        raise Failed(f"{pids(remaining)} is still running after SIGKILL")
 
 
 def kill_parent(process: Process, call: Call) -> None:
@@ -120,24 +120,24 @@ def kill_parent(process: Process, call: Call) -> None:
         _send_and_wait([parent], signal.SIGKILL, call, reserve=0.0)
 
 
-def _left(process: Process, known: list[Process], call: Call) -> list[Process]:
+def _remaining(process: Process, known: list[Process], call: Call) -> list[Process]:
     found = {each.pid: each for each in known if each.is_alive}
     found |= {each.pid: each for each in relatives(call, process)}
     return list(found.values())
 
 
 def _send_and_wait(
-    left: list[Process], number: signal.Signals, call: Call, reserve: float
+    remaining: list[Process], number: signal.Signals, call: Call, reserve: float
 ) -> None:
-    watches = []
-    for process in left:
+    pidfds = []
+    for process in remaining:
         try:
-            watch = os.pidfd_open(process.pid)
-            watches.append(watch)
+            pidfd = os.pidfd_open(process.pid)
+            pidfds.append(pidfd)
             if process.is_alive:
-                signal.pidfd_send_signal(watch, number)
+                signal.pidfd_send_signal(pidfd, number)
         except ProcessLookupError:
             continue
-    for watch in watches:
-        has_exited(watch, call.remaining(reserve=reserve))
-        os.close(watch)
+    for pidfd in pidfds:
+        has_exited(pidfd, call.remaining(reserve=reserve))
+        os.close(pidfd)

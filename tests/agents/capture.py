@@ -1,4 +1,4 @@
-"""Print ARP and neighbour advertisements seen on an interface, one line each."""
+"""Print the ARP packets and neighbour advertisements seen on an interface."""
 
 import ipaddress
 import socket

@@ -1,4 +1,4 @@
-"""Certificates for tests: one file each, with its key."""
+"""Self-signed test certificates, each in one file with its key."""
 
 import datetime
 import ipaddress
@@ -11,7 +11,7 @@ from cryptography.x509.oid import NameOID
 
 
 def certificate(path: Path, *, days: float) -> Path:
-    """Write one that vouches for itself and for 127.0.0.1, for so many days."""
+    """Write a self-signed certificate for 127.0.0.1 that is valid for some days."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, path.stem)])
     now = datetime.datetime.now(datetime.UTC)  # noqa: TID251  # Real ones.

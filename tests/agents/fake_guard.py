@@ -1,4 +1,4 @@
-"""A guard that keeps the contract of the real one and leases for 60 s."""
+"""A fake guard that implements the real protocol with a fixed 60 s lease."""
 
 import json
 import socket
@@ -30,7 +30,7 @@ class FakeGuard:
     _thread: threading.Thread = field(init=False)
 
     def __enter__(self) -> "FakeGuard":
-        """Begin to answer."""
+        """Start serving requests."""
         self._server = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._server.bind(str(self.path))
         self._server.listen()
@@ -44,13 +44,13 @@ class FakeGuard:
         fault: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        """Stop answering: a closed socket wakes the thread."""
+        """Stop serving; closing the socket wakes the thread."""
         self._server.shutdown(socket.SHUT_RDWR)
         self._server.close()
         self._thread.join(5)
 
     def verbs(self) -> list[object]:
-        """Return what was asked, in order."""
+        """Return the verbs of the requests received, in order."""
         return [request["verb"] for request in self.requests]
 
     def _serve(self) -> None:

@@ -1,4 +1,4 @@
-"""A container image of one program, and a small OCF agent of two roles."""
+"""A minimal container image and a small promotable OCF agent to run in it."""
 
 import shutil
 import subprocess

@@ -1,4 +1,4 @@
-"""Two machines on one cable: network namespaces joined by a veth pair."""
+"""Test hosts: network namespaces connected by a veth pair or a bridge."""
 
 import json
 import subprocess
@@ -13,13 +13,13 @@ CAPTURE = Path(__file__).with_name("capture.py")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Machine:
-    """A network namespace, kept alive by a process that does nothing."""
+    """A network namespace, kept alive by an idle process."""
 
     pid: int
 
     @property
     def inside(self) -> Sequence[str]:
-        """What to put before a command to run it there."""
+        """The command prefix that enters the namespace."""
         return ("nsenter", f"--net=/proc/{self.pid}/ns/net")
 
     def run(self, *command: str) -> str:
@@ -47,7 +47,7 @@ class Machine:
 
 @contextmanager
 def machine() -> Iterator[Machine]:
-    """Raise a machine without any cable."""
+    """Create a host without a network interface."""
     keeper = subprocess.Popen(
         ["unshare", "--net", "sh", "-c", "echo up; exec sleep 600"],
         stdout=subprocess.PIPE,
@@ -65,7 +65,7 @@ def machine() -> Iterator[Machine]:
 
 @contextmanager
 def two_machines() -> Iterator[tuple[Machine, Machine]]:
-    """Raise two machines, 192.0.2.1/24 and 192.0.2.2/24 (2001:db8::1 and ::2)."""
+    """Create two hosts, 192.0.2.1/24 and 192.0.2.2/24 (2001:db8::1 and ::2)."""
     with machine() as left, machine() as right:
         left.run(
             *("ip", "link", "add", "eth0", "type", "veth"),
@@ -84,7 +84,7 @@ def two_machines() -> Iterator[tuple[Machine, Machine]]:
 
 @contextmanager
 def machines(count: int) -> Iterator[list[Machine]]:
-    """Raise machines on one switch: 192.0.2.1/24, 192.0.2.2/24 and so on."""
+    """Create hosts on one bridge: 192.0.2.1/24, 192.0.2.2/24 and so on."""
     with ExitStack() as stack:
         switch = stack.enter_context(machine())
         switch.run("ip", "link", "add", "switch", "type", "bridge")
@@ -105,7 +105,7 @@ def machines(count: int) -> Iterator[list[Machine]]:
 
 @contextmanager
 def listening(there: Machine) -> Iterator["Ear"]:
-    """Hear ARP and neighbour advertisements on eth0 of a machine."""
+    """Capture ARP and neighbour advertisements on a host's eth0."""
     process = subprocess.Popen(
         [*there.inside, sys.executable, str(CAPTURE), "eth0"],
         stdout=subprocess.PIPE,
@@ -123,7 +123,7 @@ def listening(there: Machine) -> Iterator["Ear"]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ear:
-    """What is heard: one line per packet, `TIME KIND SENDER-MAC IP`."""
+    """Captured packets, one line each: `TIME KIND SENDER-MAC IP`."""
 
     lines: Iterator[str]
 

@@ -1,4 +1,4 @@
-"""Run an agent as a cluster's executor does, and nothing kinder."""
+"""Run an agent with the environment and timeouts that a cluster uses."""
 
 import os
 import signal
@@ -69,7 +69,7 @@ class Resource:
         return replace(self, parameters={**self.parameters, **changes})
 
     def environment(self, timeout: float) -> dict[str, str]:
-        """Return what Pacemaker sets, and nothing it does not (HOME, USER ...)."""
+        """Return the variables that Pacemaker sets; no HOME or USER."""
         given = {f"OCF_RESKEY_{name}": value for name, value in self.parameters.items()}
         return {
             "PATH": PATH,
@@ -91,7 +91,7 @@ class Resource:
         }
 
     def pid(self) -> int:
-        """Return the main process that the agent wrote down."""
+        """Return the pid of the main process that the agent recorded."""
         return int((self.directory / f"{self.instance}.pid").read_text())
 
 

@@ -39,8 +39,7 @@ def command(port: int, *options: str) -> str:
     return " ".join([sys.executable, str(SERVICE), str(port), *options])
 
 
-def test_it_lives_as_ocf_says(service: Resource) -> None:
-    """A start that returns serves; start and stop are idempotent."""
+def test_start_and_stop_are_idempotent(service: Resource) -> None:
     codes = [service.run("monitor").code]
     started = service.run("start")
     pid = service.pid()
@@ -53,16 +52,16 @@ def test_it_lives_as_ocf_says(service: Resource) -> None:
     assert not Path(f"/proc/{pid}/exe").exists()
 
 
-def test_start_waits_until_the_service_answers(service: Resource, port: int) -> None:
-    """A process that exists is not yet a service."""
+def test_start_waits_for_the_health_check(service: Resource, port: int) -> None:
     outcome = service.having(command=command(port, "late=0.5")).run("start")
 
     assert outcome.code == 0
     socket.create_connection(("127.0.0.1", port)).close()
 
 
-def test_start_fails_at_once_with_the_last_words(service: Resource, port: int) -> None:
-    """Not at the time limit, and with what the service said."""
+def test_start_fails_immediately_with_the_last_output(
+    service: Resource, port: int
+) -> None:
     outcome = service.having(command=command(port, "fail=3")).run("start")
 
     assert outcome.code == 1
@@ -70,10 +69,9 @@ def test_start_fails_at_once_with_the_last_words(service: Resource, port: int) -
     assert "no such database" in outcome.reason
 
 
-def test_start_gives_up_before_the_limit_and_says_why(
+def test_start_reports_the_reason_before_the_timeout(
     service: Resource, port: int
 ) -> None:
-    """A killed agent could not tell what it was waiting for."""
     outcome = service.having(command=command(port, "status=503")).run(
         "start", timeout=3
     )
@@ -82,8 +80,7 @@ def test_start_gives_up_before_the_limit_and_says_why(
     assert "answers 503" in outcome.reason
 
 
-def test_a_killed_process_is_reported_at_once(service: Resource) -> None:
-    """A missing process is no matter of counting."""
+def test_killed_process_is_reported_immediately(service: Resource) -> None:
     service.run("start")
     os.kill(service.pid(), signal.SIGKILL)
 
@@ -95,10 +92,9 @@ def test_a_killed_process_is_reported_at_once(service: Resource) -> None:
     assert recovered == [0, 0, 0]
 
 
-def test_a_slow_answer_is_degraded_first_then_a_failure(
+def test_slow_response_is_degraded_then_failed_and_reset_by_a_good_one(
     service: Resource, port: int, tmp_path: Path
 ) -> None:
-    """And one good answer forgives the bad ones."""
     slow = tmp_path / "slow"
     service.having(command=command(port, f"slow={slow}")).run("start")
     options = {"failures": "2", "timeout": "200ms"}
@@ -126,10 +122,9 @@ def test_a_slow_answer_is_degraded_first_then_a_failure(
         pytest.param([], {"expect_status": "201-299"}, 1, id="not in range"),
     ],
 )
-def test_the_answer_must_be_as_expected(
+def test_status_and_body_must_match_expectations(
     options: list[str], changes: dict[str, str], code: int, service: Resource, port: int
 ) -> None:
-    """Status ranges and a text; one bad check is enough with failures=1."""
     started = service.having(command=command(port, *options), url="").run("start")
 
     assert started.code == 0
@@ -146,8 +141,7 @@ def _monitor_when_serving(
     return service.having(**changes, failures="1").run("monitor", interval=10).code
 
 
-def test_stop_ends_the_children_too(service: Resource, port: int) -> None:
-    """What the main process leaves behind would hold the port at the next start."""
+def test_stop_also_stops_children(service: Resource, port: int) -> None:
     service.having(command=command(port, "child=yes")).run("start")
     pid = service.pid()
     children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
@@ -159,10 +153,9 @@ def test_stop_ends_the_children_too(service: Resource, port: int) -> None:
     assert not any(Path(f"/proc/{child}/exe").exists() for child in children)
 
 
-def test_children_of_a_killed_process_are_found_and_ended(
+def test_orphans_of_a_killed_process_are_reported_and_stopped(
     service: Resource, port: int
 ) -> None:
-    """Monitor tells of them, stop ends them, and no stranger is hit."""
     service.having(command=command(port, "child=yes")).run("start")
     pid = service.pid()
     children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
@@ -177,10 +170,9 @@ def test_children_of_a_killed_process_are_found_and_ended(
     assert not Path(f"/proc/{children[0]}/exe").exists()
 
 
-def test_a_deaf_process_is_killed_within_the_limit(
+def test_process_that_ignores_sigterm_is_killed_before_the_timeout(
     service: Resource, port: int
 ) -> None:
-    """A stop that reaches its limit means fencing."""
     service.having(command=command(port, "deaf=yes")).run("start")
 
     outcome = service.run("stop", timeout=4)
@@ -189,8 +181,7 @@ def test_a_deaf_process_is_killed_within_the_limit(
     assert "killing process" in outcome.stderr
 
 
-def test_stop_honours_its_signal(service: Resource, port: int) -> None:
-    """Deaf to TERM, but not to INT."""
+def test_stop_uses_the_configured_signal(service: Resource, port: int) -> None:
     service.having(command=command(port, "deaf=yes")).run("start")
 
     outcome = service.having(stop_signal="INT").run("stop")
@@ -200,10 +191,9 @@ def test_stop_honours_its_signal(service: Resource, port: int) -> None:
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root becomes somebody else")
-def test_it_runs_as_its_user_with_its_environment_in_its_folder(
+def test_command_runs_with_its_user_environment_and_directory(
     service: Resource, tmp_path: Path
 ) -> None:
-    """No shell, no `su`: a login profile must not be able to hang a start."""
     log = tmp_path / "log"
     started = service.having(
         command="sh -c 'echo $(id -un) $(pwd) $GREETING $HOME; exec sleep 60'",
@@ -218,8 +208,7 @@ def test_it_runs_as_its_user_with_its_environment_in_its_folder(
     assert log.read_text() == "nobody /usr good morning\n"
 
 
-def test_the_runners_mark_is_passed_on(service: Resource) -> None:
-    """By it the guard finds what must end when the lease does."""
+def test_service_inherits_the_resource_marker(service: Resource) -> None:
     marked = replace(service, extra={"CLUSTERD_RESOURCE": "api:3"})
 
     marked.run("start")
@@ -246,10 +235,9 @@ def test_the_runners_mark_is_passed_on(service: Resource) -> None:
         pytest.param({"user": "nobody-here"}, 2, "nobody-here", id="no user"),
     ],
 )
-def test_wrong_parameters_are_named(
+def test_invalid_parameters_are_named_in_the_reason(
     changes: dict[str, str], code: int, says: str, service: Resource
 ) -> None:
-    """6 is wrong everywhere, 5 and 2 are wrong here."""
     outcomes = [service.having(**changes).run("start")]
     outcomes.append(service.having(**changes).run("validate-all", level=10))
 
@@ -257,8 +245,7 @@ def test_wrong_parameters_are_named(
     assert all(says in outcome.reason for outcome in outcomes)
 
 
-def test_a_typo_in_an_option_does_not_keep_it_from_stopping(service: Resource) -> None:
-    """What runs must be stoppable; the default takes the place of the typo."""
+def test_malformed_optional_parameter_does_not_prevent_stop(service: Resource) -> None:
     service.run("start")
 
     outcome = service.having(stop_timeout="thirty").run("stop")
@@ -267,8 +254,7 @@ def test_a_typo_in_an_option_does_not_keep_it_from_stopping(service: Resource) -
     assert service.run("monitor").code == 7
 
 
-def test_stale_files_of_another_boot_mean_stopped(service: Resource) -> None:
-    """A pid of before the reboot says nothing about now."""
+def test_pid_record_from_an_earlier_boot_means_stopped(service: Resource) -> None:
     service.directory.mkdir()
     (service.directory / "api.process").write_text(f"{os.getpid()} 1 other-boot\n")
     (service.directory / "api.pid").write_text(f"{os.getpid()}\n")
@@ -278,8 +264,7 @@ def test_stale_files_of_another_boot_mean_stopped(service: Resource) -> None:
     assert codes == [7, 0, 7]
 
 
-def test_a_unit_that_is_not_there_does_not_run(service: Resource) -> None:
-    """A probe has its answer; only a start misses it."""
+def test_missing_unit_probes_as_stopped_and_fails_start(service: Resource) -> None:
     told = service.having(command="", unit="no-such-unit-here")
 
     assert [told.run(each).code for each in ("monitor", "start", "stop")] == [7, 5, 0]

@@ -1,4 +1,4 @@
-"""The Container agent with a real Podman and an image of one file."""
+"""The Container agent, with real Podman and a one-file image."""
 
 import os
 import signal
@@ -52,8 +52,7 @@ def container(tmp_path: Path, runtime: str) -> Iterator[Resource]:
     resource.run("stop", timeout=60)
 
 
-def test_it_lives_and_its_end_is_seen(container: Resource) -> None:
-    """Found again without our files; a check in it counts at level 10."""
+def test_container_lifecycle_and_exit_detection(container: Resource) -> None:
     codes = [container.run(a, timeout=60).code for a in ("monitor", "start", "start")]
     failing = container.having(check_command="false", failures="1")
     codes += [failing.run("monitor", level=level, timeout=60).code for level in (0, 10)]
@@ -66,8 +65,9 @@ def test_it_lives_and_its_end_is_seen(container: Resource) -> None:
     assert codes == [7, 0, 0, 0, 1, 0, 7, 0, 0, 7]
 
 
-def test_a_container_of_others_is_never_touched(container: Resource) -> None:
-    """A start refuses its name; a stop leaves it alone."""
+def test_foreign_container_with_the_same_name_is_never_touched(
+    container: Resource,
+) -> None:
     name = container.parameters["name"]
     assert podman("create", "--name", name, IMAGE, "true") == 0
 
@@ -80,8 +80,7 @@ def test_a_container_of_others_is_never_touched(container: Resource) -> None:
 
 
 @pytest.mark.lab
-def test_an_address_comes_and_goes_with_its_container(container: Resource) -> None:
-    """A container that ends and leaves its address behind has to be stopped."""
+def test_address_follows_the_container(container: Resource) -> None:
     address = "192.0.2.10"
     with two_machines() as (here, there):
         serving = container.having(
@@ -105,10 +104,9 @@ def test_an_address_comes_and_goes_with_its_container(container: Resource) -> No
         assert f"{address}/24" not in here.addresses()
 
 
-def test_what_an_engine_has_forgotten_is_found_by_its_processes(
+def test_container_lost_by_the_engine_is_found_by_its_processes(
     container: Resource, runtime: str
 ) -> None:
-    """Its database is lost, its storage still knows the name."""
     with TemporaryDirectory() as folder:  # Podman wants a short path.
         store = ["--root", f"{folder}/root", "--runroot", f"{folder}/run"]
         assert podman("save", "--output", f"{folder}/image", IMAGE) == 0
@@ -125,10 +123,9 @@ def test_what_an_engine_has_forgotten_is_found_by_its_processes(
     assert (codes, is_old_there) == ([0, 0, 0], False)
 
 
-def test_its_folders_are_there_before_it_is(
+def test_volume_directory_must_exist_unless_mkdir_is_set(
     container: Resource, tmp_path: Path
 ) -> None:
-    """One that is missing is a fault of this node, unless it is to be made."""
     folder = tmp_path / "data"
     missing = container.having(volumes=f"{folder}:/data").run("start", timeout=60)
     was_made = folder.exists()
@@ -145,8 +142,7 @@ def test_its_folders_are_there_before_it_is(
     assert (folder / "said").read_text() == "two words\n"
 
 
-def test_a_missing_image_is_missing_software(container: Resource) -> None:
-    """Another node may have it; only parameters that are wrong everywhere are 6."""
+def test_missing_image_is_not_installed(container: Resource) -> None:
     absent = container.having(image="localhost/nothing", pull="never")
     wrong = container.having(volumes="'/srv")
 
@@ -154,8 +150,7 @@ def test_a_missing_image_is_missing_software(container: Resource) -> None:
     assert wrong.run("start", timeout=60).code == 6
 
 
-def test_the_images_own_check_counts_at_level_10(container: Resource) -> None:
-    """Start waits for it; a bad answer is degraded first."""
+def test_image_health_check_runs_at_level_10(container: Resource) -> None:
     options = f"{LIMITS} --health-cmd 'test -e /well'"
     checked = container.having(
         healthcheck="yes",
@@ -172,10 +167,9 @@ def test_the_images_own_check_counts_at_level_10(container: Resource) -> None:
 
 
 @pytest.mark.long
-def test_an_engine_that_hangs_keeps_no_container_alive(
+def test_hanging_engine_does_not_prevent_stop(
     container: Resource, tmp_path: Path
 ) -> None:
-    """Nor is a check that comes too late more than one bad check."""
     slow = container.having(check_command="sleep 30")
     assert container.run("start", timeout=60).code == 0
     main = Path(f"/proc/{container.pid()}")
@@ -198,7 +192,7 @@ echo "$OCF_RESOURCE_INSTANCE $*" >>"$HA_RSCTMP/asked"
 
 @pytest.fixture
 def inhabited(container: Resource, tmp_path: Path) -> Resource:
-    """Describe a container with an agent; its cluster writes down what it is asked."""
+    """Return a container with an inner agent and recording cluster commands."""
     tools = tmp_path / "tools"
     tools.mkdir()
     (tools / "crm_attribute").write_text(TOOL)
@@ -207,8 +201,7 @@ def inhabited(container: Resource, tmp_path: Path) -> Resource:
     return replace(resource, extra={"HA_SBIN_DIR": str(tools)})
 
 
-def test_an_agent_of_the_image_manages_what_is_in_it(inhabited: Resource) -> None:
-    """In two roles; its words to the cluster reach the one outside."""
+def test_inner_agent_manages_the_service_in_both_roles(inhabited: Resource) -> None:
     actions = ["monitor", "start", "start", "monitor", "promote", "monitor", "demote"]
     actions += ["monitor", "stop", "stop", "monitor"]
 
@@ -220,18 +213,16 @@ def test_an_agent_of_the_image_manages_what_is_in_it(inhabited: Resource) -> Non
 
 
 @pytest.mark.parametrize(("instance", "rated"), [("db", "db"), ("db:1", "r1")])
-def test_an_agent_rates_whoever_is_there_unless_that_may_be_several(
+def test_inner_agent_scores_any_node_unless_instances_are_numbered(
     inhabited: Resource, instance: str, rated: str
 ) -> None:
-    """As ClusterLabs' agent for Galera has the best node begin."""
     assert inhabited.having(instance=instance).run("start", timeout=60).code == 0
 
     asked = (inhabited.directory / "asked").read_text()
     assert asked == f"{rated} --promotion={rated} -v 7\n"
 
 
-def test_several_can_ask_the_agent_at_once(inhabited: Resource) -> None:
-    """The cluster's monitor, and somebody by hand."""
+def test_inner_agent_accepts_concurrent_calls(inhabited: Resource) -> None:
     assert inhabited.run("start", timeout=60).code == 0
 
     with ThreadPoolExecutor() as pool:
@@ -241,10 +232,9 @@ def test_several_can_ask_the_agent_at_once(inhabited: Resource) -> None:
 
 
 @pytest.mark.long
-def test_nothing_in_the_container_outlives_an_action_that_is_killed(
+def test_killed_action_leaves_no_process_in_the_container(
     inhabited: Resource,
 ) -> None:
-    """The service does; and one whose agent never stops it ends with the container."""
     hanging = inhabited.having(agent_hangs="monitor")
     stubborn = inhabited.having(agent_hangs="stop")
     codes = [hanging.run("start", timeout=60).code]

@@ -1,4 +1,4 @@
-"""The Dummy agent: small enough to show what every agent does."""
+"""The Dummy agent, and the behaviour that all agents share."""
 
 from pathlib import Path
 
@@ -14,8 +14,7 @@ def dummy(directory: Path, **parameters: str) -> Resource:
     return Resource(agent=AGENTS / "Dummy", directory=directory, parameters=parameters)
 
 
-def test_it_lives_as_ocf_says(tmp_path: Path) -> None:
-    """Stopped, started twice, stopped twice, stopped."""
+def test_start_and_stop_are_idempotent(tmp_path: Path) -> None:
     resource = dummy(tmp_path)
 
     actions = ["monitor", "start", "start", "monitor", "stop", "stop", "monitor"]
@@ -24,8 +23,7 @@ def test_it_lives_as_ocf_says(tmp_path: Path) -> None:
     assert codes == [7, 0, 0, 0, 0, 0, 7]
 
 
-def test_a_probe_gives_no_reason_for_finding_nothing(tmp_path: Path) -> None:
-    """Stopped is the answer, not an alarm; for a recurring monitor it is one."""
+def test_probe_of_a_stopped_resource_gives_no_exit_reason(tmp_path: Path) -> None:
     resource = dummy(tmp_path)
 
     probe, recurring = resource.run("monitor"), resource.run("monitor", interval=10)
@@ -36,8 +34,9 @@ def test_a_probe_gives_no_reason_for_finding_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("action", ["start", "stop", "monitor"])
-def test_it_fails_as_told(action: str, tmp_path: Path) -> None:
-    """Tests need failures of every kind."""
+def test_actions_fail_with_the_configured_exit_code(
+    action: str, tmp_path: Path
+) -> None:
     resource = dummy(tmp_path)
     resource.run("start")
 
@@ -48,8 +47,7 @@ def test_it_fails_as_told(action: str, tmp_path: Path) -> None:
     assert outcome.reason == f"{action} was told to fail"
 
 
-def test_a_slow_one_is_killed_at_its_limit(tmp_path: Path) -> None:
-    """The limit is the runner's; nothing is half done."""
+def test_slow_action_is_killed_at_the_timeout(tmp_path: Path) -> None:
     resource = dummy(tmp_path, delay_start="5s")
 
     outcome = resource.run("start", timeout=0.5)
@@ -58,8 +56,7 @@ def test_a_slow_one_is_killed_at_its_limit(tmp_path: Path) -> None:
     assert resource.run("monitor").code == 7
 
 
-def test_an_unknown_action_is_unimplemented(tmp_path: Path) -> None:
-    """Exit code 3 by OCF."""
+def test_unknown_action_is_unimplemented(tmp_path: Path) -> None:
     outcome = dummy(tmp_path).run("dance")
 
     assert outcome.code == 3

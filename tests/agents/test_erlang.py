@@ -1,4 +1,4 @@
-"""A real Erlang node answers us as it answers its like."""
+"""The Erlang RPC client against a real Erlang node."""
 
 import os
 import shutil
@@ -51,7 +51,7 @@ def erlang() -> Iterator[Machine]:
 
 
 def ask(host: Machine, *words: str) -> str:
-    """Return what the node answers, or the last line of the fault."""
+    """Return the result of the calls, or the last line of the error."""
     done = subprocess.run(
         [*host.inside, sys.executable, "-c", ASK, *words],
         check=False,
@@ -61,8 +61,7 @@ def ask(host: Machine, *words: str) -> str:
     return (done.stdout or done.stderr).splitlines()[-1]
 
 
-def test_it_calls_functions_of_a_node_that_trusts_it() -> None:
-    """One connection does for many calls."""
+def test_rpc_works_with_the_right_cookie() -> None:
     with erlang() as host:
         assert ask(host, "n@127.0.0.1", "secret", "erlang", "node") == (
             "n@127.0.0.1 n@127.0.0.1"

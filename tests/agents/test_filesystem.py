@@ -64,8 +64,7 @@ def use(resource: Resource, script: str) -> subprocess.Popen[bytes]:
     return process
 
 
-def test_it_lives_as_ocf_says(mounted: Resource) -> None:
-    """Reading and writing are tried at levels 10 and 20."""
+def test_lifecycle_with_read_and_write_checks(mounted: Resource) -> None:
     codes = [mounted.run(a).code for a in ("monitor", "stop", "start", "start")]
     codes += [mounted.run("monitor", level=level).code for level in (0, 10, 20)]
     codes += [mounted.run(action).code for action in ("stop", "stop", "monitor")]
@@ -73,8 +72,7 @@ def test_it_lives_as_ocf_says(mounted: Resource) -> None:
     assert codes == [7, 0, 0, 0, 0, 0, 0, 0, 0, 7]
 
 
-def test_who_is_in_the_way_is_ended(mounted: Resource) -> None:
-    """Politely first; a deaf one too."""
+def test_stop_kills_blocking_processes(mounted: Resource) -> None:
     mounted.run("start")
     user = use(mounted, "trap '' TERM; while :; do sleep 0.1; done")
 
@@ -88,8 +86,9 @@ def test_who_is_in_the_way_is_ended(mounted: Resource) -> None:
     assert mounted.run("monitor").code == 7
 
 
-def test_a_container_with_the_same_names_is_spared(mounted: Resource) -> None:
-    """What it has at that place is not ours."""
+def test_stop_spares_a_container_with_another_mount_at_the_same_path(
+    mounted: Resource,
+) -> None:
     mounted.run("start")
     directory = mounted.parameters["directory"]
     other = f"mount -t ramfs other '{directory}' && cd '{directory}' && echo here"
@@ -112,8 +111,7 @@ def test_a_container_with_the_same_names_is_spared(mounted: Resource) -> None:
     assert is_alive
 
 
-def test_who_is_started_again_does_not_keep_it(mounted: Resource) -> None:
-    """By systemd, say: it is unmounted before the next one is there."""
+def test_respawning_user_does_not_prevent_unmount(mounted: Resource) -> None:
     mounted.run("start")
     user = f"cd '{mounted.parameters['directory']}' && echo here; exec sleep 600"
     keep = f"while :; do ({user}); sleep 0.1; done"
@@ -130,8 +128,7 @@ def test_who_is_started_again_does_not_keep_it(mounted: Resource) -> None:
     assert stopped.code == 0
 
 
-def test_what_is_mounted_below_goes_first(mounted: Resource) -> None:
-    """Else it would keep the directory busy for ever."""
+def test_submounts_are_unmounted_first(mounted: Resource) -> None:
     mounted.run("start")
     below = f"{mounted.parameters['directory']}/below"
     inside(mounted, "mkdir", below)
@@ -141,8 +138,7 @@ def test_what_is_mounted_below_goes_first(mounted: Resource) -> None:
     assert mounted.run("monitor").code == 7
 
 
-def test_what_somebody_else_mounted_there_is_not_ours(mounted: Resource) -> None:
-    """A failure that names both; a stop leaves it alone, and has nothing to do."""
+def test_foreign_mount_fails_monitor_and_survives_stop(mounted: Resource) -> None:
     mounted.run("start")
     other = mounted.having(device="/dev/sdz")
     (mounted.directory / "r1.mount").unlink()
@@ -154,8 +150,7 @@ def test_what_somebody_else_mounted_there_is_not_ours(mounted: Resource) -> None
     assert mounted.run("monitor").code == 0
 
 
-def test_a_stop_touches_no_mount_below_a_plain_directory(mounted: Resource) -> None:
-    """They belong to somebody else."""
+def test_stop_leaves_mounts_below_an_unmounted_directory(mounted: Resource) -> None:
     below = f"{mounted.parameters['directory']}/below"
     inside(mounted, "mkdir", below)
     inside(mounted, "mount", "-t", "tmpfs", "tmpfs", below)
@@ -164,8 +159,7 @@ def test_a_stop_touches_no_mount_below_a_plain_directory(mounted: Resource) -> N
     assert below.replace(" ", "\\040") in inside(mounted, "cat", "/proc/mounts")
 
 
-def test_what_is_mounted_over_ours_is_named(mounted: Resource) -> None:
-    """Ours is still there, so a stop cannot say that it is gone."""
+def test_stop_fails_and_names_a_mount_on_top_of_ours(mounted: Resource) -> None:
     mounted.run("start")
     directory = mounted.parameters["directory"]
     inside(mounted, "mount", "-t", "ramfs", "other", directory)
@@ -176,8 +170,7 @@ def test_what_is_mounted_over_ours_is_named(mounted: Resource) -> None:
     assert "other is mounted over tmpfs" in stopped.reason
 
 
-def test_a_stop_may_wait_for_who_uses_it(mounted: Resource) -> None:
-    """Nobody is killed."""
+def test_stop_can_wait_for_users_instead_of_killing_them(mounted: Resource) -> None:
     mounted.run("start")
     user = use(mounted, "exec sleep 1")
 
@@ -187,8 +180,7 @@ def test_a_stop_may_wait_for_who_uses_it(mounted: Resource) -> None:
     assert user.wait() == 0
 
 
-def test_the_kernel_s_own_uses_are_in_the_reason(mounted: Resource) -> None:
-    """No process is to blame, and nothing to be killed."""
+def test_kernel_users_are_named_in_the_reason(mounted: Resource) -> None:
     mounted.run("start")
     file = f"{mounted.parameters['directory']}/disk"
     inside(mounted, "truncate", "--size=1M", file)
@@ -203,8 +195,7 @@ def test_the_kernel_s_own_uses_are_in_the_reason(mounted: Resource) -> None:
     assert mounted.run("stop").code == 0
 
 
-def test_a_file_system_that_became_read_only_is_a_failure(mounted: Resource) -> None:
-    """The kernel does that after errors; who only reads may live with it."""
+def test_file_system_that_became_read_only_fails_monitor(mounted: Resource) -> None:
     mounted.run("start")
     inside(mounted, "mount", "-o", "remount,ro", mounted.parameters["directory"])
 
@@ -215,8 +206,9 @@ def test_a_file_system_that_became_read_only_is_a_failure(mounted: Resource) -> 
     assert "read-only" in failed.reason
 
 
-def test_a_bind_mount_is_known_by_its_folder(mounted: Resource, tmp_path: Path) -> None:
-    """Whoever uses the folder itself is in nobody's way."""
+def test_bind_mount_is_identified_by_its_source_directory(
+    mounted: Resource, tmp_path: Path
+) -> None:
     folder = tmp_path / "data"
     folder.mkdir()
     (tmp_path / "link").symlink_to(folder)
@@ -234,10 +226,9 @@ def test_a_bind_mount_is_known_by_its_folder(mounted: Resource, tmp_path: Path) 
     assert is_alive
 
 
-def test_a_directory_behind_a_link_is_refused_with_its_true_name(
+def test_symlinked_mount_point_is_rejected_with_its_real_path(
     mounted: Resource, tmp_path: Path
 ) -> None:
-    """The kernel lists the true one, and nobody would find the mount again."""
     (tmp_path / "link").symlink_to(tmp_path / "a b")
 
     outcome = mounted.having(directory=str(tmp_path / "link")).run("start")
@@ -255,10 +246,9 @@ def test_a_directory_behind_a_link_is_refused_with_its_true_name(
         pytest.param({"fstype": "", "options": "bind"}, 0, "", id="a folder"),
     ],
 )
-def test_only_what_several_nodes_may_mount_is_a_clone(
+def test_only_shared_file_systems_can_be_cloned(
     mounted: Resource, changes: dict[str, str], code: int, says: str
 ) -> None:
-    """Two nodes that mount ext4 destroy it."""
     copied = mounted.having(CRM_meta_clone_max="2", **changes)
 
     outcome = copied.run("validate-all")
@@ -266,8 +256,7 @@ def test_only_what_several_nodes_may_mount_is_a_clone(
     assert (outcome.code, says in outcome.reason) == (code, True)
 
 
-def test_an_unknown_signal_is_refused(mounted: Resource) -> None:
-    """Before a stop needs it."""
+def test_unknown_signal_is_rejected(mounted: Resource) -> None:
     outcome = mounted.having(kill_signals="TERM KILLL").run("validate-all")
 
     assert outcome.code == 6
@@ -290,8 +279,7 @@ def dead(mounted: Resource) -> Iterator[Resource]:
         server.wait()
 
 
-def test_a_dead_server_hangs_no_monitor(dead: Resource) -> None:
-    """What touches it is a child with a deadline; the first time it is degraded."""
+def test_dead_server_does_not_hang_monitor(dead: Resource) -> None:
     asked = dead.run("monitor", interval=10)
     read = [dead.run("monitor", interval=60, level=10, timeout=4) for _ in range(2)]
 
@@ -300,8 +288,7 @@ def test_a_dead_server_hangs_no_monitor(dead: Resource) -> None:
     assert "not done within" in read[0].reason
 
 
-def test_what_a_dead_server_keeps_can_be_stopped(dead: Resource) -> None:
-    """Also with somebody who waits for it in vain."""
+def test_mount_of_a_dead_server_can_be_stopped(dead: Resource) -> None:
     looks = ["ls", dead.parameters["directory"]]
     user = subprocess.Popen([*dead.inside, *looks], stderr=subprocess.DEVNULL)
 
@@ -322,8 +309,7 @@ def disk(mounted: Resource, tmp_path: Path) -> Resource:
     return mounted.having(device=str(image), fstype="ext4", options="loop")
 
 
-def test_a_disk_lives_as_ocf_says(disk: Resource) -> None:
-    """And is written to at level 20."""
+def test_block_device_lifecycle(disk: Resource) -> None:
     codes = [disk.run(a).code for a in ("monitor", "start", "start", "monitor")]
     codes += [disk.run("monitor", level=level).code for level in (10, 20)]
     codes += [disk.run(action).code for action in ("stop", "stop", "monitor")]
@@ -331,8 +317,7 @@ def test_a_disk_lives_as_ocf_says(disk: Resource) -> None:
     assert codes == [7, 0, 0, 0, 0, 0, 0, 0, 7]
 
 
-def test_errors_that_a_file_system_has_noted_are_repaired_first(disk: Resource) -> None:
-    """Unless told otherwise; a start never looks at all of it without need."""
+def test_start_repairs_a_file_system_marked_with_errors(disk: Resource) -> None:
     image = disk.parameters["device"]
 
     def state() -> str:
@@ -351,8 +336,7 @@ def test_errors_that_a_file_system_has_noted_are_repaired_first(disk: Resource) 
     assert states == ["not clean with errors", "clean"]
 
 
-def test_what_is_not_safe_to_repair_is_not_mounted(disk: Resource) -> None:
-    """Somebody must decide; the reason is what `fsck` says."""
+def test_unrepairable_file_system_is_not_mounted(disk: Resource) -> None:
     image = disk.parameters["device"]
     subprocess.run(["debugfs", "-w", "-R", "clri <2>", image], check=True, stderr=-3)
 
@@ -363,8 +347,7 @@ def test_what_is_not_safe_to_repair_is_not_mounted(disk: Resource) -> None:
     assert disk.run("monitor").code == 7
 
 
-def test_a_stop_succeeds_only_when_the_device_is_free(disk: Resource) -> None:
-    """A container that began meanwhile has mounts of its own, which keep it."""
+def test_stop_succeeds_only_when_the_device_is_free(disk: Resource) -> None:
     disk.run("start")
     apart = ["unshare", "--mount", "--propagation=private"]
     command = [*disk.inside, *apart, "sh", "-c", "echo up; exec sleep 600"]
@@ -386,7 +369,6 @@ def test_a_stop_succeeds_only_when_the_device_is_free(disk: Resource) -> None:
 def test_another_mount_of_the_same_device_is_left_alone(
     disk: Resource, tmp_path: Path
 ) -> None:
-    """As with subvolumes: each is a resource of its own."""
     disk.run("start")
     (tmp_path / "other").mkdir()
     source = inside(disk, "findmnt", "-no", "SOURCE", disk.parameters["directory"])

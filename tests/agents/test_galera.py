@@ -1,4 +1,4 @@
-"""The Galera agent with real servers on two machines: no order of faults loses data."""
+"""The Galera agent with real servers on two hosts: failures lose no data."""
 
 import os
 import shutil
@@ -90,7 +90,7 @@ def nodes(folder: Path, board: Cluster) -> Iterator[tuple[Resource, Resource]]:
 
 
 def _crash(node: Resource) -> None:
-    """End its server as the loss of power would."""
+    """Kill the server, as a power loss would."""
     with suppress(FileNotFoundError, ProcessLookupError):
         os.killpg(node.pid(), signal.SIGKILL)
 
@@ -119,7 +119,7 @@ _wait = partial(wait_until, timeout=60, interval=0.2)
 
 
 def _form(nodes: tuple[Resource, Resource]) -> None:
-    """Begin a cluster of both, with a table."""
+    """Bootstrap a two-member cluster and create a table."""
     for each in nodes:
         _must(each, "start")
     for each in nodes:
@@ -128,10 +128,9 @@ def _form(nodes: tuple[Resource, Resource]) -> None:
     _sql(nodes[0], "CREATE TABLE shop.t (i INT PRIMARY KEY, j INT)")
 
 
-def test_it_begins_joins_and_survives_a_full_outage(
+def test_cluster_bootstraps_joins_and_survives_a_full_outage(
     nodes: tuple[Resource, Resource], board: Cluster
 ) -> None:
-    """The first start creates the data; after the outage the newest data begins."""
     first, second = nodes
     assert first.run("monitor").code == 7
     _must(first, "start")
@@ -168,10 +167,9 @@ def test_it_begins_joins_and_survives_a_full_outage(
 
 
 @pytest.mark.long
-def test_a_slow_or_full_server_is_degraded_and_lives(
+def test_slow_or_full_server_is_degraded_but_keeps_running(
     nodes: tuple[Resource, Resource],
 ) -> None:
-    """The reason names who is slow; a full one is asked at its extra port."""
     first, second = (each.having(extra_port="3333") for each in nodes)
     _form((first, second))
     limit = "gcs.fc_limit=1;gcs.fc_factor=0.1"
@@ -210,10 +208,9 @@ def test_a_slow_or_full_server_is_degraded_and_lives(
 
 
 @pytest.mark.long
-def test_who_cannot_join_says_why(
+def test_failed_join_reports_its_cause(
     nodes: tuple[Resource, Resource], folder: Path
 ) -> None:
-    """Its data is newer than the cluster's, or the transfer takes longer."""
     first, second = nodes
     _form(nodes)
     _must(second, "demote", "stop")
@@ -239,10 +236,9 @@ def test_who_cannot_join_says_why(
 
 
 @pytest.mark.long
-def test_transactions_that_nobody_can_decide_do_not_keep_it_down(
+def test_prepared_transactions_without_a_binlog_do_not_prevent_start(
     nodes: tuple[Resource, Resource], board: Cluster
 ) -> None:
-    """A crash left them prepared, and the binary log is gone."""
     keep = "--log-bin=changes --innodb-flush-log-at-timeout=2700"
     first = nodes[0].having(members="n1=192.0.2.1", extra_args=keep)
     _must(first, "start", "promote")
@@ -260,8 +256,9 @@ def test_transactions_that_nobody_can_decide_do_not_keep_it_down(
 
 
 @pytest.mark.long
-def test_it_stands_what_every_agent_must(nodes: tuple[Resource, Resource]) -> None:
-    """As the only member."""
+def test_single_member_passes_the_conformance_tests(
+    nodes: tuple[Resource, Resource],
+) -> None:
     alone = nodes[0].having(members="node1=192.0.2.1")
     given = [f"--agent-param={name}={word}" for name, word in alone.parameters.items()]
 

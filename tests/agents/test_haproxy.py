@@ -69,8 +69,7 @@ def get(port: int) -> str:
         return str(answer.read().decode())
 
 
-def test_it_lives_as_ocf_says(balancer: Resource, port: int) -> None:
-    """A start that returns serves; start and stop are idempotent."""
+def test_start_and_stop_are_idempotent(balancer: Resource, port: int) -> None:
     codes = [balancer.run("monitor").code]
     started = balancer.run("start")
     page = get(port)
@@ -85,8 +84,7 @@ def test_it_lives_as_ocf_says(balancer: Resource, port: int) -> None:
     assert not Path(f"/proc/{pid}/exe").exists()
 
 
-def test_it_runs_in_its_own_session_away_from_the_agent(balancer: Resource) -> None:
-    """A runner kills the agent's group at a time limit: that must not hit it."""
+def test_master_runs_in_its_own_session(balancer: Resource) -> None:
     balancer.run("start")
     pid = balancer.pid()
 
@@ -97,8 +95,7 @@ def test_it_runs_in_its_own_session_away_from_the_agent(balancer: Resource) -> N
     )
 
 
-def test_a_killed_master_is_seen_and_replaced(balancer: Resource, port: int) -> None:
-    """Recovery is stop, then start; also start alone must work."""
+def test_killed_master_is_detected_and_restarted(balancer: Resource, port: int) -> None:
     balancer.run("start")
     os.kill(balancer.pid(), signal.SIGKILL)
 
@@ -111,8 +108,7 @@ def test_a_killed_master_is_seen_and_replaced(balancer: Resource, port: int) -> 
     assert get(port) == "one"
 
 
-def test_stop_after_kill_leaves_nothing(balancer: Resource) -> None:
-    """Also the worker that the killed master left."""
+def test_stop_removes_the_worker_of_a_killed_master(balancer: Resource) -> None:
     balancer.run("start")
     os.kill(balancer.pid(), signal.SIGKILL)
 
@@ -123,8 +119,7 @@ def test_stop_after_kill_leaves_nothing(balancer: Resource) -> None:
     assert not (balancer.directory / "lb.pid").exists()
 
 
-def test_a_recycled_pid_is_not_the_service(balancer: Resource) -> None:
-    """The number of a stranger in our file: neither running, nor to be killed."""
+def test_reused_pid_is_neither_running_nor_killed(balancer: Resource) -> None:
     balancer.directory.mkdir()
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     (balancer.directory / "lb.process").write_text(f"{os.getpid()} 1 {boot}\n")
@@ -138,10 +133,9 @@ def test_a_recycled_pid_is_not_the_service(balancer: Resource) -> None:
     assert balancer.pid() != os.getpid()
 
 
-def test_a_wrong_configuration_is_refused_with_its_complaint(
+def test_invalid_configuration_is_rejected_with_the_alert(
     balancer: Resource, port: int
 ) -> None:
-    """Exit code 2: on another node the file may be right."""
     write(balancer, CONFIG.format(port=port, text="one") + "    bogus-keyword\n")
 
     outcome = balancer.run("start")
@@ -150,8 +144,7 @@ def test_a_wrong_configuration_is_refused_with_its_complaint(
     assert "bogus-keyword" in outcome.reason
 
 
-def test_a_port_in_use_is_in_the_reason(balancer: Resource, port: int) -> None:
-    """Start gives up when the process does, not at the time limit."""
+def test_port_in_use_is_named_in_the_reason(balancer: Resource, port: int) -> None:
     with socket.create_server(("127.0.0.1", port)):
         outcome = balancer.run("start")
 
@@ -160,10 +153,9 @@ def test_a_port_in_use_is_in_the_reason(balancer: Resource, port: int) -> None:
     assert "does haproxy.service run as well?" in outcome.reason
 
 
-def test_reload_takes_the_new_configuration_and_loses_no_request(
+def test_reload_applies_the_configuration_without_losing_requests(
     balancer: Resource, port: int
 ) -> None:
-    """The master hands its listening sockets to the new worker."""
     balancer.run("start")
     pages: list[str] = []
     over = threading.Event()
@@ -187,10 +179,9 @@ def test_reload_takes_the_new_configuration_and_loses_no_request(
     assert balancer.run("monitor", level=10).code == 0
 
 
-def test_reload_of_a_wrong_configuration_keeps_the_old_one_serving(
+def test_reload_of_an_invalid_configuration_keeps_the_old_one(
     balancer: Resource, port: int
 ) -> None:
-    """Only the reload fails."""
     balancer.run("start")
     write(balancer, "frontend broken\n    bind nowhere\n")
 
@@ -202,10 +193,9 @@ def test_reload_of_a_wrong_configuration_keeps_the_old_one_serving(
     assert get(port) == "one"
 
 
-def test_a_reload_that_cannot_bind_keeps_the_old_worker(
+def test_reload_that_cannot_bind_keeps_the_old_worker(
     balancer: Resource, port: int
 ) -> None:
-    """The check passes, the new worker does not start: that must be told."""
     balancer.run("start")
     with socket.create_server(("127.0.0.1", 0)) as other:
         taken = other.getsockname()[1]
@@ -221,8 +211,7 @@ def test_a_reload_that_cannot_bind_keeps_the_old_worker(
     assert balancer.run("monitor", interval=30, level=10).code == 190
 
 
-def test_a_frozen_worker_is_degraded_first_then_failed(balancer: Resource) -> None:
-    """A busy machine misses one answer; a dead service misses all."""
+def test_frozen_worker_is_degraded_then_failed(balancer: Resource) -> None:
     balancer.run("start")
     pid = balancer.pid()
     children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
@@ -235,8 +224,9 @@ def test_a_frozen_worker_is_degraded_first_then_failed(balancer: Resource) -> No
     assert codes == [190, 1, 0]
 
 
-def test_a_stop_with_a_frozen_worker_still_ends_in_time(balancer: Resource) -> None:
-    """Polite, then firm, then KILL, all within the limit: no fencing for this."""
+def test_stop_with_a_frozen_worker_finishes_before_the_timeout(
+    balancer: Resource,
+) -> None:
     balancer.run("start")
     os.killpg(balancer.pid(), signal.SIGSTOP)
 
@@ -246,10 +236,9 @@ def test_a_stop_with_a_frozen_worker_still_ends_in_time(balancer: Resource) -> N
     assert balancer.run("monitor").code == 7
 
 
-def test_a_missing_program_is_not_installed_but_probes_as_stopped(
+def test_missing_executable_is_not_installed_but_probes_as_stopped(
     balancer: Resource,
 ) -> None:
-    """A probe comes before the installation; no program, no process."""
     codes = [
         balancer.having(binary="/nowhere/haproxy").run(action).code
         for action in ("monitor", "start", "stop")
@@ -258,8 +247,7 @@ def test_a_missing_program_is_not_installed_but_probes_as_stopped(
     assert codes == [7, 5, 0]
 
 
-def test_a_missing_configuration_is_wrong_on_this_node(balancer: Resource) -> None:
-    """Exit code 2; validation at level 0 does not look at the machine."""
+def test_missing_configuration_is_a_node_local_error(balancer: Resource) -> None:
     started = balancer.having(config="/nowhere.cfg").run("start")
     syntax = balancer.having(config="/nowhere.cfg").run("validate-all", level=0)
     machine = balancer.having(config="/nowhere.cfg").run("validate-all", level=10)
@@ -268,8 +256,7 @@ def test_a_missing_configuration_is_wrong_on_this_node(balancer: Resource) -> No
     assert "/nowhere.cfg" in started.reason
 
 
-def test_a_url_that_does_not_answer_counts_at_level_10_only(balancer: Resource) -> None:
-    """Levels are separate checks with their own intervals."""
+def test_url_is_checked_only_at_level_10(balancer: Resource) -> None:
     balancer.run("start")
 
     url = "http://127.0.0.1:9/"
@@ -279,8 +266,7 @@ def test_a_url_that_does_not_answer_counts_at_level_10_only(balancer: Resource) 
     assert (plain.code, deep.code) == (0, 190)
 
 
-def test_the_process_is_reported_to_a_watching_runner(balancer: Resource) -> None:
-    """An exit is an event for the runner, long before the next monitor (D7)."""
+def test_main_process_is_reported_to_the_runner(balancer: Resource) -> None:
     watch = balancer.directory.parent / "watch"
     watching = Resource(
         agent=balancer.agent,
@@ -299,10 +285,7 @@ def test_the_process_is_reported_to_a_watching_runner(balancer: Resource) -> Non
     assert int(watch.read_text()) == balancer.pid()
 
 
-def test_it_tells_of_its_servers_and_lets_one_rest(
-    balancer: Resource, port: int
-) -> None:
-    """What `clusterctl lb` shows and does, on each node."""
+def test_servers_can_be_listed_and_drained(balancer: Resource, port: int) -> None:
     backend = "\nbackend api\n    server a 127.0.0.1:1\n    server b 127.0.0.1:2\n"
     write(balancer, CONFIG.format(port=port, text="one") + backend)
     balancer.run("start")
@@ -326,8 +309,7 @@ def test_it_tells_of_its_servers_and_lets_one_rest(
     assert seen["api", "b"] == "no check"
 
 
-def test_a_start_may_wait_for_a_port(balancer: Resource, port: int) -> None:
-    """Or for an address: until then it tries again."""
+def test_start_can_wait_for_a_port(balancer: Resource, port: int) -> None:
     log = balancer.directory / "lb.log"
     with (
         socket.create_server(("127.0.0.1", port)) as other,
@@ -347,10 +329,9 @@ def test_a_start_may_wait_for_a_port(balancer: Resource, port: int) -> None:
     assert get(port) == "one"
 
 
-def test_the_configuration_may_be_files_and_folders(
+def test_configuration_can_be_several_files_and_directories(
     balancer: Resource, port: int, tmp_path: Path
 ) -> None:
-    """All that a folder holds is read; each file begins a section of its own."""
     folder = tmp_path / "more"
     folder.mkdir()
     (folder / "api.cfg").write_text("backend api\n    server a 127.0.0.1:1\n")
@@ -366,8 +347,7 @@ def test_the_configuration_may_be_files_and_folders(
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root may become somebody else")
-def test_its_workers_are_nobody(balancer: Resource) -> None:
-    """The master stays root: it binds ports."""
+def test_workers_run_as_the_configured_user(balancer: Resource) -> None:
     balancer.having(user="nobody").run("start")
     pid = balancer.pid()
     worker = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[0]
@@ -378,8 +358,9 @@ def test_its_workers_are_nobody(balancer: Resource) -> None:
     assert balancer.having(user="nobdoy").run("reload").code == 1
 
 
-def test_a_changed_configuration_may_be_followed(balancer: Resource, port: int) -> None:
-    """By the monitor of level 10; a wrong one is degraded until it is mended."""
+def test_monitor_can_reload_a_changed_configuration(
+    balancer: Resource, port: int
+) -> None:
     following = balancer.having(reload_on_change="yes")
     following.run("start")
     told = []
@@ -393,8 +374,7 @@ def test_a_changed_configuration_may_be_followed(balancer: Resource, port: int) 
     assert "bogus" in told[3].reason
 
 
-def test_a_backend_without_a_server_is_degraded(balancer: Resource, port: int) -> None:
-    """The reason names the servers; no new start would mend them."""
+def test_backend_without_a_server_is_degraded(balancer: Resource, port: int) -> None:
     backends = "\nbackend a\n    server a1 127.0.0.1:1 disabled\nbackend b\n"
     write(balancer, CONFIG.format(port=port, text="one") + backends)
     balancer.run("start")
@@ -408,8 +388,7 @@ def test_a_backend_without_a_server_is_degraded(balancer: Resource, port: int) -
     )
 
 
-def test_old_workers_are_counted_and_ended(balancer: Resource, port: int) -> None:
-    """Each reload leaves one as long as somebody is connected to it."""
+def test_old_workers_are_counted_and_stopped(balancer: Resource, port: int) -> None:
     slow = CONFIG.format(port=port, text="one").replace("client 5s", "client 10m")
     write(balancer, slow)
     watched = balancer.having(old_workers_max="1")
@@ -437,8 +416,7 @@ def test_old_workers_are_counted_and_ended(balancer: Resource, port: int) -> Non
     assert rest == b""
 
 
-def test_a_stop_lets_a_request_end(balancer: Resource, port: int) -> None:
-    """New ones find a closed port meanwhile."""
+def test_stop_lets_a_running_request_finish(balancer: Resource, port: int) -> None:
     slow = CONFIG.format(port=port, text="one").replace("client 5s", "client 10m")
     write(balancer, slow)
     balancer.run("start")

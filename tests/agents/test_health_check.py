@@ -1,4 +1,4 @@
-"""What the ApiService agent asks a service, and what it makes of the answers."""
+"""The HTTP health check of the ApiService agent."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.process
 
 @pytest.fixture
 def service(tmp_path: Path, port: int) -> Iterator[Resource]:
-    """Describe a service that one bad check condemns, and end it after the test."""
+    """Return a service that fails after one failed check; stop it afterwards."""
     resource = Resource(
         agent=AGENTS / "ApiService",
         directory=tmp_path / "run",
@@ -32,13 +32,12 @@ def service(tmp_path: Path, port: int) -> Iterator[Resource]:
 
 
 def checked(service: Resource, **changes: str) -> tuple[int | None, str]:
-    """Return what a recurring monitor says."""
+    """Return the result of a recurring monitor."""
     outcome = service.having(**changes).run("monitor", interval=10)
     return outcome.code, outcome.reason
 
 
-def test_headers_are_sent_and_never_told(service: Resource, port: int) -> None:
-    """The token is in no reason and in no description."""
+def test_headers_are_sent_but_never_shown(service: Resource, port: int) -> None:
     tokened = service.having(
         command=command(port, "token=sesame"), headers="Accept: a/b\nX-Token: sesame"
     )
@@ -52,10 +51,7 @@ def test_headers_are_sent_and_never_told(service: Resource, port: int) -> None:
 
 
 @pytest.mark.parametrize("method", ["get", "head", "options", "post"])
-def test_it_asks_by_any_harmless_method(
-    method: str, service: Resource, port: int
-) -> None:
-    """A server that does not know it says so at once."""
+def test_configured_method_is_used(method: str, service: Resource, port: int) -> None:
     service.run("start")
 
     code, reason = checked(service, method=method)
@@ -63,8 +59,7 @@ def test_it_asks_by_any_harmless_method(
     assert (code, "501" in reason) == ((1, True) if method == "head" else (0, False))
 
 
-def test_the_body_is_read_as_json(service: Resource, port: int) -> None:
-    """The reason says what was there instead."""
+def test_body_can_be_matched_as_json(service: Resource, port: int) -> None:
     page = """'page={"status":"warming"}'"""
     service.having(command=command(port, page)).run("start")
 
@@ -73,8 +68,7 @@ def test_the_body_is_read_as_json(service: Resource, port: int) -> None:
     assert (code, "`/status` with `warming`, not `ok`" in reason) == (1, True)
 
 
-def test_what_others_may_cause_is_degraded_only(service: Resource, port: int) -> None:
-    """A start does not wait for it either: the database may be what is down."""
+def test_failing_readiness_url_is_only_degraded(service: Resource, port: int) -> None:
     told = service.having(
         command=command(port, "ready=503"),
         url_ready=f"http://127.0.0.1:{port}/ready",
@@ -86,8 +80,7 @@ def test_what_others_may_cause_is_degraded_only(service: Resource, port: int) ->
     assert checked(told, url_ready="http://127.0.0.1:1/")[0] == 190
 
 
-def test_a_host_need_not_resolve(service: Resource, port: int) -> None:
-    """The name is for the certificate and the virtual host; the address is known."""
+def test_resolve_overrides_the_host_of_the_url(service: Resource, port: int) -> None:
     named = service.having(url=f"http://api.invalid:{port}/", resolve="127.0.0.1")
 
     assert named.run("start").code == 0
@@ -95,8 +88,7 @@ def test_a_host_need_not_resolve(service: Resource, port: int) -> None:
     assert checked(named, resolve="")[0] == 1
 
 
-def test_a_unix_socket_is_asked(service: Resource, tmp_path: Path) -> None:
-    """Where there is no port at all; start waits until it is there."""
+def test_check_can_use_a_unix_socket(service: Resource, tmp_path: Path) -> None:
     path = tmp_path / "api.sock"
     local = service.having(
         command=command(0, f"unix={path}", "late=0.3"),
@@ -108,10 +100,9 @@ def test_a_unix_socket_is_asked(service: Resource, tmp_path: Path) -> None:
     assert checked(local) == (0, "")
 
 
-def test_certificates_are_verified_and_shown(
+def test_server_certificate_is_verified_and_client_certificate_sent(
     service: Resource, port: int, tmp_path: Path
 ) -> None:
-    """Ours to the service as well, where it wants to know who asks."""
     theirs = certificate(tmp_path / "theirs.pem", days=30)
     ours = certificate(tmp_path / "ours.pem", days=30)
     secured = service.having(
@@ -132,10 +123,9 @@ def test_certificates_are_verified_and_shown(
 @pytest.mark.parametrize(
     ("days", "said"), [(3, "the certificate ends in"), (-0.5, "certificate has ended")]
 )
-def test_a_certificate_that_ends_is_degraded(
+def test_expiring_certificate_is_degraded(
     days: float, said: str, service: Resource, port: int, tmp_path: Path
 ) -> None:
-    """All nodes have the same one, and no new start renews it."""
     theirs = certificate(tmp_path / "theirs.pem", days=days)
     secured = service.having(
         command=command(port, f"tls={theirs}"),
@@ -150,10 +140,9 @@ def test_a_certificate_that_ends_is_degraded(
     assert checked(secured, ca_file="", insecure="yes") == (0, "")
 
 
-def test_start_gives_up_on_a_service_that_does_not_listen_in_time(
+def test_start_fails_after_the_grace_time(
     service: Resource,
 ) -> None:
-    """Long before its limit, which is for those that load data."""
     deaf = service.having(command="sleep 600", start_grace="300ms")
 
     outcome = deaf.run("start", timeout=120)
@@ -162,8 +151,9 @@ def test_start_gives_up_on_a_service_that_does_not_listen_in_time(
     assert outcome.reason.endswith("Connection refused, 0.3 s after its begin")
 
 
-def test_who_has_just_begun_may_refuse(service: Resource) -> None:
-    """A monitor does not count it, and counts it later."""
+def test_monitor_tolerates_refused_connections_within_the_grace_time(
+    service: Resource,
+) -> None:
     service.having(command="sleep 600", url="").run("start")
 
     assert [checked(service, start_grace="1h")[0] for _ in range(3)] == [190] * 3
@@ -183,8 +173,9 @@ def test_who_has_just_begun_may_refuse(service: Resource) -> None:
         ("reload_signal", "HOP"),
     ],
 )
-def test_wrong_parameters_are_named(name: str, value: str, service: Resource) -> None:
-    """By their name, before anything starts."""
+def test_invalid_parameters_are_named_in_the_reason(
+    name: str, value: str, service: Resource
+) -> None:
     outcome = service.having(**{name: value}).run("start")
 
     assert outcome.code == 6

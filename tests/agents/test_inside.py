@@ -1,4 +1,4 @@
-"""Agents in containers, with an engine that enters a session and no container."""
+"""Agents inside containers, with a fake engine that only starts a session."""
 
 import contextlib
 import os
@@ -28,7 +28,7 @@ LONG = 30.0
 
 
 class Box:
-    """What is on both sides; `run` calls an agent with this text."""
+    """The host and container sides; `run` runs a script as the inner agent."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -65,8 +65,7 @@ class Box:
         path.chmod(0o755)
 
 
-def test_an_agent_is_told_what_concerns_it(tmp_path: Path) -> None:
-    """Its parameters, in its environment alone; nothing of the container's."""
+def test_inner_agent_gets_only_its_own_parameters(tmp_path: Path) -> None:
     box = Box(tmp_path)
 
     code = box.run('env >told; echo "$1" >>told; exit 8')
@@ -84,8 +83,7 @@ def test_an_agent_is_told_what_concerns_it(tmp_path: Path) -> None:
     assert "image" not in box.read("argv")
 
 
-def test_what_it_asks_of_the_cluster_is_carried_out_outside(tmp_path: Path) -> None:
-    """Words of any kind go there; output, complaint and exit code come back."""
+def test_cluster_commands_are_forwarded_to_the_host(tmp_path: Path) -> None:
     box = Box(tmp_path)
 
     box.run("crm_attribute '' 'a  b' \"it's\n\" '*' >out 2>err; echo $? >code")
@@ -94,8 +92,7 @@ def test_what_it_asks_of_the_cluster_is_carried_out_outside(tmp_path: Path) -> N
     assert (box.read("err"), box.read("code")) == ("no\n", "5\n")
 
 
-def test_it_ends_when_nobody_waits_for_it_any_more(tmp_path: Path) -> None:
-    """With what it started."""
+def test_inner_agent_is_killed_when_its_caller_exits(tmp_path: Path) -> None:
     box = Box(tmp_path)
 
     code = box.run(
@@ -110,8 +107,7 @@ def test_it_ends_when_nobody_waits_for_it_any_more(tmp_path: Path) -> None:
             os.close(handle)
 
 
-def test_a_container_cannot_make_us_write_elsewhere(tmp_path: Path) -> None:
-    """Its folder of a question may be a link to one of ours."""
+def test_symlinked_request_directory_is_not_followed(tmp_path: Path) -> None:
     box = Box(tmp_path)
     ours = tmp_path / "ours"
     ours.mkdir()

@@ -1,4 +1,4 @@
-"""The test kit for authors, on agents that are good and on some that are not."""
+"""The SDK's conformance tests, run on correct and on broken agents."""
 
 import os
 import subprocess
@@ -23,9 +23,9 @@ KIT = "clusterd.ocf.testing"
 
 
 def judged(agent: Path, *words: str, inside: Sequence[str] = ()) -> tuple[int, str]:
-    """Run the kit as its users do; return the exit code and what pytest says.
+    """Run the conformance tests; return pytest's exit code and output.
 
-    `inside` is put before the command, to run it in namespaces.
+    `inside` is a command prefix that enters namespaces.
     """
     command = [
         *inside,
@@ -60,8 +60,7 @@ def written(folder: Path, text: str, name: str = "Shop") -> Path:
 @pytest.mark.parametrize(
     "language", [pytest.param("python", marks=pytest.mark.long), "shell"]
 )
-def test_what_we_write_for_beginners_passes(language: str, tmp_path: Path) -> None:
-    """All of it."""
+def test_example_agents_pass(language: str, tmp_path: Path) -> None:
     code, told = judged(written(tmp_path, agent_template(language, "Shop")))
 
     assert code == 0, told
@@ -77,8 +76,9 @@ def test_what_we_write_for_beginners_passes(language: str, tmp_path: Path) -> No
         pytest.param("Ping", ("hosts=127.0.0.1 ::1",), marks=[LONG, NEEDS_ROOT]),
     ],
 )
-def test_what_we_ship_passes(agent: str, words: tuple[str, ...], port: int) -> None:
-    """Those that need nothing but this machine."""
+def test_shipped_agents_without_dependencies_pass(
+    agent: str, words: tuple[str, ...], port: int
+) -> None:
     given = [f"--agent-param={word.replace('PORT', str(port))}" for word in words]
 
     code, told = judged(AGENTS / agent, *given)
@@ -96,10 +96,9 @@ def test_what_we_ship_passes(agent: str, words: tuple[str, ...], port: int) -> N
         ("Filesystem", ("device=x", "fstype=tmpfs", "directory=FOLDER")),
     ],
 )
-def test_what_changes_a_machine_passes_in_namespaces(
+def test_agents_that_change_the_host_pass_in_namespaces(
     agent: str, words: tuple[str, ...], tmp_path: Path
 ) -> None:
-    """No address, port or mount reaches this one."""
     (tmp_path / "haproxy.cfg").write_text(
         "defaults\n    timeout client 5s\nfrontend web\n    bind 127.0.0.1:80\n"
     )
@@ -112,8 +111,7 @@ def test_what_changes_a_machine_passes_in_namespaces(
     assert code == 0, told
 
 
-def test_who_never_says_its_score_is_found(tmp_path: Path) -> None:
-    """It would start everywhere, and be promoted nowhere."""
+def test_missing_promotion_score_is_detected(tmp_path: Path) -> None:
     text = (AGENTS / "Stateful").read_text()
     silent = text.replace("        set_promotion_score(", "        str(")
     assert silent != text
@@ -133,10 +131,9 @@ def test_who_never_says_its_score_is_found(tmp_path: Path) -> None:
         ('rm -f "$pidfile"\n}', "return 1\n}", "never_ran_can_be_stopped"),
     ],
 )
-def test_each_fault_has_a_test_that_finds_it(
+def test_each_defect_is_detected_by_a_test(
     old: str, new: str, test: str, tmp_path: Path
 ) -> None:
-    """A kit that passes everything would be worth nothing."""
     broken = agent_template("shell", "Shop").replace(old, new)
     assert broken != agent_template("shell", "Shop")
 
@@ -145,8 +142,7 @@ def test_each_fault_has_a_test_that_finds_it(
     assert code == 1, told
 
 
-def test_an_agent_that_prints_megabytes_does_not_stop(tmp_path: Path) -> None:
-    """Its pipes are read while it runs."""
+def test_agent_with_megabytes_of_output_does_not_block(tmp_path: Path) -> None:
     much = "head -c 3000000 /dev/zero"
     text = f"#!/bin/sh\n{much}; {much} >&2; echo ocf-exit-reason:full >&2\nexit 7\n"
     subject = Subject(agent=written(tmp_path, text), folder=tmp_path)
@@ -156,8 +152,7 @@ def test_an_agent_that_prints_megabytes_does_not_stop(tmp_path: Path) -> None:
     assert (answer.code, answer.reason) == (7, "full")
 
 
-def test_an_agent_that_hangs_gets_the_time_it_advises(tmp_path: Path) -> None:
-    """And is then killed as a cluster does it, whatever it traps."""
+def test_hanging_agent_is_killed_at_its_advised_timeout(tmp_path: Path) -> None:
     text = agent_template("shell", "Shop")
     hanging = text.replace("is_running && return 0", "trap '' TERM; sleep 60", 1)
     limit = 'name="start" timeout="'

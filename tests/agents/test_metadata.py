@@ -1,4 +1,4 @@
-"""What all shipped agents promise in their metadata, by OCF 1.1."""
+"""The OCF 1.1 metadata of all shipped agents."""
 
 import os
 import sys

@@ -222,7 +222,7 @@ def test_an_ipv6_address_in_use_fails_and_is_taken_back(
     outcome = vip(left, tmp_path, ip=IPV6).run("start")
 
     assert outcome.code == 1
-    assert "in use by another machine" in outcome.reason
+    assert "in use by another host" in outcome.reason
     assert f"{IPV6}/64" not in left.addresses()
 
 
@@ -579,4 +579,4 @@ def test_a_missing_guard_fails_the_start_but_not_the_stop_of_nothing(
     started, stopped = resource.run("start"), resource.run("stop")
 
     assert (started.code, stopped.code) == (1, 0)
-    assert "does not answer" in started.reason
+    assert "does not respond" in started.reason

@@ -6,7 +6,7 @@ The address is therefore leased, announced and released like any other VIP.
 from clusterd.ocf.call import META, RESKEY, Call
 from clusterd.ocf.faults import BadArguments, Failed, NotConfigured
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from clusterd.builtin_agents.vip.addresses import RoutingDomain
     from clusterd.netlink.route import InterfaceAddress
@@ -35,26 +35,26 @@ class ContainerAddress:
 
     def adopt(self) -> None:
         """Put the address under the lease if it is up without one."""
-        from clusterd.netlink.route import IFA_PERMANENT  # noqa: PLC0415  # See `_found`.
+        from clusterd.netlink.route import IFA_PERMANENT  # noqa: PLC0415  # See `_locate`.
 
         is_leased = self._call.environment.get("CLUSTERD_GUARD")
-        if is_leased and any(each.flags & IFA_PERMANENT for each in self._found()[1]):
+        if is_leased and any(each.flags & IFA_PERMANENT for each in self._locate()[1]):
             self._run("monitor")
 
     @property
     def is_present(self) -> bool:
         """Whether the address is on this node."""
-        return bool(self._found()[1])
+        return bool(self._locate()[1])
 
     def check(self) -> str:
         """Return why the address is unreachable; empty if it is usable."""
-        network, here = self._found()
-        if not here:
+        network, present = self._locate()
+        if not present:
             return f"container address {self._ip} is not on this node"
-        link = network.link(here[0].index)
+        link = network.link(present[0].index)
         return "" if link.is_operational else f"{link.name} is down or has no carrier"
 
-    def _found(self) -> "tuple[RoutingDomain, list[InterfaceAddress]]":
+    def _locate(self) -> "tuple[RoutingDomain, list[InterfaceAddress]]":
         from clusterd.builtin_agents.vip.addresses import RoutingDomain  # noqa: PLC0415  # 5 ms; few need it.
         from clusterd.netlink.route import RouteSocket, parse_ip  # noqa: PLC0415  # As above.
 

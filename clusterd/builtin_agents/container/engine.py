@@ -13,7 +13,7 @@ from clusterd.ocf.safe_files import check_path, make_directories
 from clusterd.ocf.termination import kill_all
 from clusterd.ocf.which import find_program
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
@@ -22,7 +22,7 @@ LABEL = "org.clusterd.resource"
 MARK = "CLUSTERD_CONTAINER"
 """The marker variable in the environment of every process in the container."""
 
-_ANSWER = 5.0
+_QUICK_TIMEOUT = 5.0
 """Timeout in seconds for quick commands; also the margin for `stop`."""
 _STATE = "{{.State.Pid}} {{.State.ExitCode}} {{.State.OOMKilled}}"
 
@@ -69,8 +69,8 @@ class Engine:
         Raises Failed after `seconds`, or with 0 shortly before the operation times out.
         """
         limit = min(seconds or self.call.timeout, self.call.remaining(reserve=1.0))
-        told = {**self.call.environment, **(environment or {})}
-        result = run_command([*self.base_argv, *words], limit, environment=told)
+        variables = {**self.call.environment, **(environment or {})}
+        result = run_command([*self.base_argv, *words], limit, environment=variables)
         return result.status, result.output.strip()
 
     def inspect(self) -> ContainerState | None:
@@ -78,25 +78,25 @@ class Engine:
 
         Raises EngineUnavailableError or ForeignContainerError.
         """
-        form = f'{_STATE} {{{{index .Config.Labels "{LABEL}"}}}}'
-        words = ("container", "inspect", "--format", form, self.name)
+        template = f'{_STATE} {{{{index .Config.Labels "{LABEL}"}}}}'
+        words = ("container", "inspect", "--format", template, self.name)
         try:  # Leave time for the fallback if the engine hangs.
-            status, answer = self.execute(*words, seconds=self._share(0.25))
-        except Failed as fault:
-            raise EngineUnavailableError(str(fault)) from None
+            status, output = self.execute(*words, seconds=self._time_share(0.25))
+        except Failed as error:
+            raise EngineUnavailableError(str(error)) from None
         if status:
-            if "no such" in answer.lower():
+            if "no such" in output.lower():
                 return None
             raise EngineUnavailableError(
-                f"`{self.base_argv[0]}` cannot inspect the container: {answer[-300:]}"
+                f"`{self.base_argv[0]}` cannot inspect the container: {output[-300:]}"
             )
-        pid, code, is_starved, *label = answer.rpartition("\n")[2].split(" ", 3)
+        pid, code, oom_killed, *label = output.rpartition("\n")[2].split(" ", 3)
         if label != [self.call.instance]:
             raise ForeignContainerError(
                 f"container {self.name} does not belong to this resource"
             )
         process = identify(int(pid)) if pid.isdigit() and pid != "0" else None
-        why = ", out of memory" if is_starved == "true" else ""
+        why = ", out of memory" if oom_killed == "true" else ""
         return ContainerState(process, f"exit code {code}{why}")
 
     def main_process(self) -> Process | None:
@@ -123,10 +123,12 @@ class Engine:
     def log_tail(self) -> str:
         """Return the end of the container's output as one line."""
         try:
-            _, answer = self.execute("logs", "--tail", "5", self.name, seconds=_ANSWER)
-        except Failed as fault:
-            return f"unknown, {fault}"
-        return " ".join(answer[-300:].split()) or "nothing"
+            _, output = self.execute(
+                "logs", "--tail", "5", self.name, seconds=_QUICK_TIMEOUT
+            )
+        except Failed as error:
+            return f"unknown, {error}"
+        return " ".join(output[-300:].split()) or "nothing"
 
     def health(self, seconds: float) -> str:
         """Run the image's health check; return the problem, empty if healthy.
@@ -134,15 +136,15 @@ class Engine:
         Docker runs the check on its own timer, so there the latest result is read.
         """
         if not self.is_docker:
-            status, answer = self.execute(
+            status, output = self.execute(
                 "healthcheck", "run", self.name, seconds=seconds
             )
-            return f"health check failed: {answer or status}" if status else ""
-        form = "{{.State.Health.Status}}"
-        _, answer = self.execute(
-            "inspect", "--format", form, self.name, seconds=seconds
+            return f"health check failed: {output or status}" if status else ""
+        template = "{{.State.Health.Status}}"
+        _, output = self.execute(
+            "inspect", "--format", template, self.name, seconds=seconds
         )
-        return "" if answer == "healthy" else f"health check failed: {answer[-200:]}"
+        return "" if output == "healthy" else f"health check failed: {output[-200:]}"
 
     def run(self, words: "Sequence[str]", environment: "Mapping[str, str]") -> None:
         """Create and start the container; raises Failed.
@@ -153,16 +155,14 @@ class Engine:
         own = [f"--name={self.name}", f"--label={LABEL}={self.call.instance}"]
         own.append(f"--env={MARK}={mark_of(self.call)}")
         try:
-            status, answer = self.execute(
+            status, output = self.execute(
                 "run", "--detach", *own, *words, environment=environment
             )
-        except Failed as fault:
-            advice = (
-                f"if it was fetching the image, `{self.base_argv[0]} pull` it first"
-            )
-            raise Failed(f"{fault}; {advice}") from None
+        except Failed as error:
+            hint = f"if it was fetching the image, `{self.base_argv[0]} pull` it first"
+            raise Failed(f"{error}; {hint}") from None
         if status:
-            raise Failed(f"`{self.base_argv[0]} run` failed: {answer[-300:]}")
+            raise Failed(f"`{self.base_argv[0]} run` failed: {output[-300:]}")
 
     def processes(self) -> list[Process]:
         """Return the container's processes, found without the engine."""
@@ -175,29 +175,29 @@ class Engine:
         """
         try:
             found = self.inspect()
-        except ForeignContainerError as fault:
-            log_warning(str(fault))  # Then ours does not exist.
+        except ForeignContainerError as error:
+            log_warning(str(error))  # Then ours does not exist.
             return
-        except EngineUnavailableError as fault:
-            log_warning(str(fault))
+        except EngineUnavailableError as error:
+            log_warning(str(error))
             found = ContainerState(None, "")
         if found is not None and found.process is not None:
-            limit = min(patience + _ANSWER, self._share(0.75))
+            limit = min(patience + _QUICK_TIMEOUT, self._time_share(0.75))
             self._try("stop", f"--time={patience:.0f}", seconds=limit)
         # The engine may hang or have lost track of the container.
         kill_all(self.processes(), self.call)
         # Also removes a leftover in storage, whose name would block the next start.
-        self._try("rm", "--force", seconds=self._share(1.0))
+        self._try("rm", "--force", seconds=self._time_share(1.0))
 
-    def _share(self, part: float) -> float:
+    def _time_share(self, part: float) -> float:
         """Return this fraction of the remaining time, but at least 0.1 s."""
         return max(0.1, part * self.call.remaining(reserve=2.0))
 
     def _try(self, *words: str, seconds: float) -> None:
         try:
             self.execute(*words, self.name, seconds=seconds)
-        except Failed as fault:
-            log_warning(str(fault))
+        except Failed as error:
+            log_warning(str(error))
 
 
 def prepare_volume(text: str) -> str:

@@ -17,7 +17,7 @@ from clusterd.ocf.agent import RUNNERS_OWN, write_file
 from clusterd.ocf.call import META, RESKEY, Call
 from clusterd.ocf.process import read_text, remove
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
     from typing import IO
@@ -66,11 +66,11 @@ while :; do sleep 86400 & wait; done
 _FILES = {"agent": _AGENT, "command": _COMMAND, "idle": _IDLE}
 _WORDS_MAX = 1 << 20
 _PIPE_MAX = 1 << 16
-_NAMING = ("-p", "--promotion", "-r", "--resource")
+_RESOURCE_OPTIONS = ("-p", "--promotion", "-r", "--resource")
 """Options whose value is a resource name."""
-_RATING = ("crm_attribute", "crm_master")
+_SCORE_COMMANDS = ("crm_attribute", "crm_master")
 """Commands that set promotion scores, possibly for other nodes."""
-_UNANSWERED = 102
+_EXIT_UNREACHABLE = 102
 """Exit code of the cluster commands when the daemon is unreachable."""
 
 
@@ -97,24 +97,24 @@ class InnerAgent:
         self._container = container
         self._agent = agent
         self._instance = instance or call.instance
-        self._folder = call.file("inside")
+        self._directory = call.file("inside")
 
     def options(self) -> list[str]:
         """Create the shared directory; return the `run` options that mount it."""
-        self._furnish()
+        self._install_scripts()
         # Debian mounts `/run` noexec. Podman needs `exec`; Docker has no such option
         # and drops noexec for read-only volumes.
         may_run = "" if self._engine[0].endswith("docker") else "exec,"
         # Only `turns` is writable from the container, and we write only responses
         # there.
-        shared = f"--volume={self._folder}:{MOUNT_POINT}:ro,{may_run}z"
-        return [shared, f"--volume={self._folder}/turns:{MOUNT_POINT}/turns:z"]
+        shared = f"--volume={self._directory}:{MOUNT_POINT}:ro,{may_run}z"
+        return [shared, f"--volume={self._directory}/turns:{MOUNT_POINT}/turns:z"]
 
     def remove_directory(self) -> None:
         """Remove the shared directory after the container is gone."""
         import shutil  # noqa: PLC0415  # Not for monitors.
 
-        shutil.rmtree(self._folder, ignore_errors=True)
+        shutil.rmtree(self._directory, ignore_errors=True)
 
     def run(self, parameters: "Mapping[str, str]", seconds: float) -> int | None:
         """Run the current action in the container; return its exit code.
@@ -122,15 +122,15 @@ class InnerAgent:
         Returns None after `seconds`. When this process exits, even by SIGKILL, the
         inner agent's process group is killed too.
         """
-        self._furnish()
-        with self._pipe("life"), self._pipe("ask") as ask:
+        self._install_scripts()
+        with self._pipe("life"), self._pipe("ask") as requests:
             variables = self._variables(parameters)
             client = subprocess.Popen(  # noqa: S603  # No shell; the agent chose it.
                 self._command(variables),
                 env={**self._call.environment, **variables},
                 stdin=subprocess.DEVNULL,
             )
-            if self._serve(client, ask, time.monotonic() + seconds):
+            if self._serve(client, requests, time.monotonic() + seconds):
                 return client.wait()
             client.kill()
             client.wait()
@@ -147,20 +147,20 @@ class InnerAgent:
     def _variables(self, parameters: "Mapping[str, str]") -> dict[str, str]:
         """Return the inner agent's environment: ours, with its own parameters."""
         provider, _, kind = self._agent.partition(":")
-        told = {
+        variables = {
             name: value
             for name, value in self._call.environment.items()
             if name.startswith(("OCF_", "HA_")) and _is_for_every_agent(name)
         }
-        told |= {"OCF_RESOURCE_PROVIDER": provider, "OCF_RESOURCE_TYPE": kind}
-        told["OCF_RESOURCE_INSTANCE"] = self._instance
-        return told | {RESKEY + name: value for name, value in parameters.items()}
+        variables |= {"OCF_RESOURCE_PROVIDER": provider, "OCF_RESOURCE_TYPE": kind}
+        variables["OCF_RESOURCE_INSTANCE"] = self._instance
+        return variables | {RESKEY + name: value for name, value in parameters.items()}
 
-    def _furnish(self) -> None:
+    def _install_scripts(self) -> None:
         """Create or update the shared directory; other actions may be using it."""
-        os.makedirs(f"{self._folder}/turns", mode=0o700, exist_ok=True)  # noqa: PTH103  # pathlib costs 9 ms.
+        os.makedirs(f"{self._directory}/turns", mode=0o700, exist_ok=True)  # noqa: PTH103  # pathlib costs 9 ms.
         for name, text in _FILES.items():
-            path = f"{self._folder}/{name}"
+            path = f"{self._directory}/{name}"
             if read_text(path) != text:
                 draft = f"{path}.{os.getpid()}"
                 write_file(draft, text)
@@ -168,12 +168,12 @@ class InnerAgent:
                 os.replace(draft, path)  # noqa: PTH105  # As above.
         for name in CLUSTER_COMMANDS:
             with contextlib.suppress(FileExistsError):
-                os.symlink("command", f"{self._folder}/{name}")  # noqa: PTH211  # As above.
+                os.symlink("command", f"{self._directory}/{name}")  # noqa: PTH211  # As above.
 
     @contextlib.contextmanager
     def _pipe(self, name: str) -> "Iterator[int]":
         """Hold a FIFO for this action open; the kernel closes it when we exit."""
-        path = f"{self._folder}/{name}.{os.getpid()}"
+        path = f"{self._directory}/{name}.{os.getpid()}"
         remove(path)
         os.mkfifo(path, 0o600)
         pipe = os.open(path, os.O_RDWR | os.O_NONBLOCK)
@@ -184,42 +184,42 @@ class InnerAgent:
             os.close(pipe)
 
     def _serve(
-        self, client: "subprocess.Popen[bytes]", ask: int, deadline: float
+        self, client: "subprocess.Popen[bytes]", requests: int, deadline: float
     ) -> bool:
         """Handle forwarded commands until the agent exits; False on timeout."""
         end = os.pidfd_open(client.pid)
         try:
             while (left := deadline - time.monotonic()) > 0:
-                ready, _, _ = select.select([ask, end], [], [], left)
-                if ask in ready:
+                ready, _, _ = select.select([requests, end], [], [], left)
+                if requests in ready:
                     for name in (
-                        os.read(ask, _PIPE_MAX).decode(errors="replace").split()
+                        os.read(requests, _PIPE_MAX).decode(errors="replace").split()
                     ):
-                        self._answer(name, left)
+                        self._handle_request(name, left)
                 elif end in ready:
                     return True
             return False
         finally:
             os.close(end)
 
-    def _answer(self, name: str, seconds: float) -> None:
+    def _handle_request(self, name: str, seconds: float) -> None:
         """Run one forwarded command; `name` is the directory with its arguments.
 
         The container controls that directory, so nothing in it may lead outside.
         """
         if name.startswith(".") or "/" in name:
             return
-        folder = f"{self._folder}/turns/{name}"
-        with contextlib.suppress(OSError), _Turn(folder) as turn:
-            command, _, words = turn.read("words").partition("\0")
+        directory = f"{self._directory}/turns/{name}"
+        with contextlib.suppress(OSError), _RequestDirectory(directory) as request:
+            command, _, words = request.read("words").partition("\0")
             tools = self._call.environment.get("HA_SBIN_DIR", "")
             if command in CLUSTER_COMMANDS:
                 program = f"{tools}/{command}" if tools else command
                 given = words.split("\0")[:-1]
                 name = self._name_for(command)
                 argv = [program, *self._renamed(given, name)]
-                code = self._carry_out(argv, turn, seconds, name)
-                turn.write("code", f"{code}\n")
+                code = self._run_command(argv, request, seconds, name)
+                request.write("code", f"{code}\n")
 
     def _name_for(self, command: str) -> str:
         """Return the resource name to pass to `command`.
@@ -228,7 +228,7 @@ class InnerAgent:
         instance, and so are the scores of numbered instances.
         """
         is_numbered = ":" in self._instance
-        if command == "crm_failcount" or (command in _RATING and is_numbered):
+        if command == "crm_failcount" or (command in _SCORE_COMMANDS and is_numbered):
             return self._call.instance
         return self._instance
 
@@ -237,16 +237,20 @@ class InnerAgent:
         found = [*words]
         for place, word in enumerate(words):
             option, _, value = word.partition("=")
-            if option in _NAMING and value == self._instance:
+            if option in _RESOURCE_OPTIONS and value == self._instance:
                 found[place] = f"{option}={name}"
-            if word == self._instance and place and words[place - 1] in _NAMING:
+            if (
+                word == self._instance
+                and place
+                and words[place - 1] in _RESOURCE_OPTIONS
+            ):
                 found[place] = name
         return found
 
-    def _carry_out(
-        self, argv: list[str], turn: "_Turn", seconds: float, name: str
+    def _run_command(
+        self, argv: list[str], request: "_RequestDirectory", seconds: float, name: str
     ) -> int:
-        with turn.create("stdout") as stdout, turn.create("stderr") as stderr:
+        with request.create("stdout") as stdout, request.create("stderr") as stderr:
             try:
                 done = subprocess.run(  # noqa: S603  # One of our own commands.
                     argv,
@@ -257,9 +261,9 @@ class InnerAgent:
                     timeout=seconds,
                     check=False,
                 )
-            except (OSError, subprocess.TimeoutExpired) as fault:
-                stderr.write(f"{fault}\n".encode())
-                return _UNANSWERED
+            except (OSError, subprocess.TimeoutExpired) as error:
+                stderr.write(f"{error}\n".encode())
+                return _EXIT_UNREACHABLE
             return done.returncode
 
 
@@ -270,17 +274,17 @@ def _is_for_every_agent(name: str) -> bool:
     return not is_parameter or name.removeprefix(RESKEY) in RUNNERS_OWN
 
 
-class _Turn:
+class _RequestDirectory:
     """The directory of one forwarded command; symlinks in it are never followed."""
 
     def __init__(self, path: str) -> None:
-        self._folder = os.open(path, os.O_DIRECTORY | os.O_NOFOLLOW)
+        self._directory = os.open(path, os.O_DIRECTORY | os.O_NOFOLLOW)
 
-    def __enter__(self) -> "_Turn":
+    def __enter__(self) -> "_RequestDirectory":
         return self
 
     def __exit__(self, *_: object) -> None:
-        os.close(self._folder)
+        os.close(self._directory)
 
     def read(self, name: str) -> str:
         with open(self._open(name, os.O_RDONLY), "rb") as file:  # noqa: PTH123  # A descriptor.
@@ -297,4 +301,4 @@ class _Turn:
     def _open(self, name: str, flags: int) -> int:
         # O_NONBLOCK: the file may be a FIFO.
         flags |= os.O_NOFOLLOW | os.O_NONBLOCK
-        return os.open(name, flags, 0o644, dir_fd=self._folder)
+        return os.open(name, flags, 0o644, dir_fd=self._directory)

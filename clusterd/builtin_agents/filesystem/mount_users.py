@@ -11,11 +11,11 @@ from clusterd.builtin_agents.filesystem.mounts import Mount, parse_mounts, unesc
 from clusterd.ocf.attempt import answer
 from clusterd.ocf.process import Process, identify, read_text
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-_PATIENCE = 10.0
+_SCAN_TIMEOUT = 10.0
 """Timeout in seconds for a scan; reading /proc can block behind hung storage."""
 
 
@@ -24,9 +24,9 @@ def find_users(mount: Mount) -> list[Process]:
 
     Files are matched by path: for a bind mount the device would match far too many.
     """
-    return _those_who(
+    return _find_processes(
         lambda pid: (
-            any(_is_in(name, mount.directory) for name in _names(pid))
+            any(_is_in(name, mount.directory) for name in _open_paths(pid))
             and _sees(pid, mount)
         )
     )
@@ -48,7 +48,7 @@ def find_namespace_users(device: str) -> list[Process]:
             known[space] = any(each.device == device for each in mounts)
         return known.get(space, False)
 
-    return _those_who(keeps)
+    return _find_processes(keeps)
 
 
 def find_kernel_users(directory: str) -> list[str]:
@@ -64,15 +64,15 @@ def find_kernel_users(directory: str) -> list[str]:
     return found
 
 
-def _those_who(fits: "Callable[[str], bool]") -> list[Process]:
+def _find_processes(matches: "Callable[[str], bool]") -> list[Process]:
     me = str(os.getpid())
     found = answer(
         lambda: " ".join(
             each
             for each in os.listdir("/proc")
-            if each.isdigit() and each not in (me, str(os.getpid())) and fits(each)
+            if each.isdigit() and each not in (me, str(os.getpid())) and matches(each)
         ),
-        _PATIENCE,
+        _SCAN_TIMEOUT,
     )
     processes = (identify(int(each)) for each in found.split())
     return [each for each in processes if each is not None]
@@ -94,17 +94,17 @@ def _is_in(path: str, directory: str) -> bool:
     return path == directory or path.startswith(directory + "/")
 
 
-def _names(pid: str) -> "Iterator[str]":
-    folder = f"/proc/{pid}"
+def _open_paths(pid: str) -> "Iterator[str]":
+    directory = f"/proc/{pid}"
     for name in ("cwd", "root", "exe"):
-        yield _target(f"{folder}/{name}")
+        yield _target(f"{directory}/{name}")
     try:
-        descriptors = os.listdir(f"{folder}/fd")
+        descriptors = os.listdir(f"{directory}/fd")
     except OSError:  # The process has exited.
         return
     for name in descriptors:
-        yield _target(f"{folder}/fd/{name}")
-    for line in read_text(f"{folder}/maps").splitlines():
+        yield _target(f"{directory}/fd/{name}")
+    for line in read_text(f"{directory}/maps").splitlines():
         yield line.partition("/")[1] + line.partition("/")[2]
 
 

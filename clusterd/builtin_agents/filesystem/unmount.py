@@ -17,7 +17,7 @@ from clusterd.ocf.journal import log_warning
 from clusterd.ocf.process import Process, pids
 from clusterd.ocf.termination import send_signal, wait_for_exit
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
@@ -49,17 +49,19 @@ class Unmounter:
         `force` aborts pending requests to a dead server; `lazy` detaches the mount.
         """
         directory = mount.directory
-        complaint = self._insist(
+        problem = self._retry_while_busy(
             lambda: self._umount(directory), lambda: find_users(mount)
         )
-        if complaint and force:
-            log_warning(f"forcing unmount of {directory}: {complaint}")
-            complaint = self._force(directory)
-        if complaint and lazy:
-            log_warning(f"detaching {directory}: {complaint}")
-            complaint = self._umount("--internal-only", "--lazy", directory)
-        if complaint:
-            raise Failed(f"cannot unmount {directory}: {complaint}{_who(mount)}")
+        if problem and force:
+            log_warning(f"forcing unmount of {directory}: {problem}")
+            problem = self._force(directory)
+        if problem and lazy:
+            log_warning(f"detaching {directory}: {problem}")
+            problem = self._umount("--internal-only", "--lazy", directory)
+        if problem:
+            raise Failed(
+                f"cannot unmount {directory}: {problem}{_describe_users(mount)}"
+            )
 
     def release(self, number: str, device: str) -> None:
         """Wait until the device is unused, so that another node may mount it.
@@ -69,14 +71,14 @@ class Unmounter:
         """
         if any(each.device == number for each in all_mounts()):
             return  # Another mount, such as a subvolume, is not ours to remove.
-        if self._insist(
+        if self._retry_while_busy(
             lambda: self._await_free(device), lambda: find_namespace_users(number)
         ):
-            keepers = find_namespace_users(number)
-            by = f" by {pids(keepers[:10])}" if keepers else ""
+            holders = find_namespace_users(number)
+            by = f" by {pids(holders[:10])}" if holders else ""
             raise Failed(f"{device} is unmounted here, but still in use{by}")
 
-    def _insist(
+    def _retry_while_busy(
         self, work: "Callable[[], str]", find: "Callable[[], list[Process]]"
     ) -> str:
         """Retry `work` while processes block it; return its last error message.
@@ -85,10 +87,10 @@ class Unmounter:
         """
         signals = list(self._signals)
         reserve = self._call.timeout * _FOR_THE_REST
-        while complaint := work():
+        while problem := work():
             left = self._call.remaining(reserve=reserve)
             if not left or self._users == "fail":
-                return complaint
+                return problem
             users = find()
             if not users:  # They have exited, or no process is the cause.
                 return work()
@@ -105,11 +107,11 @@ class Unmounter:
     def _force(self, directory: str) -> str:
         """Force the unmount, retrying while blocked processes get their errors."""
         until = time.monotonic() + self._delay
-        while complaint := self._umount("--internal-only", "--force", directory):
+        while problem := self._umount("--internal-only", "--force", directory):
             if time.monotonic() > until:
                 break
             time.sleep(_STEP)
-        return complaint
+        return problem
 
     def _umount(self, *words: str) -> str:
         # The path comes from the kernel, and resolving it may hang.
@@ -121,17 +123,17 @@ class Unmounter:
     def _await_free(self, device: str) -> str:
         seconds = self._call.timeout * _FOR_UMOUNT / 2
         limit = min(seconds, self._call.remaining(reserve=0.5))
-        return attempt(lambda: _open_alone(device, limit), limit + 0.2)
+        return attempt(lambda: _open_exclusively(device, limit), limit + 0.2)
 
 
-def _open_alone(device: str, seconds: float) -> None:
+def _open_exclusively(device: str, seconds: float) -> None:
     """Wait until the device can be opened exclusively; raise OSError on timeout."""
     until = time.monotonic() + seconds
     while True:
         try:
             os.close(os.open(device, os.O_RDONLY | os.O_EXCL | os.O_NONBLOCK))
-        except OSError as fault:
-            if fault.errno != errno.EBUSY:  # The device is gone.
+        except OSError as error:
+            if error.errno != errno.EBUSY:  # The device is gone.
                 return
             if time.monotonic() > until:
                 raise
@@ -140,7 +142,7 @@ def _open_alone(device: str, seconds: float) -> None:
         time.sleep(_STEP)
 
 
-def _who(mount: Mount) -> str:
+def _describe_users(mount: Mount) -> str:
     """Describe the users of a mount as a message suffix."""
     users = find_users(mount)
     found = [pids(users[:10])] if users else []

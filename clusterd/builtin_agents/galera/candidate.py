@@ -19,7 +19,7 @@ from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.members import Member, this_member
 from clusterd.ocf.promotion import clear_promotion_score, set_promotion_score
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -27,7 +27,7 @@ PORT = 4567
 """The default Galera replication port."""
 SCORE = 100
 """The promotion score of a member that may start its server now."""
-_PATIENCE = 2.0
+_CONNECT_TIMEOUT = 2.0
 """Timeout in seconds for connecting to another member."""
 
 
@@ -59,8 +59,8 @@ class Candidate:
         """Delete this node's state and promotion score."""
         try:
             clear_promotion_score()
-        except Failed as fault:  # The cluster clears a lost node's attributes.
-            log_warning(str(fault))
+        except Failed as error:  # The cluster clears a lost node's attributes.
+            log_warning(str(error))
         self._board.withdraw()
 
     def has_cluster(self) -> bool:
@@ -73,39 +73,37 @@ class Candidate:
         if self._is_served(reports):
             set_promotion_score(SCORE)
             return ""
-        verdict = choose_bootstrap_node([each.name for each in self._members], reports)
-        if verdict.node:
-            set_promotion_score(SCORE, node=verdict.node)
-        if verdict.node == self.local_member.name:
+        result = choose_bootstrap_node([each.name for each in self._members], reports)
+        if result.node:
+            set_promotion_score(SCORE, node=result.node)
+        if result.node == self.local_member.name:
             return ""
         clear_promotion_score()
         return (
-            f"{verdict.node} will bootstrap: {verdict.why}"
-            if verdict.node
-            else verdict.why
+            f"{result.node} will bootstrap: {result.why}" if result.node else result.why
         )
 
     def claim_bootstrap(self) -> None:
         """Make sure that only this node bootstraps the cluster. Raises Failed."""
-        here, told = self.local_member.name, self.published_state
+        local, previous = self.local_member.name, self.published_state
         names = [each.name for each in self._members]
-        verdict = choose_bootstrap_node(names, self._board.read())
-        if verdict.node != here:
+        result = choose_bootstrap_node(names, self._board.read())
+        if result.node != local:
             raise Failed(
-                f"this node was not elected to bootstrap: {verdict.node} {verdict.why}"
+                f"this node was not elected to bootstrap: {result.node} {result.why}"
             )
         self.publish(BOOTSTRAPPING)
         # Attribute updates are totally ordered, so the second of two claimants sees the
         # first.
-        while (seen := self._board.read()).get(here) != BOOTSTRAPPING:
+        while (seen := self._board.read()).get(local) != BOOTSTRAPPING:
             if not self._call.remaining(reserve=2.0):
                 raise Failed("timed out publishing this node's bootstrap claim")
             time.sleep(0.05)
-        beginning = [name for name, word in seen.items() if word == BOOTSTRAPPING]
-        if beginning != [here] or self._is_served(seen):
-            self.publish(told)
+        claimants = [name for name, word in seen.items() if word == BOOTSTRAPPING]
+        if claimants != [local] or self._is_served(seen):
+            self.publish(previous)
             raise Failed("another member is bootstrapping at the same time")
-        log_info(f"bootstrapping the cluster: {verdict.why}")
+        log_info(f"bootstrapping the cluster: {result.why}")
 
     def score_waiting_members(self) -> None:
         """Score the waiting members, so they join before their next monitor."""
@@ -118,7 +116,7 @@ class Candidate:
         """Return whether another member serves; its attribute alone may be stale."""
         return any(
             reports.get(each.name) == SERVING
-            and is_answered(each.address, each.port or PORT, _PATIENCE)
+            and is_answered(each.address, each.port or PORT, _CONNECT_TIMEOUT)
             for each in self._members
             if each.name != self.local_member.name
         )

@@ -15,7 +15,7 @@ from clusterd.builtin_agents.galera.election import (
 from clusterd.ocf.faults import Failed
 from clusterd.ocf.safe_files import open_file, remove_file, replace_file
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -47,9 +47,9 @@ class DataDirectory:
             output = recover()
             try:
                 position = parse_recovery(output)
-            except ValueError as fault:
+            except ValueError as error:
                 why = first_error(output)
-                raise Failed(f"{fault} from {self.path}: {why}") from None
+                raise Failed(f"{error} from {self.path}: {why}") from None
         if position is not None:
             return str(position)
         # A former member has a state file. If it has no position, its data is the

@@ -5,7 +5,7 @@ two bootstraps create two clusters. So when in doubt no member is chosen, and th
 says why.
 """
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
@@ -71,12 +71,12 @@ def parse_state(text: str) -> Position | None:
     The seqno is -1 while a server runs and after a crash. A new node may have
     `safe_to_bootstrap: 1` without any data, which is not a position either.
     """
-    facts = {}
+    fields = {}
     for line in text.splitlines():
         name, _, value = line.partition(":")
-        facts[name.strip()] = value.strip()
-    last = ":last" if facts.get("safe_to_bootstrap") == "1" else ""
-    return parse_position(f"{facts.get('uuid', '')}:{facts.get('seqno', '')}{last}")
+        fields[name.strip()] = value.strip()
+    last = ":last" if fields.get("safe_to_bootstrap") == "1" else ""
+    return parse_position(f"{fields.get('uuid', '')}:{fields.get('seqno', '')}{last}")
 
 
 def parse_recovery(output: str) -> Position | None:
@@ -166,36 +166,36 @@ def choose_bootstrap_node(
     Call this only when no member is serving. A member that still reports SERVING has
     then crashed, and its position is unknown.
     """
-    told = {
+    reported = {
         name: reports[name]
         for name in members
         if reports.get(name, SERVING) not in ("", SERVING)
     }
-    for name, word in told.items():
-        if word == BOOTSTRAPPING:
+    for name, state in reported.items():
+        if state == BOOTSTRAPPING:
             return ElectionResult("", f"{name} is bootstrapping the cluster")
-        if word == NON_PRIMARY:
+        if state == NON_PRIMARY:
             return ElectionResult("", f"{name} is running outside a primary component")
     positions = {
         name: position
-        for name, word in told.items()
-        if (position := parse_position(word)) is not None
+        for name, state in reported.items()
+        if (position := parse_position(state)) is not None
     }
-    alone = [name for name, word in told.items() if word == STANDALONE]
+    standalone = [name for name, state in reported.items() if state == STANDALONE]
     return (
-        _contradiction(positions, alone)
-        or _left_last(members, told, positions)
-        or _missing(members, told, positions, alone)
-        or _newest(members, positions, alone)
+        _check_histories(positions, standalone)
+        or _choose_last_to_leave(members, reported, positions)
+        or _wait_for_missing(members, reported, positions, standalone)
+        or _choose_newest(members, positions, standalone)
     )
 
 
-def _contradiction(
-    positions: "Mapping[str, Position]", alone: "Sequence[str]"
+def _check_histories(
+    positions: "Mapping[str, Position]", standalone: "Sequence[str]"
 ) -> ElectionResult | None:
     """Choose no node if the data has different histories; an operator must decide."""
     histories = {position.uuid: name for name, position in positions.items()}
-    names = sorted([*histories.values(), *alone])
+    names = sorted([*histories.values(), *standalone])
     if len(names) < 2:
         return None
     held = [f"{name} ({positions.get(name, 'never replicated')})" for name in names]
@@ -206,9 +206,9 @@ def _contradiction(
     )
 
 
-def _left_last(
+def _choose_last_to_leave(
     members: "Sequence[str]",
-    told: "Mapping[str, str]",
+    reported: "Mapping[str, str]",
     positions: "Mapping[str, Position]",
 ) -> ElectionResult | None:
     """Choose the member that shut down last, once a majority has reported.
@@ -222,38 +222,40 @@ def _left_last(
         for name, each in positions.items()
         if each.note == "last" and each.seqno == newest
     ]
-    if len(last) != 1 or len(told) * 2 <= len(members):
+    if len(last) != 1 or len(reported) * 2 <= len(members):
         return None
     return ElectionResult(last[0], f"it shut down last, at seqno {newest}")
 
 
-def _missing(
+def _wait_for_missing(
     members: "Sequence[str]",
-    told: "Mapping[str, str]",
+    reported: "Mapping[str, str]",
     positions: "Mapping[str, Position]",
-    alone: "Sequence[str]",
+    standalone: "Sequence[str]",
 ) -> ElectionResult | None:
     """Wait for all members, and explain the effect of removing the missing ones."""
-    silent = ", ".join(name for name in members if name not in told)
-    if not silent:
+    missing = ", ".join(name for name in members if name not in reported)
+    if not missing:
         return None
-    why = f"waiting for {silent}, whose data may be newer"
-    if told:
-        then = _newest([name for name in members if name in told], positions, alone)
+    why = f"waiting for {missing}, whose data may be newer"
+    if reported:
+        then = _choose_newest(
+            [name for name in members if name in reported], positions, standalone
+        )
         why += (
             f". If it is lost, remove it from parameter `members`: then {then.node} "
-            f"bootstraps ({then.why}), and data that only {silent} had is lost"
+            f"bootstraps ({then.why}), and data that only {missing} had is lost"
         )
     return ElectionResult("", why)
 
 
-def _newest(
+def _choose_newest(
     members: "Sequence[str]",
     positions: "Mapping[str, Position]",
-    alone: "Sequence[str]",
+    standalone: "Sequence[str]",
 ) -> ElectionResult:
-    if alone:
-        return ElectionResult(alone[0], "only it has databases")
+    if standalone:
+        return ElectionResult(standalone[0], "only it has databases")
     if not positions:
         return ElectionResult(members[0], "no member has data, and it is listed first")
     known = [name for name in members if name in positions]

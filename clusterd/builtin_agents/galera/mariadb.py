@@ -5,13 +5,13 @@ Source: https://mariadb.com/kb/en/clientserver-protocol/ (handshake version 10, 
 results).
 """
 
-# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+# The C module: importing `socket` would add `enum` and `selectors`, 6 ms.
 import _socket
 import time
 
 from clusterd.ocf.connection import connect
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -73,7 +73,7 @@ class _Connection:
 
     def log_in(self, user: str, password: str) -> None:
         salt, plugin = _greeting(self._receive())
-        proof = _proof(plugin, password, salt)
+        proof = _auth_response(plugin, password, salt)
         self._send(
             _CAPABILITIES.to_bytes(4, "little")
             + _PACKET_MAX.to_bytes(4, "little")
@@ -84,9 +84,9 @@ class _Connection:
             + (plugin.encode() + b"\0")
         )
         # The server may switch authentication plugins several times.
-        while (answer := self._receive())[:1] == bytes([_END]):
-            name, _, salt = answer[1:].partition(b"\0")
-            self._send(_proof(name.decode(), password, salt.rstrip(b"\0")))
+        while (response := self._receive())[:1] == bytes([_END]):
+            name, _, salt = response[1:].partition(b"\0")
+            self._send(_auth_response(name.decode(), password, salt.rstrip(b"\0")))
 
     def rows(self, sql: str) -> "Iterator[tuple[str, str]]":
         self._number = 0
@@ -96,7 +96,7 @@ class _Connection:
         while not _is_end(self._receive()):  # One packet describes each column.
             continue
         while not _is_end(packet := self._receive()):
-            name, value = _texts(packet)
+            name, value = _parse_row(packet)
             yield name, value
 
     def _send(self, body: bytes) -> None:
@@ -107,9 +107,9 @@ class _Connection:
 
     def _receive(self) -> bytes:
         """Return the body of the next packet; raises SqlFault for an error."""
-        head = self._exactly(4)
+        head = self._read_exactly(4)
         self._number = head[3] + 1
-        body = self._exactly(int.from_bytes(head[:3], "little"))
+        body = self._read_exactly(int.from_bytes(head[:3], "little"))
         if not body:
             raise OSError("the server sent an empty packet")
         if body[0] == _ERROR:
@@ -119,7 +119,7 @@ class _Connection:
             raise SqlError(int.from_bytes(body[1:3], "little"), text)
         return body
 
-    def _exactly(self, size: int) -> bytes:
+    def _read_exactly(self, size: int) -> bytes:
         data = b""
         while len(data) < size:
             self._limit_time()
@@ -145,7 +145,7 @@ def _greeting(packet: bytes) -> tuple[bytes, str]:
     return salt + second[:12], plugin or _NATIVE
 
 
-def _proof(plugin: str, password: str, salt: bytes) -> bytes:
+def _auth_response(plugin: str, password: str, salt: bytes) -> bytes:
     """Return the authentication response; empty for unix_socket or no password."""
     if plugin != _NATIVE or not password:
         return b""
@@ -161,7 +161,7 @@ def _is_end(packet: bytes) -> bool:
     return packet[0] == _END and len(packet) < 9
 
 
-def _texts(packet: bytes) -> list[str]:
+def _parse_row(packet: bytes) -> list[str]:
     """Parse a row of length-prefixed values."""
     values, at = [], 0
     while at < len(packet):

@@ -12,7 +12,7 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.faults import PromotedDegraded
 from clusterd.ocf.process import read_text, recall, relatives
 
-_ANSWER_LIMIT = 5.0
+_QUERY_TIMEOUT = 5.0
 """Query timeout in seconds, capped at half the operation timeout."""
 _TOO_MANY, _NO_ACCESS = 1040, (1045, 1698)
 _STATUS = (
@@ -41,14 +41,14 @@ class GaleraServer:
         """
         try:
             status = self._status()
-        except SqlError as fault:
-            if fault.code in (_TOO_MANY, *_NO_ACCESS):
+        except SqlError as error:
+            if error.code in (_TOO_MANY, *_NO_ACCESS):
                 raise PromotedDegraded(
-                    f"cannot query the server status: {fault}"
+                    f"cannot query the server status: {error}"
                 ) from None
-            return str(fault), {}
-        except OSError as fault:
-            return f"the server does not respond: {fault.strerror or fault}", {}
+            return str(error), {}
+        except OSError as error:
+            return f"the server does not respond: {error.strerror or error}", {}
         return describe_problem(status), status
 
     def is_receiving_sst(self) -> bool:
@@ -66,23 +66,23 @@ class GaleraServer:
         write_file(path, record)
         if share <= allowed:
             return ""
-        left = status.get("wsrep_local_recv_queue", "0")
-        who = (
+        queued = status.get("wsrep_local_recv_queue", "0")
+        cause = (
             "another member"
-            if left == "0"
-            else f"this member, {left} write sets behind"
+            if queued == "0"
+            else f"this member, {queued} write sets behind"
         )
-        return f"flow control paused writes {share} % of the time, caused by {who}"
+        return f"flow control paused writes {share} % of the time, caused by {cause}"
 
     def _status(self) -> dict[str, str]:
         try:
             return self._query(self._socket, _STATUS)
-        except SqlError as fault:
-            if fault.code != _TOO_MANY or not self._extra_port:
+        except SqlError as error:
+            if error.code != _TOO_MANY or not self._extra_port:
                 raise
         return self._query(str(self._extra_port), _STATUS)
 
     def _query(self, where: str, sql: str) -> dict[str, str]:
-        limit = min(_ANSWER_LIMIT, self._call.timeout / 2)
+        limit = min(_QUERY_TIMEOUT, self._call.timeout / 2)
         user, password = self._user, self._password
         return query_mariadb(where, sql, seconds=limit, user=user, password=password)

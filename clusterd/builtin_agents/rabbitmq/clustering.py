@@ -6,7 +6,7 @@ data needs a decision, because on its own it would form a second cluster.
 
 from clusterd.ocf.faults import Failed
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
@@ -68,8 +68,8 @@ def plan_start(
     with_data = [each for each in members if reports.get(each) == DATA]
     if not is_blank and not has_lost:
         return StartPlan()
-    if silent := [each for each in members if not reports.get(each)]:
-        return StartPlan(wait=f"waiting for {', '.join(silent)}")
+    if missing := [each for each in members if not reports.get(each)]:
+        return StartPlan(wait=f"waiting for {', '.join(missing)}")
     first = (with_data or members)[0]
     if first == here:
         return StartPlan(is_first=True)
@@ -93,13 +93,13 @@ def parse_status(status: str, here: str) -> Health:
     import json  # noqa: PLC0415  # 5 ms; only if the direct RPC fails.
 
     try:
-        facts = json.loads(status)
+        fields = json.loads(status)
         return Health(
             alarms=[
-                f"{each['resource']} on {each['node']}" for each in facts["alarms"]
+                f"{each['resource']} on {each['node']}" for each in fields["alarms"]
             ],
-            running=facts["running_nodes"],
-            split_from=facts["partitions"].get(here, ()),
+            running=fields["running_nodes"],
+            split_from=fields["partitions"].get(here, ()),
         )
     except (ValueError, KeyError, TypeError, AttributeError):
         raise Failed(

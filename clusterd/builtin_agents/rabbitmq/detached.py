@@ -10,7 +10,7 @@ import os
 from clusterd.ocf.attempt import attempt
 from clusterd.ocf.process import read_text
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
@@ -26,14 +26,14 @@ def start_detached(
     `environment` is its whole environment.
     """
 
-    def become() -> None:
-        _leave()
+    def execute() -> None:
+        _leave_resource()
         os.execvpe(argv[0], [*argv], environment)  # noqa: S606  # No shell, on purpose.
 
-    return attempt(become, seconds)
+    return attempt(execute, seconds)
 
 
-def _leave() -> None:
+def _leave_resource() -> None:
     """Move to the parent cgroup, if permitted, and reset the timer slack."""
     _write("/proc/self/timerslack_ns", _USUAL_SLACK)
     lines = read_text("/proc/self/cgroup").splitlines()

@@ -21,17 +21,17 @@ from clusterd.builtin_agents.rabbitmq.erlang_terms import (
 )
 from clusterd.ocf.connection import connect, left
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from typing import Self
 
 EPMD_PORT = 4369
 """The port of `epmd`, which maps a host's node names to ports."""
-_ASK_PORT, _PORT_IS = b"z", b"w\0"
+_PORT_REQUEST, _PORT_RESPONSE = b"z", b"w\0"
 # Distribution flags that OTP 26 requires: extended references and pids, funs, floats,
 # maps, UTF-8 atoms, bit strings, the OTP 23 handshake, unlink IDs, 64-bit node
 # identities.
-_ABILITIES = sum(1 << bit for bit in (2, 4, 7, 8, 9, 10, 11, 16, 17, 18, 24, 25, 34))
+_FLAGS = sum(1 << bit for bit in (2, 4, 7, 8, 9, 10, 11, 16, 17, 18, 24, 25, 34))
 _SEND_TO_NAME, _PLAIN = 6, b"p"
 
 
@@ -49,10 +49,10 @@ class ErlangNode:
     def __init__(self, name: str, *, cookie: str, seconds: float) -> None:
         self._until = time.monotonic() + seconds
         host = name.partition("@")[2]
-        self._here = f"clusterd{os.getpid()}@{host}"
-        self._socket = connect(host, self._ask_port(name), self._until)
+        self._local_name = f"clusterd{os.getpid()}@{host}"
+        self._socket = connect(host, self._look_up_port(name), self._until)
         try:
-            self._shake_hands(cookie)
+            self._handshake(cookie)
         except BaseException:
             self._socket.close()
             raise
@@ -71,43 +71,43 @@ class ErlangNode:
         Arguments may be strings (sent as atoms), integers, lists and tuples. Raises
         ErlangError if the function does not exist or fails.
         """
-        here = encode(self._here)
-        own = Opaque(b"X" + here + _four(1) + _four(0) + _four(1))
-        mark = Opaque(b"Z\0\1" + here + _four(1) + _four(1))
+        here = encode(self._local_name)
+        own = Opaque(b"X" + here + _uint32(1) + _uint32(0) + _uint32(1))
+        mark = Opaque(b"Z\0\1" + here + _uint32(1) + _uint32(1))
         # `rex` is the server of Erlang's module `rpc`; `user` is where output goes.
-        order = ("call", module, function, list(arguments), "user")
+        request = ("call", module, function, list(arguments), "user")
         head = VERSION + encode((_SEND_TO_NAME, own, "", "rex"))
-        body = VERSION + encode(("$gen_call", (own, mark), order))
+        body = VERSION + encode(("$gen_call", (own, mark), request))
         self._send(_PLAIN + head + body, 4)
         while True:
-            said = self._receive(4)
-            if not said:  # A keepalive tick.
+            data = self._receive(4)
+            if not data:  # A keepalive tick.
                 continue
             try:
-                _, at = decode(said, 2)
-                reply = decode(said, at + 1)[0] if at < len(said) else None
-            except ValueError as fault:
-                raise ErlangError(f"{module}:{function}: {fault}") from None
+                _, at = decode(data, 2)
+                reply = decode(data, at + 1)[0] if at < len(data) else None
+            except ValueError as error:
+                raise ErlangError(f"{module}:{function}: {error}") from None
             if isinstance(reply, tuple):
-                return _without_fault(reply[-1])
+                return _check_result(reply[-1])
 
-    def _ask_port(self, name: str) -> int:
+    def _look_up_port(self, name: str) -> int:
         alive, _, host = name.partition("@")
         self._socket = connect(host, EPMD_PORT, self._until)
         try:
-            self._send(_ASK_PORT + alive.encode(), 2)
-            answer = self._exactly(2)
-            if answer != _PORT_IS:
+            self._send(_PORT_REQUEST + alive.encode(), 2)
+            response = self._read_exactly(2)
+            if response != _PORT_RESPONSE:
                 raise ConnectionRefusedError(f"node {alive} is not running on {host}")
-            return int.from_bytes(self._exactly(2), "big")
+            return int.from_bytes(self._read_exactly(2), "big")
         finally:
             self._socket.close()
 
-    def _shake_hands(self, cookie: str) -> None:
+    def _handshake(self, cookie: str) -> None:
         """Authenticate both sides with the cookie."""
-        own = self._here.encode()
+        own = self._local_name.encode()
         name = len(own).to_bytes(2, "big") + own
-        self._send(b"N" + _ABILITIES.to_bytes(8, "big") + _four(1) + name, 2)
+        self._send(b"N" + _FLAGS.to_bytes(8, "big") + _uint32(1) + name, 2)
         status = self._receive(2)
         if status[1:3] != b"ok":
             raise ErlangError(
@@ -115,12 +115,12 @@ class ErlangNode:
             )
         theirs = int.from_bytes(self._receive(2)[9:13], "big")
         ours = int.from_bytes(os.urandom(4), "big")
-        self._send(b"r" + _four(ours) + _proof(cookie, theirs), 2)
+        self._send(b"r" + _uint32(ours) + _digest(cookie, theirs), 2)
         try:
-            answer = self._receive(2)
+            response = self._receive(2)
         except ConnectionError:
             raise ErlangError("the Erlang cookie does not match") from None
-        if answer != b"a" + _proof(cookie, ours):
+        if response != b"a" + _digest(cookie, ours):
             raise ErlangError("the Erlang cookie does not match")
 
     def _send(self, data: bytes, width: int) -> None:
@@ -128,9 +128,9 @@ class ErlangNode:
         self._socket.sendall(len(data).to_bytes(width, "big") + data)
 
     def _receive(self, width: int) -> bytes:
-        return self._exactly(int.from_bytes(self._exactly(width), "big"))
+        return self._read_exactly(int.from_bytes(self._read_exactly(width), "big"))
 
-    def _exactly(self, size: int) -> bytes:
+    def _read_exactly(self, size: int) -> bytes:
         data = b""
         while len(data) < size:
             self._socket.settimeout(left(self._until))
@@ -141,15 +141,15 @@ class ErlangNode:
         return data
 
 
-def _without_fault(answer: object) -> object:
-    if isinstance(answer, tuple) and answer[:1] == ("badrpc",):
-        raise ErlangError(str(answer[1])[:200])
-    return answer
+def _check_result(response: object) -> object:
+    if isinstance(response, tuple) and response[:1] == ("badrpc",):
+        raise ErlangError(str(response[1])[:200])
+    return response
 
 
-def _proof(cookie: str, challenge: int) -> bytes:
+def _digest(cookie: str, challenge: int) -> bytes:
     return bytes(md5(f"{cookie}{challenge}".encode()).digest())
 
 
-def _four(number: int) -> bytes:
+def _uint32(number: int) -> bytes:
     return number.to_bytes(4, "big")

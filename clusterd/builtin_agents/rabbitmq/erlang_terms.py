@@ -70,7 +70,7 @@ def _decode(data: bytes, at: int) -> tuple[object, int]:
         return data[at : at + size].decode(errors="replace"), at + size
     if kind in _HEADS:
         return _compound(data, at, kind)
-    return _rare(data, at, kind)
+    return _decode_other(data, at, kind)
 
 
 def _compound(data: bytes, at: int, kind: int) -> tuple[object, int]:
@@ -88,7 +88,7 @@ def _compound(data: bytes, at: int, kind: int) -> tuple[object, int]:
     return parts, at
 
 
-def _rare(data: bytes, at: int, kind: int) -> tuple[object, int]:
+def _decode_other(data: bytes, at: int, kind: int) -> tuple[object, int]:
     start = at - 1
     if kind == 107:  # A list of bytes.
         size, at = _number(data, at, 2)

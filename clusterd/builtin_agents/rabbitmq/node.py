@@ -16,7 +16,7 @@ from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.process import read_text, remove
 from clusterd.ocf.safe_files import rename_entry, replace_file
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
@@ -68,7 +68,7 @@ class RabbitNode:
         """
         try:
             with self._connected() as node:
-                return _texts(_either(node, "list_members", "all"))
+                return _texts(_list_nodes(node, "list_members", "all"))
         except OSError:
             return parse_cluster(read_text(f"{self.directory}/cluster_nodes.config"))
 
@@ -101,8 +101,8 @@ class RabbitNode:
         try:
             done = self._run("rabbitmq-queues", self.name, "grow", self.name, "even")
             why = done.output[-300:] if done.status else ""
-        except Failed as fault:
-            why = str(fault)
+        except Failed as error:
+            why = str(error)
         if why:
             log_warning(f"cannot add quorum queue replicas: {why}")
 
@@ -113,11 +113,11 @@ class RabbitNode:
         """
         try:
             self.require_joined()
-        except Failed as fault:
+        except Failed as error:
             if self.has_data:
                 changed = int(os.stat(self.directory).st_mtime)
                 aside = f"{self.directory}.alone-{changed}"
-                log_info(f"{fault}; moving its data to {aside}")
+                log_info(f"{error}; moving its data to {aside}")
                 rename_entry(self.directory, aside.rpartition("/")[2])
             remove(self._joining)
 
@@ -134,10 +134,10 @@ class RabbitNode:
         try:
             with self._connected() as node:
                 return _health(node)
-        except OSError as fault:  # The nodes may use TLS.
-            log_info(f"RPC to {self.name} failed, using rabbitmqctl: {fault}")
-        answer = self.ctl("cluster_status", "--formatter", "json")
-        return parse_status(answer.output, self.name)
+        except OSError as error:  # The nodes may use TLS.
+            log_info(f"RPC to {self.name} failed, using rabbitmqctl: {error}")
+        result = self.ctl("cluster_status", "--formatter", "json")
+        return parse_status(result.output, self.name)
 
     def drain(self) -> None:
         """Move clients and queue leadership to the other nodes, if there are any.
@@ -148,8 +148,8 @@ class RabbitNode:
             with self._connected() as node:
                 if len(_health(node).running) > 1:
                     node.call("rabbit_maintenance", "drain")
-        except OSError as fault:
-            log_warning(f"stopping without draining the node: {fault}")
+        except OSError as error:
+            log_warning(f"stopping without draining the node: {error}")
 
     def ctl(self, *words: str, node: str = "") -> "Result":
         """Run `rabbitmqctl` for `node`, by default this one.
@@ -181,12 +181,12 @@ class RabbitNode:
 def _health(node: ErlangNode) -> Health:
     return Health(
         alarms=list(_alarms(node.call("rabbit_alarm", "get_alarms"))),
-        running=_texts(_either(node, "list_running", "all_running")),
+        running=_texts(_list_nodes(node, "list_running", "all_running")),
         split_from=_texts(node.call("rabbit_node_monitor", "partitions")),
     )
 
 
-def _either(node: ErlangNode, new: str, old: str) -> object:
+def _list_nodes(node: ErlangNode, new: str, old: str) -> object:
     """Call the RabbitMQ 3.12 function `new`, falling back to `old`."""
     try:
         return node.call("rabbit_nodes", new)

@@ -48,9 +48,9 @@ class RoutingDomain:
         self._vrf, self._nic = vrf, nic
         self._named = kernel.link(nic) if nic else None
         self._links = {link.index: link for link in kernel.links()}
-        leader = kernel.link(vrf) if vrf else self._named
-        self._table = self._table_of(leader) if leader else TABLE_MAIN
-        self._is_missing = bool(vrf) and not (leader and leader.table)
+        anchor = kernel.link(vrf) if vrf else self._named
+        self._table = self._table_of(anchor) if anchor else TABLE_MAIN
+        self._is_missing = bool(vrf) and not (anchor and anchor.table)
 
     def find(self, ip: bytes) -> list[InterfaceAddress]:
         """Return the copies of this address that a resource can own.
@@ -65,7 +65,7 @@ class RoutingDomain:
             each
             for each in self._kernel.find(ip)
             if self._table_of(self.link(each.index)) == self._table
-            and not self._is_hosts_copy(each)
+            and not self._belongs_to_host(each)
         ]
 
     def link(self, index: int) -> Link:
@@ -103,8 +103,8 @@ class RoutingDomain:
 
     def prefix_for(self, ip: bytes, link: Link) -> int:
         """Return the prefix length of the link's subnet for `ip`; else 32 or 128."""
-        here = [route for route in self._routes(ip) if route.index == link.index]
-        for route in best_routes(here, ip):
+        matches = [route for route in self._routes(ip) if route.index == link.index]
+        for route in best_routes(matches, ip):
             if route.is_direct and route.prefix:
                 return route.prefix
         return len(ip) * 8
@@ -114,7 +114,7 @@ class RoutingDomain:
         routes = (route for route in self._routes(ip) if route.index == link.index)
         return sorted({each.gateway for each in routes if len(each.gateway) == len(ip)})
 
-    def _is_hosts_copy(self, address: InterfaceAddress) -> bool:
+    def _belongs_to_host(self, address: InterfaceAddress) -> bool:
         if self._nic:
             link = self.link(address.index)
             return not self.is_nic(address.index) and not link.has_neighbours
@@ -149,10 +149,10 @@ def enable_promote_secondaries(
         return
     try:
         write_setting(path, "1")
-    except OSError as fault:
+    except OSError as error:
         on_link = [a for a in kernel.addresses(2) if a.index == address.index]
         if any(each.flags & IFA_SECONDARY for each in on_link):
-            raise Failed(f"cannot set promote_secondaries on {nic}: {fault}") from None
+            raise Failed(f"cannot set promote_secondaries on {nic}: {error}") from None
 
 
 def wait_for_dad(
@@ -166,17 +166,17 @@ def wait_for_dad(
     """
     until = time.monotonic() + seconds
     while True:
-        here = [a for a in kernel.find(ip) if a.index == link.index]
-        if not here:  # With a lifetime, the kernel removes what fails detection.
+        matches = [a for a in kernel.find(ip) if a.index == link.index]
+        if not matches:  # With a lifetime, the kernel removes what fails detection.
             raise Failed(
                 f"{format_ip(ip)} was removed again; another host may be using it"
             )
-        flags = here[0].flags
+        flags = matches[0].flags
         if flags & IFA_DADFAILED:
             raise Failed(f"{format_ip(ip)} is in use by another host (DAD failed)")
         is_usable = flags & (IFA_TENTATIVE | IFA_OPTIMISTIC) != IFA_TENTATIVE
-        if is_usable or not (link_required or _works(kernel, link)):
-            return here[0]
+        if is_usable or not (link_required or _is_operational(kernel, link)):
+            return matches[0]
         left = until - time.monotonic()
         if left <= 0:
             raise Failed(f"{format_ip(ip)} is still tentative after {seconds:.1f} s")
@@ -191,7 +191,7 @@ def enable_optimistic_dad(nic: str) -> None:
     write_setting(f"/proc/sys/net/ipv6/conf/{nic}/optimistic_dad", "1")
 
 
-def _works(kernel: RouteSocket, link: Link) -> bool:
+def _is_operational(kernel: RouteSocket, link: Link) -> bool:
     return any(
         each.is_operational for each in kernel.links() if each.index == link.index
     )

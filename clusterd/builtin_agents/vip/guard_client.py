@@ -4,7 +4,7 @@ If CLUSTERD_GUARD names the guard's socket, the agent does not add the address i
 The guard adds it with a lifetime, so the kernel removes it even if the node is frozen.
 """
 
-# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+# The C module: importing `socket` would add `enum` and `selectors`, 6 ms.
 import _socket
 
 from clusterd.netlink.route import IFA_NOPREFIXROUTE, InterfaceAddress, format_ip
@@ -12,7 +12,7 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed
 from clusterd.ocf.process import read_text
 
-_ANSWER = 65536
+_RESPONSE_MAX = 65536
 
 
 def is_reserved(call: Call, ip: bytes) -> bool:
@@ -45,25 +45,25 @@ def hold_address(
     session = call.environment.get("CLUSTERD_SESSION", "")
     if session.isdecimal():
         request["session"] = int(session)
-    _ask(call, "hold", address.ip, request, timeout)
+    _request(call, "hold", address.ip, request, timeout)
 
 
 def release_address(call: Call, ip: bytes, nic: str = "") -> None:
     """Request the guard to remove the address; raises Failed."""
-    _ask(call, "release", ip, {"nic": nic} if nic else {}, 0.0)
+    _request(call, "release", ip, {"nic": nic} if nic else {}, 0.0)
 
 
-def _ask(
+def _request(
     call: Call, verb: str, ip: bytes, more: dict[str, str | int], timeout: float
 ) -> None:
     address = format_ip(ip)
-    answer = _exchange(
+    response = _exchange(
         call.environment["CLUSTERD_GUARD"],
         {"verb": verb, "resource": call.instance, "address": address, **more},
         timeout or call.remaining(reserve=min(1.0, call.timeout / 10)),
     )
-    if answer.get("ok") is not True:
-        reason = answer.get("reason") or "no reason given"
+    if response.get("ok") is not True:
+        reason = response.get("reason") or "no reason given"
         raise Failed(f"the guard refused to {verb} {address}: {reason}")
 
 
@@ -77,12 +77,12 @@ def _exchange(
         connection.settimeout(max(0.1, seconds))
         connection.connect(path)
         connection.send(json.dumps(request).encode())
-        answer = json.loads(connection.recv(_ANSWER) or b"null")
-    except OSError as fault:
-        reason = str(fault) or type(fault).__name__
+        response = json.loads(connection.recv(_RESPONSE_MAX) or b"null")
+    except OSError as error:
+        reason = str(error) or type(error).__name__
         raise Failed(f"the guard at {path} does not respond: {reason}") from None
     except ValueError:
         raise Failed(f"the guard at {path} sent an invalid response") from None
     finally:
         connection.close()
-    return answer if isinstance(answer, dict) else {}
+    return response if isinstance(response, dict) else {}

@@ -7,7 +7,7 @@ import os
 from clusterd.ocf.agent import Agent
 from clusterd.ocf.faults import BadArguments, NotRunning
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import TypeVar
@@ -25,33 +25,33 @@ def in_network_namespace(
     If the namespace does not exist, the resource counts as stopped.
     """
 
-    def carry_out(agent: "AnyAgent") -> None:
+    def wrapper(agent: "AnyAgent") -> None:
         name = str(agent.values["netns"])
         if not name:
             action(agent)
             return
         path = name if name.startswith("/") else f"/run/netns/{name}"
         if os.path.exists(path):
-            _inside(path, lambda: action(agent))
+            _run_inside(path, lambda: action(agent))
         elif agent.call.action == "monitor":
             raise NotRunning(f"network namespace `{name}` does not exist")
         elif agent.call.action != "stop":
             raise BadArguments(f"network namespace `{name}` does not exist")
 
-    carry_out.__doc__ = action.__doc__
-    return carry_out
+    wrapper.__doc__ = action.__doc__
+    return wrapper
 
 
-def _inside(path: str, work: "Callable[[], None]") -> None:
-    home = os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+def _run_inside(path: str, work: "Callable[[], None]") -> None:
+    original = os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     try:
         _enter(path)
         try:
             work()
         finally:
-            _enter(f"/proc/self/fd/{home}")
+            _enter(f"/proc/self/fd/{original}")
     finally:
-        os.close(home)
+        os.close(original)
 
 
 def _enter(path: str) -> None:

@@ -5,7 +5,7 @@ advertisements over raw ICMPv6 (RFC 4861, 7.2.6). Announcements are repeated bec
 neighbours may miss one, and ignore a second change within a second.
 """
 
-# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+# The C module: importing `socket` would add `enum` and `selectors`, 6 ms.
 import _socket
 import select
 import struct
@@ -16,13 +16,13 @@ from clusterd.ocf.background import in_background
 from clusterd.ocf.faults import NotConfigured
 from clusterd.ocf.process import read_text
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
 _ETH_ARP = 0x0806
 _BROADCAST = b"\xff" * 6
-_NOBODY = b"\0" * 6
+_ZERO_MAC = b"\0" * 6
 _REQUEST, _REPLY = 1, 2
 # Hardware Ethernet, protocol IPv4, their address lengths; then the operation.
 _ARP = struct.Struct("!HHBBH6s4s6s4s")
@@ -39,7 +39,7 @@ _HOP_LIMIT = 255
 _PACKET_INFO = 50
 """IPV6_PKTINFO, which `_socket` lacks: source address and interface of a packet."""
 
-_QUESTIONS = 3
+_PROBE_COUNT = 3
 """Requests per probe, in case one is lost."""
 
 
@@ -69,10 +69,10 @@ class ArpSocket:
 
         A probe has no sender address, so it changes no neighbour's ARP cache.
         """
-        question = _arp(_REQUEST, self._mac, b"\0" * 4, _NOBODY, self._ip)
-        return _first_other(
+        request = _arp(_REQUEST, self._mac, b"\0" * 4, _ZERO_MAC, self._ip)
+        return _find_other_holder(
             self._socket,
-            lambda: self._socket.sendto(question, self._to),
+            lambda: self._socket.sendto(request, self._to),
             lambda packet: parse_arp_claim(packet, self._ip),
             self._mac,
             seconds,
@@ -86,13 +86,13 @@ class ArpSocket:
         if kinds != "reply":
             self.send_request(self._ip)
         if kinds != "request":
-            text = _arp(_REPLY, self._mac, self._ip, self._mac, self._ip)
-            self._socket.sendto(text, self._to)
+            packet = _arp(_REPLY, self._mac, self._ip, self._mac, self._ip)
+            self._socket.sendto(packet, self._to)
 
     def send_request(self, host: bytes) -> None:
         """Send an ARP request for `host` from the VIP, which updates its cache."""
-        text = _arp(_REQUEST, self._mac, self._ip, _NOBODY, host)
-        self._socket.sendto(text, self._to)
+        packet = _arp(_REQUEST, self._mac, self._ip, _ZERO_MAC, host)
+        self._socket.sendto(packet, self._to)
 
 
 class NdpSocket:
@@ -118,7 +118,7 @@ class NdpSocket:
 
     def probe(self, seconds: float) -> bytes | None:
         """Solicit the address; return the MAC of another holder, or None."""
-        return _first_other(
+        return _find_other_holder(
             self._socket,
             lambda: self._solicit(self._ip, b"\0" * 16),
             lambda packet: parse_ndp_claim(packet, self._ip),
@@ -129,23 +129,25 @@ class NdpSocket:
     def announce(self, kinds: str = "both") -> None:
         """Advertise the address to all nodes on the link; `kinds` is ignored."""
         flags = _OVERRIDE | (_ROUTER if _forwards(self._link.name) else 0)
-        text = _discovery(_ADVERTISEMENT, flags, self._ip, _TARGET_MAC, self._link.mac)
-        self._send(text, _ALL_NODES, self._ip)
+        packet = _discovery(
+            _ADVERTISEMENT, flags, self._ip, _TARGET_MAC, self._link.mac
+        )
+        self._send(packet, _ALL_NODES, self._ip)
 
     def send_request(self, host: bytes) -> None:
         """Send a solicitation for `host` from the VIP, which updates its cache."""
         self._solicit(host, self._ip)
 
     def _solicit(self, host: bytes, sender: bytes) -> None:
-        text = _discovery(_SOLICITATION, 0, host, _SOURCE_MAC, self._link.mac)
+        packet = _discovery(_SOLICITATION, 0, host, _SOURCE_MAC, self._link.mac)
         group = _socket.inet_ntop(_socket.AF_INET6, _SOLICITED + host[-3:])
-        self._send(text, group, sender)
+        self._send(packet, group, sender)
 
-    def _send(self, text: bytes, group: str, sender: bytes) -> None:
+    def _send(self, packet: bytes, group: str, sender: bytes) -> None:
         """Send to a multicast group; a zero `sender` lets the kernel choose."""
         place = sender + struct.pack("=I", self._link.index)
         ancillary = [(_socket.IPPROTO_IPV6, _PACKET_INFO, place)]
-        self._socket.sendmsg([text], ancillary, 0, (group, 0, 0, self._link.index))
+        self._socket.sendmsg([packet], ancillary, 0, (group, 0, 0, self._link.index))
 
 
 def open_neighbour_socket(link: Link, ip: bytes) -> ArpSocket | NdpSocket:
@@ -175,7 +177,7 @@ def parse_ndp_claim(packet: bytes, ip: bytes) -> bytes | None:
     if len(packet) < 24 or packet[0] != _ADVERTISEMENT or packet[8:24] != ip:
         return None
     has_mac = packet[24:26] == bytes((_TARGET_MAC, 1))
-    return bytes(packet[26:32]) if has_mac else _NOBODY
+    return bytes(packet[26:32]) if has_mac else _ZERO_MAC
 
 
 def format_mac(mac: bytes) -> str:
@@ -192,9 +194,9 @@ def _discovery(kind: int, flags: int, ip: bytes, option: int, mac: bytes) -> byt
     return struct.pack("!BBHI16sBB", kind, 0, 0, flags, ip, option, 1) + mac
 
 
-def _first_other(
+def _find_other_holder(
     socket: _socket.socket,
-    ask: "Callable[[], object]",
+    send_probe: "Callable[[], object]",
     holder: "Callable[[bytes], bytes | None]",
     mac: bytes,
     seconds: float,
@@ -202,10 +204,10 @@ def _first_other(
     """Send a few requests; return the first claiming MAC that is not ours."""
     poll = select.poll()
     poll.register(socket.fileno(), select.POLLIN)
-    begun = time.monotonic()
-    for turn in range(1, _QUESTIONS + 1):
-        ask()
-        until = begun + seconds * turn / _QUESTIONS
+    started = time.monotonic()
+    for attempt in range(1, _PROBE_COUNT + 1):
+        send_probe()
+        until = started + seconds * attempt / _PROBE_COUNT
         while (left := until - time.monotonic()) > 0:
             if poll.poll(left * 1000):
                 found = holder(socket.recv(256))
@@ -232,19 +234,19 @@ class Announcement:
         self._ip = ip
         self._kinds = kinds
         self._hosts = hosts
-        self._voice = open_neighbour_socket(link, ip)
+        self._socket = open_neighbour_socket(link, ip)
 
     def send(self) -> None:
         """Send the announcement once; raises OSError."""
-        self._voice.announce(self._kinds)
+        self._socket.announce(self._kinds)
         for host in self._hosts:
-            self._voice.send_request(host)
+            self._socket.send_request(host)
 
     def repeat(self, times: int, interval: float) -> None:
         """Repeat it every `interval` seconds in a background process."""
         if times > 0:
             in_background(
-                lambda: self._repeat(times, interval), keep=(self._voice.fileno(),)
+                lambda: self._repeat(times, interval), keep=(self._socket.fileno(),)
             )
 
     def _repeat(self, times: int, interval: float) -> None:
@@ -253,9 +255,9 @@ class Announcement:
             # Stop if the address has moved, or we would divert its new holder's
             # traffic.
             kernel = RouteSocket()
-            here = kernel.find(self._ip)
+            present = kernel.find(self._ip)
             kernel.close()
-            if not any(address.index == self._link.index for address in here):
+            if not any(address.index == self._link.index for address in present):
                 return
             self.send()
 
@@ -272,8 +274,8 @@ def parse_hosts(text: str, ip: bytes, gateways: "Sequence[bytes]") -> list[bytes
             continue
         try:
             hosts.append(parse_ip(word))
-        except ValueError as fault:
-            raise NotConfigured(f"`announce_to` {fault}, not `{word}`") from None
+        except ValueError as error:
+            raise NotConfigured(f"`announce_to` {error}, not `{word}`") from None
         if len(hosts[-1]) != len(ip):
             raise NotConfigured(
                 f"`announce_to`: {word} is not in the address family of {format_ip(ip)}"

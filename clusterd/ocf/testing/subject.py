@@ -76,22 +76,22 @@ class Subject:
         exits, even if its pipes stay open.
         """
         if timeout is None:
-            timeout = self._advised().get(action, LIMIT)
-        began = time.monotonic()
-        told = self._environment(action, interval, timeout, level, changed or {})
-        with self._begun(action, told) as agent:
+            timeout = self._advised_timeouts().get(action, LIMIT)
+        started = time.monotonic()
+        environment = self._environment(action, interval, timeout, level, changed or {})
+        with self._spawn(action, environment) as agent:
             pipes = (_Pipe(agent.stdout), _Pipe(agent.stderr))
-            is_over = _await_exit(agent.pid, pipes, began + timeout)
-            if not is_over:
+            has_exited = _await_exit(agent.pid, pipes, started + timeout)
+            if not has_exited:
                 os.killpg(agent.pid, signal.SIGKILL)
             code = agent.wait()
-            seconds = time.monotonic() - began
+            seconds = time.monotonic() - started
             for each in pipes:
                 each.drain()
         stdout, stderr = (each.text() for each in pipes)
         return Answer(
             action=action,
-            code=code if is_over else None,
+            code=code if has_exited else None,
             reason=_reason(stderr),
             stdout=stdout,
             stderr=stderr,
@@ -103,7 +103,7 @@ class Subject:
         """Return the parsed metadata. Raises ParseError."""
         return ET.fromstring(self.run("meta-data").stdout)  # noqa: S314  # Our own agent.
 
-    def _advised(self) -> dict[str, float]:
+    def _advised_timeouts(self) -> dict[str, float]:
         """Return the advised timeouts by action; empty if the metadata is invalid."""
         if self._limits is None:
             self._limits = {}  # Prevents recursion from `metadata`.
@@ -116,7 +116,7 @@ class Subject:
 
     def processes(self) -> list[int]:
         """Return the pids of the processes with this resource's marker variable."""
-        wanted = f"{_MARK}={self._marked}".encode()
+        wanted = f"{_MARK}={self._marker}".encode()
         found = []
         for folder in Path("/proc").iterdir():
             if folder.name.isdigit() and int(folder.name) != os.getpid():
@@ -137,11 +137,11 @@ class Subject:
         return victims
 
     @property
-    def _marked(self) -> str:
+    def _marker(self) -> str:
         """A marker value that concurrent tests do not share."""
         return f"{self.instance}@{self.folder}"
 
-    def _begun(
+    def _spawn(
         self, action: str, environment: Mapping[str, str]
     ) -> subprocess.Popen[bytes]:
         return subprocess.Popen(  # noqa: S603  # The agent under test.
@@ -179,7 +179,7 @@ class Subject:
             "OCF_RESOURCE_TYPE": self.agent.name,
             "OCF_RESOURCE_PROVIDER": "test",
             "OCF_RESKEY_crm_feature_set": "3.19.7",
-            _MARK: self._marked,
+            _MARK: self._marker,
         }
         if action == "meta-data":
             return variables

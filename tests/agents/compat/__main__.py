@@ -1,7 +1,8 @@
-"""`python -m tests.agents.compat --cases DIR [NAME ...]`: play cases against us.
+"""Run external agent cases: `python -m tests.agents.compat --cases DIR [NAME ...]`.
 
-DIR holds `runner.py`, which makes the sandbox and plays, and `cases/*.yaml`. What is
-not ours is handed to it: `-v`, `--list`, `--json FILE`, names of cases and files.
+DIR holds `runner.py`, which builds the sandbox and drives the cases, and
+`cases/*.yaml`. Other arguments are passed on to it: `-v`, `--list`, `--json FILE`, and
+names of cases and files.
 """
 
 import argparse

@@ -1,8 +1,7 @@
-"""Operations of a case through the executor and the runner of the product.
+"""Run the operations of a test case through the real executor and runner.
 
-One process per node of the sandbox, as the daemon is; `messenger.py` brings it the
-operations and starts it for the first one. Orders and answers are lines of JSON. The
-folder with the doubles of the helper commands is first in PATH.
+There is one process per sandbox node, started by `messenger.py`. Requests and results
+are lines of JSON. The directory with the fake helper commands is first in PATH.
 """
 
 import json
@@ -28,7 +27,7 @@ Scalar = str | int | float | bool
 
 
 class Order(TypedDict):
-    """What the player of cases asks for. `class` has to be read by its name."""
+    """An operation requested by the case driver; `class` must be read by name."""
 
     provider: str
     type: str
@@ -44,7 +43,7 @@ class Order(TypedDict):
 
 
 def operation(order: Order, standard: str, node: str) -> Operation:
-    """Return the order as the coordinator would have put it."""
+    """Convert the request into the operation that the coordinator would send."""
     params = texts(order["params"])
     if order["check_level"] is not None:
         params["OCF_CHECK_LEVEL"] = str(order["check_level"])
@@ -69,7 +68,7 @@ def operation(order: Order, standard: str, node: str) -> Operation:
 
 
 def insisted(order: Order) -> dict[str, str]:
-    """Return what the case wants agents to be told, although we know it ourselves."""
+    """Return the values that the case sets although clusterd would derive them."""
     ours = ("interval", "timeout", "on_node", "on_node_uuid")
     told = {name: value for name, value in order["meta"].items() if name in ours}
     variables = {f"OCF_RESKEY_CRM_meta_{name}": told[name] for name in told}
@@ -77,7 +76,7 @@ def insisted(order: Order) -> dict[str, str]:
 
 
 def answer(done: StandaloneResult, standard: str) -> dict[str, str | int]:
-    """Return the result as the player of cases wants it."""
+    """Convert the result into the case driver's format."""
     result = done.result
     code: int = result.code
     if standard == "fence" and done.status is not None:
@@ -109,7 +108,7 @@ def _status(outcome: Outcome, code: ExitCode) -> str:
 
 
 def carry_out(order: Order, standard: str) -> dict[str, str | int]:
-    """Let executor and runner do it."""
+    """Run the operation through the executor and the runner."""
     done = run_with_runner(
         operation(order, standard, os.environ.get("AGC_NODE") or socket.gethostname()),
         RunnerSettings(
@@ -123,7 +122,7 @@ def carry_out(order: Order, standard: str) -> dict[str, str | int]:
 
 
 def serve() -> None:
-    """Carry out what comes by the socket, one order after the other, for ever."""
+    """Handle requests from the socket, one at a time, until killed."""
     listener = socket.socket(socket.AF_UNIX)
     listener.bind(str(DOOR))
     listener.listen()

@@ -1,7 +1,7 @@
-"""Brings one operation to the adapter of this node, and its answer back.
+"""Forward one operation to this node's adapter and print its result.
 
-Started by the player of cases once per operation: JSON on stdin, JSON on stdout. It
-imports next to nothing: cases with agents that count seconds feel every delay.
+The case driver starts it once per operation, with JSON on stdin and stdout. It imports
+very little, because some cases are sensitive to delays.
 """
 
 import os

@@ -11,15 +11,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from clusterd.netlink.messages import (
-    NLM_F_APPEND,  # noqa: F401
     NLM_F_CREATE,
     NLM_F_EXCL,
     NLM_F_REPLACE,
-    Message,  # noqa: F401
     NetlinkError,
     NetlinkSocket,
-    attribute,  # noqa: F401
-    parse_attributes,  # noqa: F401
 )
 from clusterd.netlink.route import (
     FOREVER,

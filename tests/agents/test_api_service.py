@@ -77,7 +77,7 @@ def test_start_reports_the_reason_before_the_timeout(
     )
 
     assert outcome.code == 1
-    assert "answers 503" in outcome.reason
+    assert "returned HTTP 503" in outcome.reason
 
 
 def test_killed_process_is_reported_immediately(service: Resource) -> None:
@@ -222,7 +222,9 @@ def test_service_inherits_the_resource_marker(service: Resource) -> None:
 @pytest.mark.parametrize(
     ("changes", "code", "says"),
     [
-        pytest.param({"command": ""}, 6, "either `command` or `unit`", id="no command"),
+        pytest.param(
+            {"command": ""}, 6, "one of `command` and `unit`", id="no command"
+        ),
         pytest.param({"command": "sh -c 'x"}, 6, "No closing", id="open quote"),
         pytest.param({"url": "ftp://x/"}, 6, "http://", id="scheme"),
         pytest.param({"expect_status": "2xx"}, 6, "statuses", id="status"),

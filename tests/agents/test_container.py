@@ -75,7 +75,10 @@ def test_foreign_container_with_the_same_name_is_never_touched(
     stopped = container.run("stop", timeout=60)
     is_left = podman("rm", name) == 0
 
-    assert (started.code, "not of this resource" in started.reason) == (1, True)
+    assert (started.code, "does not belong to this resource" in started.reason) == (
+        1,
+        True,
+    )
     assert (stopped.code, is_left) == (0, True)
 
 

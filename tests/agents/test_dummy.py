@@ -30,7 +30,7 @@ def test_probe_of_a_stopped_resource_gives_no_exit_reason(tmp_path: Path) -> Non
 
     assert (probe.code, recurring.code) == (7, 7)
     assert probe.reason == ""
-    assert recurring.reason == "its file is gone"
+    assert recurring.reason == "the state file does not exist"
 
 
 @pytest.mark.parametrize("action", ["start", "stop", "monitor"])
@@ -44,7 +44,7 @@ def test_actions_fail_with_the_configured_exit_code(
     outcome = told.run(action)
 
     assert outcome.code == 5
-    assert outcome.reason == f"{action} was told to fail"
+    assert outcome.reason == f"{action} failed as configured by `fail_{action}`"
 
 
 def test_slow_action_is_killed_at_the_timeout(tmp_path: Path) -> None:

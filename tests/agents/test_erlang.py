@@ -67,5 +67,9 @@ def test_rpc_works_with_the_right_cookie() -> None:
             "n@127.0.0.1 n@127.0.0.1"
         )
         assert "undef" in ask(host, "n@127.0.0.1", "secret", "erlang", "nothing")
-        assert "another cookie" in ask(host, "n@127.0.0.1", "guess", "erlang", "node")
-        assert "no node m runs" in ask(host, "m@127.0.0.1", "secret", "erlang", "node")
+        assert "cookie does not match" in ask(
+            host, "n@127.0.0.1", "guess", "erlang", "node"
+        )
+        assert "node m is not running" in ask(
+            host, "m@127.0.0.1", "secret", "erlang", "node"
+        )

@@ -234,7 +234,7 @@ def test_symlinked_mount_point_is_rejected_with_its_real_path(
     outcome = mounted.having(directory=str(tmp_path / "link")).run("start")
 
     assert outcome.code == 2
-    assert f"name {tmp_path}/a b itself" in outcome.reason
+    assert f"use {tmp_path}/a b instead" in outcome.reason
 
 
 @pytest.mark.parametrize(
@@ -285,7 +285,7 @@ def test_dead_server_does_not_hang_monitor(dead: Resource) -> None:
 
     assert asked.code == 0
     assert [each.code for each in read] == [190, 1]
-    assert "not done within" in read[0].reason
+    assert "timed out after" in read[0].reason
 
 
 def test_mount_of_a_dead_server_can_be_stopped(dead: Resource) -> None:

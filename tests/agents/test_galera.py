@@ -18,7 +18,7 @@ from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
 from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, PATH, Resource
-from tests.agents.test_kit import judged
+from tests.agents.test_conformance import judged
 
 SYSTEM = "/usr/sbin:/usr/bin"
 pytestmark = [
@@ -135,7 +135,7 @@ def test_cluster_bootstraps_joins_and_survives_a_full_outage(
     assert first.run("monitor").code == 7
     _must(first, "start")
     waiting = first.run("monitor", interval=10)
-    assert (waiting.code, "waits for n2" in waiting.reason) == (190, True)
+    assert (waiting.code, "waiting for n2" in waiting.reason) == (190, True)
     _must(second, "start")
     assert board.to_promote() == {"n1"}
     assert second.run("promote").code == 1
@@ -183,7 +183,7 @@ def test_slow_or_full_server_is_degraded_but_keeps_running(
         def reason() -> str:
             return second.run("monitor", interval=10).reason
 
-        _wait("slowness", lambda: "% of the time for this member" in reason())
+        _wait("slowness", lambda: "% of the time, caused by this member" in reason())
         assert second.run("monitor", interval=10).code == 191
     finally:
         reader.kill()
@@ -231,7 +231,7 @@ def test_failed_join_reports_its_cause(
         extra_args="--wsrep-sst-method=endless"
     )
     _must(slow, "start")
-    assert "still receives all data" in slow.run("promote", timeout=15).reason
+    assert "state transfer still running" in slow.run("promote", timeout=15).reason
     assert first.run("monitor", interval=10).code in (8, 191)
 
 

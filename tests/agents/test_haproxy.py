@@ -150,7 +150,7 @@ def test_port_in_use_is_named_in_the_reason(balancer: Resource, port: int) -> No
 
     assert outcome.code == 1
     assert f"127.0.0.1:{port}" in outcome.reason
-    assert "does haproxy.service run as well?" in outcome.reason
+    assert "check whether haproxy.service is also running" in outcome.reason
 
 
 def test_reload_applies_the_configuration_without_losing_requests(
@@ -302,7 +302,7 @@ def test_servers_can_be_listed_and_drained(balancer: Resource, port: int) -> Non
 
     assert done.code == 0, done.reason
     assert "No such server" in refusals[0].reason
-    assert "is no server" in refusals[1].reason
+    assert "invalid server name" in refusals[1].reason
     seen = {(each["proxy"], each["name"]): each["status"] for each in told}
     assert seen["web", ""] == "OPEN"
     assert seen["api", "a"].startswith("DRAIN")
@@ -384,7 +384,7 @@ def test_backend_without_a_server_is_degraded(balancer: Resource, port: int) -> 
 
     assert outcome.code == 190
     assert outcome.reason == (
-        "no server for backend a (a1: MAINT); there is no backend `c`"
+        "no server for backend a (a1: MAINT); backend `c` does not exist"
     )
 
 

@@ -45,7 +45,7 @@ def test_headers_are_sent_but_never_shown(service: Resource, port: int) -> None:
     assert tokened.run("start").code == 0
     assert checked(tokened) == (0, "")
     code, reason = checked(tokened, headers="X-Token: guess")
-    assert (code, "answers 401" in reason, "guess" in reason) == (1, True, False)
+    assert (code, "returned HTTP 401" in reason, "guess" in reason) == (1, True, False)
     malformed = tokened.having(headers="X-Token sesame").run("validate-all")
     assert (malformed.code, "sesame" in malformed.stderr) == (6, False)
 
@@ -65,7 +65,7 @@ def test_body_can_be_matched_as_json(service: Resource, port: int) -> None:
 
     assert checked(service, expect_body="json:/status=warming") == (0, "")
     code, reason = checked(service, expect_body="json:/status=ok")
-    assert (code, "`/status` with `warming`, not `ok`" in reason) == (1, True)
+    assert (code, "`warming` at `/status`, not `ok`" in reason) == (1, True)
 
 
 def test_failing_readiness_url_is_only_degraded(service: Resource, port: int) -> None:
@@ -76,7 +76,7 @@ def test_failing_readiness_url_is_only_degraded(service: Resource, port: int) ->
 
     assert told.run("start").code == 0
     assert [checked(told)[0] for _ in range(3)] == [190, 190, 190]
-    assert checked(told)[1].endswith("/ready answers 503")
+    assert checked(told)[1].endswith("/ready returned HTTP 503")
     assert checked(told, url_ready="http://127.0.0.1:1/")[0] == 190
 
 
@@ -121,7 +121,8 @@ def test_server_certificate_is_verified_and_client_certificate_sent(
 
 
 @pytest.mark.parametrize(
-    ("days", "said"), [(3, "the certificate ends in"), (-0.5, "certificate has ended")]
+    ("days", "said"),
+    [(3, "the certificate expires in"), (-0.5, "certificate has expired")],
 )
 def test_expiring_certificate_is_degraded(
     days: float, said: str, service: Resource, port: int, tmp_path: Path
@@ -148,7 +149,7 @@ def test_start_fails_after_the_grace_time(
     outcome = deaf.run("start", timeout=120)
 
     assert outcome.code == 1
-    assert outcome.reason.endswith("Connection refused, 0.3 s after its begin")
+    assert outcome.reason.endswith("Connection refused, 0.3 s after launch")
 
 
 def test_monitor_tolerates_refused_connections_within_the_grace_time(

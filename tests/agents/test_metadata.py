@@ -31,8 +31,7 @@ def metadata(name: str) -> etree._Element:
     return etree.fromstring(outcome.stdout.encode())
 
 
-def test_the_agents_are_those_we_ship() -> None:
-    """A new agent comes with its tests."""
+def test_list_of_shipped_agents_is_complete() -> None:
     assert [
         *(
             "Alert",
@@ -49,7 +48,6 @@ def test_the_agents_are_those_we_ship() -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_metadata_is_ocf_1_1(name: str) -> None:
-    """Structure, names and types as the standard has them."""
     root = metadata(name)
 
     assert root.tag == "resource-agent"
@@ -81,8 +79,7 @@ def test_metadata_is_ocf_1_1(name: str) -> None:
 @pytest.mark.skipif(
     f"python3.{sys.version_info.minor}" != SYSTEM_PYTHON, reason="another Python"
 )
-def test_an_installed_agent_can_be_called_by_hand() -> None:
-    """By the system's Python, which does not have the kit of a virtual environment."""
+def test_installed_agent_runs_with_the_system_python() -> None:
     command = [str(INSTALLED / "Dummy"), "meta-data"]
 
     outcome = execute(command, {"PATH": "/usr/bin:/bin"}, timeout=20)
@@ -91,8 +88,7 @@ def test_an_installed_agent_can_be_called_by_hand() -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_metadata_is_valid_by_its_own_grammar(name: str) -> None:
-    """`ocf-tester` asks for that."""
+def test_metadata_is_valid_against_its_inline_dtd(name: str) -> None:
     grammar = metadata(name).getroottree().docinfo.internalDTD
 
     grammar.assertValid(metadata(name))
@@ -100,8 +96,9 @@ def test_metadata_is_valid_by_its_own_grammar(name: str) -> None:
 
 @pytest.mark.skipif(not SCHEMA.exists(), reason="resource-agents is not installed")
 @pytest.mark.parametrize("name", NAMES)
-def test_metadata_is_valid_by_the_fields_own_schema(name: str) -> None:
-    """It is that of OCF 1.0: what 1.1 added is taken away first."""
+def test_metadata_without_1_1_additions_is_valid_against_the_ocf_1_0_schema(
+    name: str,
+) -> None:
     schema = etree.RelaxNG(etree.parse(SCHEMA))
     root = metadata(name)
     for parameter in root.iterfind("parameters/parameter"):
@@ -114,8 +111,7 @@ def test_metadata_is_valid_by_the_fields_own_schema(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_every_agent_offers_what_clusterd_calls(name: str) -> None:
-    """With a timeout and a unit each; monitors with an interval."""
+def test_every_agent_lists_the_actions_that_clusterd_calls(name: str) -> None:
     actions = metadata(name).findall("actions/action")
 
     assert {action.get("name") for action in actions} >= LISTED
@@ -128,8 +124,7 @@ def test_every_agent_offers_what_clusterd_calls(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_every_default_is_a_legal_value(name: str, tmp_path: Path) -> None:
-    """What the metadata recommends, the agent accepts."""
+def test_every_default_is_a_valid_value(name: str, tmp_path: Path) -> None:
     root = metadata(name)
     given = {
         "ip": "192.0.2.10",
@@ -161,8 +156,7 @@ def test_every_default_is_a_legal_value(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_an_agent_called_wrongly_says_how(name: str) -> None:
-    """Without an action: how to call it, exit code 2."""
+def test_call_without_an_action_prints_usage(name: str) -> None:
     outcome = execute([str(AGENTS / name)], {"PATH": PATH}, timeout=20)
 
     assert outcome.code == 2
@@ -170,10 +164,9 @@ def test_an_agent_called_wrongly_says_how(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_an_agent_finds_its_kit_without_being_installed(
+def test_agent_finds_the_sdk_in_an_uninstalled_source_tree(
     name: str, tmp_path: Path
 ) -> None:
-    """From a tree, by a link elsewhere, with a Python that knows nothing of us."""
     link = tmp_path / name
     link.symlink_to(AGENTS / name)
     command = ["/usr/bin/env", "python3", "-S", "-I", str(link), "meta-data"]

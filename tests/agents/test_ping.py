@@ -1,4 +1,4 @@
-"""The Ping agent on loopback: a node attribute says how many hosts answer."""
+"""The Ping agent on loopback."""
 
 import os
 import socket
@@ -15,8 +15,7 @@ pytestmark = [
 ]
 
 
-def test_it_counts_who_answers(tmp_path: Path) -> None:
-    """IPv4, IPv6 and names; who is silent is named, and nothing fails."""
+def test_attribute_counts_the_reachable_hosts(tmp_path: Path) -> None:
     board = Cluster(tmp_path)
     resource = Resource(
         agent=AGENTS / "Ping",
@@ -38,12 +37,11 @@ def test_it_counts_who_answers(tmp_path: Path) -> None:
     assert codes == [7, 0, 0, 0, 7]
     assert known == {"n1": "300"}
     assert monitored.code == 190
-    assert monitored.reason == "no answer from no.such.host.invalid"
+    assert monitored.reason == "no ping reply from no.such.host.invalid"
     assert board.told("pingd") == {}
 
 
-def test_a_resolver_that_is_silent_takes_no_time_from_others(tmp_path: Path) -> None:
-    """Else all hosts seemed to be lost with it, on all nodes."""
+def test_unresponsive_resolver_does_not_delay_other_hosts(tmp_path: Path) -> None:
     board = Cluster(tmp_path)
     (tmp_path / "resolv.conf").write_text("nameserver 127.0.0.77\n")
     script = f'mount --bind {tmp_path}/resolv.conf /etc/resolv.conf && exec "$@"'

@@ -1,4 +1,4 @@
-"""The Process agent, with programs that say when they are ready."""
+"""The Process agent."""
 
 import os
 import shlex
@@ -27,10 +27,9 @@ def daemon(tmp_path: Path) -> Iterator[Resource]:
     resource.run("stop")
 
 
-def test_a_start_waits_for_what_the_check_names(
+def test_start_and_monitor_require_the_checked_file(
     daemon: Resource, tmp_path: Path
 ) -> None:
-    """And a monitor misses it when it has gone."""
     ready = tmp_path / "ready"
     script = f"sh -c 'sleep 0.3; touch {ready}; exec sleep 60'"
     checked = daemon.having(command=script, check=f"file:{ready}", failures="1")
@@ -44,8 +43,9 @@ def test_a_start_waits_for_what_the_check_names(
     assert (monitored.code, str(ready) in monitored.reason) == (1, True)
 
 
-def test_a_port_and_a_socket_are_asked(daemon: Resource, tmp_path: Path) -> None:
-    """A file that nobody listens at is no service."""
+def test_port_and_socket_checks_need_a_listener(
+    daemon: Resource, tmp_path: Path
+) -> None:
     path = tmp_path / "sock"
     with socket.create_server(("127.0.0.1", 0)) as there:
         port = there.getsockname()[1]
@@ -61,8 +61,7 @@ def test_a_port_and_a_socket_are_asked(daemon: Resource, tmp_path: Path) -> None
     assert (served, unserved) == (0, [1, 1])
 
 
-def test_a_command_is_asked_at_level_10(daemon: Resource) -> None:
-    """Not more often: each time it is a program that starts."""
+def test_check_command_runs_only_at_level_10(daemon: Resource) -> None:
     checked = daemon.having(check_command="sh -c 'echo full; exit 3'", failures="1")
     checked.run("start")
 
@@ -70,11 +69,12 @@ def test_a_command_is_asked_at_level_10(daemon: Resource) -> None:
     thorough = checked.run("monitor", interval=10, level=10)
 
     assert (quick.code, thorough.code) == (0, 1)
-    assert "says 3: full" in thorough.reason
+    assert "exited 3: full" in thorough.reason
 
 
-def test_a_reload_is_its_signal(daemon: Resource, tmp_path: Path) -> None:
-    """The process stays."""
+def test_reload_sends_the_signal_without_a_restart(
+    daemon: Resource, tmp_path: Path
+) -> None:
     heard = tmp_path / "heard"
     script = f"sh -c 'trap \"touch {heard}\" USR1; while :; do sleep 0.05; done'"
     named = daemon.having(command=script, reload_signal="USR1")
@@ -90,8 +90,7 @@ def test_a_reload_is_its_signal(daemon: Resource, tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root becomes somebody else")
-def test_it_runs_with_the_rights_it_is_given(daemon: Resource, tmp_path: Path) -> None:
-    """Limits are set before it loses the right to raise them."""
+def test_user_umask_and_limits_are_applied(daemon: Resource, tmp_path: Path) -> None:
     log = tmp_path / "log"
     script = "echo $(id -un) $(id -gn) $(umask) $(ulimit -Sn) $(ulimit -Hn)"
     outcome = daemon.having(
@@ -107,10 +106,9 @@ def test_it_runs_with_the_rights_it_is_given(daemon: Resource, tmp_path: Path) -
     assert log.read_text() == "nobody daemon 0027 300 500\n"
 
 
-def test_a_program_is_written_down_before_it_begins(
+def test_process_is_recorded_before_it_is_executed(
     daemon: Resource, tmp_path: Path
 ) -> None:
-    """A start that is killed at its limit leaves nothing that a stop does not find."""
     log = tmp_path / "log"
     command = f"sh -c 'cat {daemon.directory}/r1.pid; exec sleep 60'"
 
@@ -119,10 +117,7 @@ def test_a_program_is_written_down_before_it_begins(
     assert log.read_text() == f"{daemon.pid()}\n"
 
 
-def test_a_start_waits_until_the_program_says_so(
-    daemon: Resource, tmp_path: Path
-) -> None:
-    """As services of systemd do, or by a line of its output."""
+def test_start_waits_for_the_ready_signal(daemon: Resource, tmp_path: Path) -> None:
     ready = tmp_path / "ready"
 
     script = (
@@ -148,10 +143,9 @@ def test_a_start_waits_until_the_program_says_so(
     assert codes == [0, 0, 0] * 2
 
 
-def test_what_makes_itself_a_daemon_is_known_by_its_pidfile(
+def test_daemonizing_program_is_tracked_by_its_pidfile(
     daemon: Resource, tmp_path: Path
 ) -> None:
-    """One that names a stranger is not believed; the daemon's children end with it."""
     pidfile = tmp_path / "pid"
     pidfile.write_text(f"{os.getpid()}\n")
     service = tmp_path / "service"
@@ -171,19 +165,15 @@ def test_what_makes_itself_a_daemon_is_known_by_its_pidfile(
     assert codes == [0, 0, 7]
 
 
-def test_a_program_that_stays_writes_no_pidfile(
+def test_pidfile_for_a_foreground_program_fails_start(
     daemon: Resource, tmp_path: Path
 ) -> None:
-    """The reason says what to leave out."""
     outcome = daemon.having(pidfile=str(tmp_path / "pid")).run("start", timeout=5)
 
-    assert (outcome.code, "needs no `pidfile`" in outcome.reason) == (1, True)
+    assert (outcome.code, "remove parameter `pidfile`" in outcome.reason) == (1, True)
 
 
-def test_it_may_be_asked_to_end_in_its_own_way(
-    daemon: Resource, tmp_path: Path
-) -> None:
-    """And where that fails, signals end it all the same."""
+def test_stop_command_runs_before_signals(daemon: Resource, tmp_path: Path) -> None:
     end, ended = tmp_path / "end", tmp_path / "ended"
     loop = f"while [ ! -e {end} ]; do sleep 0.05; done; touch {ended}"
     asked = daemon.having(command=f"sh -c '{loop}'", stop_command=f"touch {end}")
@@ -194,12 +184,12 @@ def test_it_may_be_asked_to_end_in_its_own_way(
 
     asked.having(command="sleep 60").run("start")
     forced = asked.having(stop_command="sh -c 'echo no; exit 3'").run("stop")
-    assert (forced.code, "says 3: no" in forced.stderr) == (0, True)
+    assert (forced.code, "exited 3: no" in forced.stderr) == (0, True)
     assert asked.run("monitor").code == 7
 
 
 def _ended(told: Resource, go: Path) -> int:
-    """Start it, let it end by itself, and return its pid."""
+    """Start the program, wait for it to exit, and return its pid."""
     assert told.run("start").code == 0
     pid = told.pid()
     go.touch()
@@ -214,10 +204,9 @@ def _ended(told: Resource, go: Path) -> int:
     ("end", "says"),
     [("exit 3", "exited with status 3"), ("kill -KILL $$", "killed by SIGKILL")],
 )
-def test_a_monitor_says_how_it_ended(
+def test_monitor_reports_the_exit_status(
     end: str, says: str, daemon: Resource, tmp_path: Path
 ) -> None:
-    """Long after the agent that started it has gone, and until a stop."""
     go = tmp_path / "go"
     loop = f"while [ ! -e {go} ]; do sleep 0.05; done; {end}"
     told = daemon.having(command=f"sh -c '{loop}'")
@@ -236,8 +225,7 @@ MEMORY = Path("/sys/fs/cgroup/memory")
     os.getuid() != 0 or not (MEMORY / "memory.limit_in_bytes").exists(),
     reason="needs a cgroup that limits memory",
 )
-def test_a_monitor_says_that_memory_ran_out(daemon: Resource, tmp_path: Path) -> None:
-    """SIGKILL alone would make people look for whoever sent it."""
+def test_monitor_reports_an_oom_kill(daemon: Resource, tmp_path: Path) -> None:
     group = MEMORY / f"clusterd-{os.getpid()}"
     group.mkdir()
     (group / "memory.limit_in_bytes").write_text("30000000")
@@ -251,7 +239,7 @@ def test_a_monitor_says_that_memory_ran_out(daemon: Resource, tmp_path: Path) ->
 
     told.run("stop")
     group.rmdir()
-    assert reason == f"process {pid} is gone: killed because memory ran out"
+    assert reason == f"process {pid} is gone: killed by the OOM killer"
 
 
 @pytest.mark.parametrize(
@@ -266,8 +254,9 @@ def test_a_monitor_says_that_memory_ran_out(daemon: Resource, tmp_path: Path) ->
         ("stop_command", "'"),
     ],
 )
-def test_wrong_parameters_are_named(name: str, value: str, daemon: Resource) -> None:
-    """By their name, before anything starts."""
+def test_invalid_parameters_are_named_in_the_reason(
+    name: str, value: str, daemon: Resource
+) -> None:
     outcome = daemon.having(**{name: value}).run("start")
 
     assert (outcome.code, f"`{name}`" in outcome.reason) == (6, True)

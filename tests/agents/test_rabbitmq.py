@@ -1,4 +1,4 @@
-"""The RabbitMQ agent with real nodes on two machines: one cluster, data kept."""
+"""The RabbitMQ agent with real nodes on two hosts."""
 
 import os
 import shutil
@@ -16,7 +16,7 @@ from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
 from tests.agents.namespaces import machines
 from tests.agents.runner import AGENTS, PATH, Outcome, Resource, execute
-from tests.agents.test_kit import judged
+from tests.agents.test_conformance import judged
 
 PROGRAMS = Path("/usr/lib/rabbitmq/bin")
 PATIENCE = 360
@@ -77,7 +77,7 @@ def members_to(last: int) -> str:
 
 
 def crash(node: Resource) -> None:
-    """End the node as the loss of power would."""
+    """Kill the node, as a power loss would."""
     with suppress(FileNotFoundError, ProcessLookupError):
         os.killpg(node.pid(), signal.SIGKILL)
 
@@ -92,19 +92,19 @@ wait = partial(wait_until, timeout=120, interval=0.2)
 
 
 def examine(node: Resource) -> Outcome:
-    """Run the thorough monitor; the node itself must answer, not its slow tool."""
+    """Run a level 10 monitor, which must use RPC and not `rabbitmqctl`."""
     outcome = node.run("monitor", interval=20, level=10, timeout=60)
-    assert "asks rabbitmqctl" not in outcome.stderr
+    assert "using rabbitmqctl" not in outcome.stderr
     return outcome
 
 
 def name(node: Resource) -> str:
-    """Return what RabbitMQ calls it: n1 is at 192.0.2.1."""
+    """Return the RabbitMQ node name; n1 is at 192.0.2.1."""
     return f"rabbit@192.0.2.{node.directory.parent.name[1:]}"
 
 
 def rabbitmqctl(node: Resource, *words: str) -> Outcome:
-    """Ask the node, or tell it something, by its own tool."""
+    """Run `rabbitmqctl` against the node."""
     return ctl(node, "rabbitmqctl", "-q", "--longnames", "-n", name(node), *words)
 
 
@@ -117,8 +117,9 @@ def start_all(nodes: Sequence[Resource]) -> None:
     assert [(each.code, each.reason) for each in started] == [(0, "")] * len(nodes)
 
 
-def test_it_forms_one_cluster_and_keeps_its_data(nodes: list[Resource]) -> None:
-    """Also when all lose their power at once."""
+def test_nodes_form_one_cluster_and_keep_data_over_a_full_outage(
+    nodes: list[Resource],
+) -> None:
     first, second = nodes
     start_all(nodes)
     added = rabbitmqctl(first, "add_user", "shop", "secret")
@@ -140,10 +141,9 @@ def test_it_forms_one_cluster_and_keeps_its_data(nodes: list[Resource]) -> None:
     assert ctl(second, "epmd", "-names").code == 0, "others may need it"
 
 
-def test_the_smaller_part_of_a_split_cluster_fails_and_comes_back(
+def test_minority_partition_fails_and_rejoins(
     nodes: list[Resource],
 ) -> None:
-    """The other part goes on, and says what is wrong."""
     first, second = nodes
     start_all(nodes)
     away = ("blackhole", "192.0.2.2")
@@ -155,7 +155,7 @@ def test_the_smaller_part_of_a_split_cluster_fails_and_comes_back(
         wait("two", lambda: name(there) not in rabbitmqctl(here, "eval", ask).stdout)  # noqa: B023  # Asked at once.
     assert ctl(first, "ip", "route", "del", *away).code == 0
 
-    wait("news of the split", lambda: "went on apart" in examine(first).reason)
+    wait("news of the split", lambda: "network partition" in examine(first).reason)
     wait("failures in a row", lambda: examine(second).code == 1)
     assert examine(first).code == 190
 
@@ -164,10 +164,9 @@ def test_the_smaller_part_of_a_split_cluster_fails_and_comes_back(
     assert [examine(each).code for each in nodes] == [0, 0]
 
 
-def test_it_starts_without_the_last_that_stopped_only_on_command(
+def test_start_without_the_last_stopped_node_needs_force_boot(
     nodes: list[Resource],
 ) -> None:
-    """Who stops while others serve hands over to them first."""
     first, second = nodes
     start_all(nodes)
     assert first.run("force-boot", timeout=60).code == 1
@@ -177,7 +176,7 @@ def test_it_starts_without_the_last_that_stopped_only_on_command(
     assert second.run("stop", timeout=60).code == 0
 
     alone = first.run("start", timeout=20)
-    assert (alone.code, "wait for n2" in alone.reason) == (1, True)
+    assert (alone.code, "waiting for n2" in alone.reason) == (1, True)
     assert first.run("stop", timeout=60).code == 0
     assert first.run("force-boot", timeout=60).code == 0
 
@@ -185,10 +184,9 @@ def test_it_starts_without_the_last_that_stopped_only_on_command(
 
 
 @pytest.mark.parametrize("nodes", [3], indirect=True)
-def test_who_comes_in_the_place_of_a_lost_node_takes_its_replicas(
+def test_replacement_node_takes_over_the_replicas(
     nodes: list[Resource],
 ) -> None:
-    """And a node that is no member any more has none."""
     first, _, third = nodes
     start_all(nodes)
     queue = 'rabbit_misc:r(<<"/">>, queue, <<"orders">>)'
@@ -217,8 +215,7 @@ def test_who_comes_in_the_place_of_a_lost_node_takes_its_replicas(
 
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)
-def test_it_stands_what_every_agent_must(nodes: list[Resource]) -> None:
-    """As the only member."""
+def test_single_member_passes_the_conformance_tests(nodes: list[Resource]) -> None:
     alone = nodes[0].having(members="node1=192.0.2.1", listen="192.0.2.1:5672")
     given = [f"--agent-param={name}={word}" for name, word in alone.parameters.items()]
 

@@ -1,4 +1,4 @@
-"""What the README of the agents teaches, done step by step."""
+"""Run the examples of the agents' README."""
 
 import os
 import re
@@ -18,7 +18,7 @@ FENCE = re.compile(r"^```(\w+)(?: file=(\S+))?\n(.*?)^```$", re.MULTILINE | re.D
 
 @pytest.fixture
 def workshop(tmp_path: Path) -> Path:
-    """Save every file that the README tells to save."""
+    """Write the files that the README asks the reader to save."""
     for _, name, text in FENCE.findall(README):
         if name:
             (tmp_path / name).write_text(text)
@@ -42,8 +42,7 @@ def shell(script: str, folder: Path) -> str:
     return done.stdout
 
 
-def test_every_block_is_used_here() -> None:
-    """A block that no test runs would rot."""
+def test_every_code_block_is_tested() -> None:
     kinds = {(kind, name) for kind, name, _ in FENCE.findall(README)}
 
     assert README.count("```") == 2 * len(FENCE.findall(README))
@@ -55,8 +54,7 @@ def test_every_block_is_used_here() -> None:
     }
 
 
-def test_the_session_says_what_the_readme_shows(workshop: Path) -> None:
-    """Line by line, with a free port for PORT."""
+def test_console_session_prints_what_the_readme_shows(workshop: Path) -> None:
     (session,) = [text for kind, _, text in FENCE.findall(README) if kind == "console"]
     session = session.replace("PORT", str(reserve_port()))
     lines = session.splitlines()
@@ -68,16 +66,14 @@ def test_the_session_says_what_the_readme_shows(workshop: Path) -> None:
     assert said.splitlines() == shown
 
 
-def test_the_installation_puts_agents_where_ocf_looks(workshop: Path) -> None:
-    """And tries them there."""
+def test_install_script_puts_agents_in_the_ocf_directory(workshop: Path) -> None:
     said = shell("./install root && ls root/usr/lib/ocf/resource.d/mine", workshop)
 
     assert said.split() == ["Counter", "Web"]
 
 
 @pytest.mark.parametrize("name", ["Greeter", "Sleeper"])
-def test_the_examples_live_as_ocf_says(name: str, tmp_path: Path) -> None:
-    """They are what people copy from."""
+def test_example_agents_follow_the_ocf_lifecycle(name: str, tmp_path: Path) -> None:
     resource = Resource(
         agent=ROOT / "examples" / "agents" / name, directory=tmp_path, parameters={}
     )

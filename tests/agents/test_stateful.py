@@ -1,4 +1,4 @@
-"""The Stateful agent: two roles, and its own word on who should be promoted."""
+"""The Stateful agent: roles and promotion scores."""
 
 from pathlib import Path
 
@@ -14,7 +14,7 @@ echo "$*" >>"$HA_RSCTMP/asked"
 
 
 def stateful(directory: Path, **parameters: str) -> Resource:
-    """Describe a Stateful whose cluster only writes down what it is asked."""
+    """Return a Stateful resource whose cluster commands only record their calls."""
     tools = directory / "tools"
     tools.mkdir(exist_ok=True)
     tool = tools / "crm_attribute"
@@ -29,12 +29,11 @@ def stateful(directory: Path, **parameters: str) -> Resource:
 
 
 def asked(directory: Path) -> list[str]:
-    """Return what the cluster was asked, in order."""
+    """Return the recorded cluster commands, in order."""
     return (directory / "asked").read_text().splitlines()
 
 
-def test_it_lives_in_two_roles(tmp_path: Path) -> None:
-    """Stopped, unpromoted, promoted, unpromoted, stopped; each twice."""
+def test_role_changes_are_idempotent(tmp_path: Path) -> None:
     resource = stateful(tmp_path)
 
     codes = [
@@ -50,8 +49,7 @@ def test_it_lives_in_two_roles(tmp_path: Path) -> None:
     assert codes == [7, 0, 0, 0, 0, 0, 8, 0, 0, 0, 0, 0, 7]
 
 
-def test_it_says_how_good_its_node_is(tmp_path: Path) -> None:
-    """A promoted one is worth more; a stopped one nothing."""
+def test_promotion_score_follows_the_role(tmp_path: Path) -> None:
     resource = stateful(tmp_path, score="3", promoted_score="30")
 
     for action in ("start", "promote", "demote", "stop"):
@@ -60,21 +58,19 @@ def test_it_says_how_good_its_node_is(tmp_path: Path) -> None:
     assert asked(tmp_path) == ["-p -v 3", "-p -v 30", "-p -v 3", "-p -D"]
 
 
-def test_what_does_not_run_cannot_be_promoted(tmp_path: Path) -> None:
-    """A failure, with its reason."""
+def test_stopped_resource_cannot_be_promoted(tmp_path: Path) -> None:
     outcome = stateful(tmp_path).run("promote")
 
     assert (outcome.code, outcome.reason) == (1, "not running")
 
 
-def test_without_a_cluster_it_fails_with_a_reason(tmp_path: Path) -> None:
-    """Nobody would be promoted, and nobody would know why; but it stops."""
+def test_start_without_cluster_commands_fails_but_stop_succeeds(tmp_path: Path) -> None:
     resource = stateful(tmp_path)
     (tmp_path / "tools/crm_attribute").unlink()
 
     outcome = resource.run("start")
 
     assert outcome.code == 1
-    assert "there is no `crm_attribute`" in outcome.reason
+    assert "`crm_attribute` not found" in outcome.reason
     assert resource.run("stop").code == 0
     assert resource.run("monitor").code == 7

@@ -11,7 +11,7 @@ import pytest
 
 from tests.agents.runner import AGENTS, ROOT, Resource
 from tests.compat.release import released_tree
-from tests.process.runner_harness import a_runner, order
+from tests.process.runner_harness import run_request, running_runner
 
 pytestmark = pytest.mark.process
 
@@ -115,7 +115,7 @@ def test_released_runner_runs_current_agents(tmp_path: Path, *, in_place: bool) 
     tree = tmp_path / "tree"
     shutil.copytree(released_tree() / "clusterd", tree / "clusterd")
     prefix = ("env", "-C", str(tree), f"PYTHONPATH={tree}")
-    with a_runner(tmp_path, prefix=prefix) as runner:
+    with running_runner(tmp_path, prefix=prefix) as runner:
         if in_place:
             shutil.rmtree(tree / "clusterd")
             shutil.copytree(ROOT / "clusterd", tree / "clusterd")
@@ -127,6 +127,8 @@ def test_released_runner_runs_current_agents(tmp_path: Path, *, in_place: bool) 
             environment["OCF_RESKEY_CRM_meta_interval"] = "10000"
             for attempt in range(2):  # The second call may go to a reused process.
                 run = f"{name}-{attempt}"
-                exited = daemon.run(order(agent, run=run, environment=environment))
+                exited = daemon.run(
+                    run_request(agent, run=run, environment=environment)
+                )
 
                 assert exited.status == 7, (name, exited.stderr)

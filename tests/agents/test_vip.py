@@ -1,4 +1,4 @@
-"""The VIP agent, on two machines joined by a cable."""
+"""The VIP agent, on two hosts connected by a veth pair."""
 
 import json
 from collections.abc import Iterator
@@ -37,10 +37,9 @@ def vip(
     )
 
 
-def test_an_address_comes_and_goes_and_both_twice(
+def test_start_and_stop_are_idempotent(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """Start and stop are idempotent; interface and prefix come from the route."""
     left, _ = machines
     resource = vip(left, tmp_path)
 
@@ -56,10 +55,9 @@ def test_an_address_comes_and_goes_and_both_twice(
     assert left.addresses()[0] == "192.0.2.1/24"
 
 
-def test_no_process_keeps_the_agents_pipes(
+def test_background_announcer_does_not_hold_the_agents_pipes(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The announcer in the background must not make a runner wait."""
     left, _ = machines
 
     started = vip(left, tmp_path, announce_count="5").run("start")
@@ -68,10 +66,9 @@ def test_no_process_keeps_the_agents_pipes(
     assert started.let_go
 
 
-def test_an_ipv4_address_is_announced_at_once_and_again(
+def test_ipv4_address_is_announced_immediately_and_repeatedly(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """Neighbours may ignore a second change within a second: hence the repeats."""
     left, right = machines
     resource = vip(left, tmp_path, announce_count="2", announce_interval="300ms")
 
@@ -85,10 +82,9 @@ def test_an_ipv4_address_is_announced_at_once_and_again(
     assert heard[2][0] - heard[0][0] > 0.15, "the repeat waits for its interval"
 
 
-def test_an_address_that_left_is_announced_no_more(
+def test_announcements_stop_when_the_address_is_removed(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """A late repeat would call the traffic back from the next holder."""
     left, right = machines
     first = vip(left, tmp_path, announce_count="2", announce_interval="400ms")
     witness = vip(left, tmp_path, ip="192.0.2.11", announce_interval="700ms")
@@ -104,10 +100,9 @@ def test_an_address_that_left_is_announced_no_more(
     assert claimed == [IPV4, IPV4, *["192.0.2.11"] * 4]
 
 
-def test_neighbours_follow_a_moved_address_at_once(
+def test_neighbours_follow_a_moved_address_immediately(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """Without the announcement they would ask the old holder for half a minute."""
     left, right = machines
     old = ("lladdr", "02:00:00:00:00:99", "nud", "stale")
     right.run("ip", "neigh", "replace", IPV4, "dev", "eth0", *old)
@@ -117,10 +112,9 @@ def test_neighbours_follow_a_moved_address_at_once(
     assert left.mac() in right.run("ip", "neigh", "show", IPV4)
 
 
-def test_an_address_in_use_is_refused_with_the_holders_mac(
+def test_collision_check_fail_reports_the_holders_mac(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """`fail` means: never a second holder that can be seen."""
     left, right = machines
     right.run("ip", "addr", "add", f"{IPV4}/24", "dev", "eth0")
 
@@ -131,10 +125,9 @@ def test_an_address_in_use_is_refused_with_the_holders_mac(
     assert f"{IPV4}/24" not in left.addresses()
 
 
-def test_an_address_in_use_may_be_waited_for(
+def test_collision_check_wait_starts_after_the_holder_releases(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The old holder may still be going down."""
     left, right = machines
     right.run("ip", "addr", "add", f"{IPV4}/24", "dev", "eth0")
     waiting = vip(left, tmp_path, collision_check="wait")
@@ -151,10 +144,9 @@ def test_an_address_in_use_may_be_waited_for(
     assert f"{IPV4}/24" in left.addresses()
 
 
-def test_a_monitor_announces_it_again(
+def test_monitor_repeats_the_announcement(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """Whoever was cut off meanwhile still knows the old holder."""
     left, right = machines
     resource = vip(left, tmp_path, announce_count="1", announce_refresh="1ms")
     resource.run("start")
@@ -165,10 +157,9 @@ def test_a_monitor_announces_it_again(
     assert mac == left.mac()
 
 
-def test_an_interface_has_several_names(
+def test_interface_can_be_given_by_an_alternative_name(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The others may be longer than the 15 characters of the first."""
     left, _ = machines
     name = "the-network-of-the-shop"
     left.run("ip", "link", "property", "add", "dev", "eth0", "altname", name)
@@ -179,10 +170,9 @@ def test_an_interface_has_several_names(
     assert codes == [0, 0, 0]
 
 
-def test_an_address_in_use_is_taken_with_a_warning_by_default(
+def test_conflict_only_warns_by_default(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """After a failover the old holder may be half dead: availability wins."""
     left, right = machines
     right.run("ip", "addr", "add", f"{IPV4}/24", "dev", "eth0")
 
@@ -193,10 +183,9 @@ def test_an_address_in_use_is_taken_with_a_warning_by_default(
     assert f"{IPV4}/24" in left.addresses()
 
 
-def test_an_ipv6_address_is_usable_when_start_returns(
+def test_ipv6_address_is_usable_when_start_returns(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """A service that binds to a tentative address fails."""
     left, right = machines
     resource = vip(left, tmp_path, ip="2001:0db8:0::0010")
 
@@ -212,10 +201,9 @@ def test_an_ipv6_address_is_usable_when_start_returns(
     assert resource.run("monitor").code == 7
 
 
-def test_an_ipv6_address_in_use_fails_and_is_taken_back(
+def test_ipv6_conflict_fails_start_and_removes_the_address(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The kernel's duplicate address detection decides."""
     left, right = machines
     right.run("ip", "addr", "add", f"{IPV6}/64", "dev", "eth0", "nodad")
 
@@ -226,10 +214,9 @@ def test_an_ipv6_address_in_use_fails_and_is_taken_back(
     assert f"{IPV6}/64" not in left.addresses()
 
 
-def test_nodad_makes_an_ipv6_address_usable_at_once(
+def test_nodad_makes_an_ipv6_address_usable_immediately(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """For those who rather risk a duplicate than wait a second."""
     left, _ = machines
 
     outcome = vip(left, tmp_path, ip=IPV6, nodad="yes").run("start")
@@ -241,10 +228,9 @@ def test_nodad_makes_an_ipv6_address_usable_at_once(
     assert "tentative" not in shown
 
 
-def test_a_cable_without_carrier_is_a_failure(
+def test_missing_carrier_is_a_failure(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The address is there, but nobody can reach it."""
     left, right = machines
     resource = vip(left, tmp_path)
     resource.run("start")
@@ -259,10 +245,9 @@ def test_a_cable_without_carrier_is_a_failure(
     assert "no carrier" in monitored.reason
 
 
-def test_an_address_on_another_interface_is_a_failure(
+def test_address_on_another_interface_is_a_failure(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """It is neither stopped nor where it should be."""
     left, _ = machines
     left.run("ip", "link", "add", "lan0", "type", "veth", "peer", "name", "lan1")
     left.run("ip", "addr", "add", f"{IPV4}/32", "dev", "lan0")
@@ -318,10 +303,9 @@ def test_cluster_address_is_neither_started_nor_stopped(machines, tmp_path):
     assert "192.0.2.1/24" in left.addresses()
 
 
-def test_the_other_addresses_survive_the_stop_of_the_first(
+def test_secondary_addresses_survive_the_stop_of_the_primary(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The kernel removes secondaries with their primary unless told otherwise."""
     left, _ = machines
     left.run("ip", "addr", "del", "192.0.2.1/24", "dev", "eth0")
     resource = vip(left, tmp_path, prefix="24", nic="eth0")
@@ -340,10 +324,9 @@ def shown(where: Machine, ip: str) -> dict[str, object]:
     return next(dict(each) for each in link["addr_info"] if each["local"] == ip)
 
 
-def test_an_address_is_used_as_its_parameters_say(
+def test_address_options_reach_the_kernel(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """In the words of ip-address(8)."""
     left, _ = machines
     resource = vip(left, tmp_path, ip="198.51.100.9", prefix="24", nic="eth0").having(
         label="eth0:vip", scope="link", metric="77", preferred="no"
@@ -363,10 +346,9 @@ def test_an_address_is_used_as_its_parameters_say(
 
 
 @pytest.mark.parametrize(("ip", "host"), [(IPV4, "192.0.2.2"), (IPV6, "2001:db8::2")])
-def test_a_host_that_ignores_announcements_learns_from_a_question(
+def test_announce_to_updates_a_host_that_ignores_gratuitous_arp(
     machines: tuple[Machine, Machine], tmp_path: Path, ip: str, host: str
 ) -> None:
-    """Linux, too, notes no stranger who only announces himself."""
     left, right = machines
     left.run("ip", "route", "add", "default", "via", host)
     resource = vip(left, tmp_path, ip=ip, nodad="yes", announce_count="1")
@@ -385,10 +367,9 @@ def test_a_host_that_ignores_announcements_learns_from_a_question(
 
 
 @pytest.mark.parametrize("ip", [IPV4, IPV6])
-def test_a_second_holder_that_came_later_is_degraded(
+def test_later_conflict_is_degraded_at_level_10(
     machines: tuple[Machine, Machine], tmp_path: Path, ip: str
 ) -> None:
-    """Asked at check level 10 only: a question each ten seconds would be noise."""
     left, right = machines
     resource = vip(left, tmp_path, ip=ip, collision_wait="2s", announce_count="1")
     resource.run("start")
@@ -402,10 +383,9 @@ def test_a_second_holder_that_came_later_is_degraded(
     assert right.mac() in outcome.reason
 
 
-def test_an_ipv6_address_without_detection_is_still_asked_for(
+def test_agent_probes_for_ipv6_conflicts_with_nodad(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """With `nodad` the kernel does not, so the agent does."""
     left, right = machines
     right.run("ip", "addr", "add", f"{IPV6}/64", "dev", "eth0", "nodad")
     resource = vip(left, tmp_path, ip=IPV6, nodad="yes", collision_wait="5s")
@@ -417,10 +397,9 @@ def test_an_ipv6_address_without_detection_is_still_asked_for(
     assert f"{IPV6}/64" not in left.addresses()
 
 
-def test_an_optimistic_address_serves_while_detection_runs(
+def test_optimistic_address_is_usable_during_dad(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """A service binds to it at once; a duplicate is found all the same."""
     left, right = machines
     resource = vip(left, tmp_path, ip=IPV6, optimistic_dad="yes")
     bind = f"import socket; socket.create_server(('{IPV6}', 80), family=10)"
@@ -438,10 +417,9 @@ def test_an_optimistic_address_serves_while_detection_runs(
     assert "DAD failed" in found.reason
 
 
-def test_an_address_in_a_namespace_is_nowhere_else(
+def test_address_is_added_only_in_the_given_namespace(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The agent goes there and comes back; where none is, none is up."""
     left, _ = machines
     with machine() as other:
         inside = f"/proc/{left.pid}/ns/net"
@@ -459,8 +437,7 @@ def test_an_address_in_a_namespace_is_nowhere_else(
     assert missing == [7, 0, 2]
 
 
-def test_a_vanished_interface_means_stopped(tmp_path: Path) -> None:
-    """Where no interface is, no address sits."""
+def test_removed_interface_means_stopped(tmp_path: Path) -> None:
     with machine() as alone:
         resource = vip(alone, tmp_path, nic="eth7")
 
@@ -484,13 +461,14 @@ def test_a_vanished_interface_means_stopped(tmp_path: Path) -> None:
         pytest.param({"label": "x" * 16}, "label", id="long label"),
         pytest.param({"ip": IPV6, "scope": "link"}, "scope", id="scope of IPv6"),
         pytest.param({"announce_to": "router"}, "announce_to", id="a name"),
-        pytest.param({"announce_to": "::1"}, "never hears", id="other family"),
+        pytest.param(
+            {"announce_to": "::1"}, "not in the address family", id="other family"
+        ),
     ],
 )
-def test_wrong_parameters_are_named(
+def test_invalid_parameters_are_named_in_the_reason(
     wrong: dict[str, str], says: str, tmp_path: Path
 ) -> None:
-    """Exit code 6: no other node would do better."""
     resource = Resource(
         agent=AGENTS / "VIP", directory=tmp_path, parameters={"ip": IPV4, **wrong}
     )
@@ -501,10 +479,9 @@ def test_wrong_parameters_are_named(
     assert all(says in outcome.reason for outcome in outcomes)
 
 
-def test_with_a_guard_the_guard_holds_the_address(
+def test_guard_adds_the_address_with_a_lifetime(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The agent asks; what it gets has an end that the kernel keeps (D6)."""
     left, right = machines
     path = tmp_path / "guard"
     resource = vip(left, tmp_path, extra={"CLUSTERD_GUARD": str(path)})
@@ -533,10 +510,9 @@ def test_with_a_guard_the_guard_holds_the_address(
     assert f"{IPV4}/24" not in left.addresses()
 
 
-def test_the_other_addresses_survive_the_end_of_a_lease(
+def test_secondary_addresses_survive_lease_expiry(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """The kernel takes the address away then, and asks nobody."""
     left, _ = machines
     left.run("ip", "addr", "del", "192.0.2.1/24", "dev", "eth0")
     path = tmp_path / "guard"
@@ -552,10 +528,9 @@ def test_the_other_addresses_survive_the_end_of_a_lease(
     assert "192.0.2.1/24" in left.addresses()
 
 
-def test_a_guard_that_refuses_fails_the_start_with_its_reason(
+def test_guard_refusal_fails_start_with_its_reason(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """Without a lease there is no address, whatever the agent could do itself."""
     left, _ = machines
     path = tmp_path / "guard"
     resource = vip(left, tmp_path, extra={"CLUSTERD_GUARD": str(path)})
@@ -568,10 +543,9 @@ def test_a_guard_that_refuses_fails_the_start_with_its_reason(
     assert f"{IPV4}/24" not in left.addresses()
 
 
-def test_a_missing_guard_fails_the_start_but_not_the_stop_of_nothing(
+def test_missing_guard_fails_start_but_not_stop_of_an_absent_address(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
-    """A stop that fails means fencing: not for an address that is gone."""
     left, _ = machines
     path = tmp_path / "nobody"
     resource = vip(left, tmp_path, extra={"CLUSTERD_GUARD": str(path)})

@@ -1,4 +1,4 @@
-"""Our netlink requests against a real kernel, read back by its own tools."""
+"""Netlink requests against a real kernel, verified with `ip` and `nft`."""
 
 import json
 import os
@@ -26,7 +26,7 @@ VIP6 = Address(ip="fd77::9", prefix=64, nic=NIC)
 
 @pytest.fixture
 def hosts() -> Iterator[TwoHosts]:
-    """Live in the server's namespace for one test."""
+    """Enter the server's namespace for one test."""
     with TwoHosts() as hosts, inside(hosts.server):
         yield hosts
 
@@ -46,10 +46,9 @@ def _shown(what: str) -> str:
 
 
 @pytest.mark.parametrize("address", [VIP, VIP6])
-def test_an_address_carries_its_lifetime_and_our_mark(
+def test_address_has_its_lifetime_and_mark_and_can_be_renewed(
     addresses: AddressManager, address: Address
 ) -> None:
-    """`all` reads back what `put` said, and a second `put` winds it up."""
     addresses.put(address, valid=5)
     addresses.put(address, valid=50)
 
@@ -60,8 +59,7 @@ def test_an_address_carries_its_lifetime_and_our_mark(
     assert found[0].mark == MARK
 
 
-def test_deleting_twice_says_what_was_there(addresses: AddressManager) -> None:
-    """Also when the interface itself is unknown."""
+def test_delete_returns_whether_the_address_existed(addresses: AddressManager) -> None:
     addresses.put(VIP, valid=50)
 
     assert addresses.delete(VIP)
@@ -69,14 +67,12 @@ def test_deleting_twice_says_what_was_there(addresses: AddressManager) -> None:
     assert not addresses.delete(Address(ip=VIP.ip, prefix=24, nic="none0"))
 
 
-def test_the_kernel_explains_what_it_refuses(addresses: AddressManager) -> None:
-    """Its own sentence is in the error."""
+def test_error_includes_the_kernels_explanation(addresses: AddressManager) -> None:
     with pytest.raises(NetlinkError, match="Invalid prefix length"):
         addresses.put(Address(ip=VIP.ip, prefix=77, nic=NIC), valid=5)
 
 
-def test_a_removal_is_noticed_with_who_asked_for_it(addresses, tmp_path):
-    """Our own port for our own, another one for others."""
+def test_removal_event_identifies_the_requester(addresses, tmp_path):
     events = HostNetwork(tmp_path / "guard.sock")
     addresses.put(VIP, valid=50)
     addresses.put(VIP6, valid=50)
@@ -93,8 +89,7 @@ def test_a_removal_is_noticed_with_who_asked_for_it(addresses, tmp_path):
 
 
 @pytest.mark.usefixtures("hosts")
-def test_elements_are_admitted_with_their_timeout_and_withdrawn() -> None:
-    """IPv4 in the tables ip and arp, IPv6 in ip6."""
+def test_filter_elements_are_added_with_a_timeout_and_removed() -> None:
     lease_filter = LeaseFilter()
     lease_filter.install([], 0.0)
 
@@ -115,8 +110,7 @@ def test_elements_are_admitted_with_their_timeout_and_withdrawn() -> None:
 
 
 @pytest.mark.usefixtures("hosts")
-def test_a_probe_leaves_no_trace() -> None:
-    """It is made to be asked before anything is decided."""
+def test_filter_probe_leaves_no_table() -> None:
     lease_filter = LeaseFilter()
 
     lease_filter.probe()
@@ -127,8 +121,7 @@ def test_a_probe_leaves_no_trace() -> None:
 
 
 @pytest.mark.usefixtures("hosts")
-def test_admitting_without_tables_is_told() -> None:
-    """Somebody flushed them; the caller installs them again."""
+def test_admit_reports_missing_tables() -> None:
     lease_filter = LeaseFilter()
 
     admitted = lease_filter.admit([VIP.ip], 3.0)
@@ -139,8 +132,7 @@ def test_admitting_without_tables_is_told() -> None:
 
 
 @pytest.mark.usefixtures("hosts")
-def test_an_expired_element_can_be_renewed() -> None:
-    """It is gone by itself, so it cannot be deleted: adding must do."""
+def test_expired_element_can_be_renewed() -> None:
     lease_filter = LeaseFilter()
     lease_filter.install([VIP.ip], 0.02)
     time.sleep(0.1)  # The kernel's clock: nothing to wait on.

@@ -7,8 +7,7 @@ from clusterd.netlink.route import RouteSocket, parse_ip
 pytestmark = pytest.mark.process
 
 
-def test_the_kernel_answers_what_every_machine_has() -> None:
-    """The loopback and its address."""
+def test_loopback_interface_and_address_are_found() -> None:
     kernel = RouteSocket()
 
     (here,) = kernel.find(parse_ip("127.0.0.1"))

@@ -1,4 +1,4 @@
-"""What may hang for ever is left behind, and nothing that it started goes on."""
+"""`attempt` and `answer`: work in a child process with a timeout."""
 
 import os
 from pathlib import Path
@@ -13,12 +13,11 @@ pytestmark = pytest.mark.process
 
 
 def become(*words: str) -> None:
-    """Put a program in the place of this process."""
+    """Replace this process with a program."""
     os.execvp(words[0], words)  # noqa: S606  # No shell but the one that is named.
 
 
-def test_who_works_for_it_ends_with_it(tmp_path: Path) -> None:
-    """A `fsck` that goes on after a failed start would meet another node's."""
+def test_timeout_kills_the_childs_descendants(tmp_path: Path) -> None:
     file = tmp_path / "pid"
     os.mkfifo(file)
     reader = os.open(file, os.O_RDWR)
@@ -30,12 +29,11 @@ def test_who_works_for_it_ends_with_it(tmp_path: Path) -> None:
     if worker is not None:  # SIGKILL was sent and takes a moment.
         wait_for_exit([worker], 30)
 
-    assert complaint == "not done within 2 s"
+    assert complaint == "timed out after 2 s"
     assert worker is None or not worker.is_alive
 
 
-def test_a_complaint_is_what_was_said() -> None:
-    """Of a program, or of an error; a good exit status is none."""
+def test_error_message_is_the_output_or_the_exception() -> None:
 
     def speak() -> None:
         become("sh", "-c", "echo no  disk >&2; exit 3")
@@ -48,6 +46,5 @@ def test_a_complaint_is_what_was_said() -> None:
     assert "no such thing" in attempt(stumble, 60)
 
 
-def test_a_long_answer_is_cut() -> None:
-    """Nobody reads before the child has ended, so a full pipe would be a hang."""
+def test_long_result_is_truncated_instead_of_blocking() -> None:
     assert answer(lambda: "x" * 100_000, 60) == "x" * 65536

@@ -1,4 +1,4 @@
-"""What a monitor may import: each module here is paid for every few seconds."""
+"""A monitor imports no module that is slow to load."""
 
 import os
 import subprocess
@@ -24,7 +24,7 @@ HEAVY = {
         *("Galera", "RabbitMQ"),
     ],
 )
-def test_a_monitor_imports_nothing_heavy(name: str, tmp_path: Path) -> None:
+def test_monitor_imports_nothing_heavy(name: str, tmp_path: Path) -> None:
     """Measured: `enum` 3 ms, `socket` 7, `pathlib` 9, `typing` 5, `dataclasses` 14."""
     environment = {
         "PATH": os.environ["PATH"],

@@ -1,4 +1,4 @@
-"""A process is recognised by pid, start and boot; a number alone proves nothing."""
+"""Identification of processes by pid, start time and boot ID."""
 
 import os
 import shutil
@@ -43,10 +43,9 @@ def sleeper(tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
     child.wait()
 
 
-def test_who_was_written_down_is_recognised(
+def test_recorded_process_is_recognised(
     call: Call, sleeper: subprocess.Popen[bytes], tmp_path: Path
 ) -> None:
-    """And the plain pid lies there for everybody."""
     process = identify(sleeper.pid)
     assert process is not None
 
@@ -58,10 +57,9 @@ def test_who_was_written_down_is_recognised(
     assert (tmp_path / "x.pid").read_text() == f"{sleeper.pid}\n"
 
 
-def test_a_dead_process_is_dead_even_as_a_zombie(
+def test_zombie_is_not_alive(
     sleeper: subprocess.Popen[bytes],
 ) -> None:
-    """It waits for its parent, and that is not us."""
     process = identify(sleeper.pid)
     assert process is not None
 
@@ -72,10 +70,9 @@ def test_a_dead_process_is_dead_even_as_a_zombie(
 
 
 @pytest.mark.parametrize(("ticks", "boot"), [(1, ""), (0, "another")])
-def test_the_same_pid_with_another_start_or_boot_is_a_stranger(
+def test_same_pid_with_another_start_time_or_boot_is_another_process(
     ticks: int, boot: str
 ) -> None:
-    """The kernel hands out numbers again."""
     mine = started_at(os.getpid())
     assert mine is not None
 
@@ -85,25 +82,22 @@ def test_the_same_pid_with_another_start_or_boot_is_a_stranger(
 
 
 @pytest.mark.parametrize("text", ["", "12", "a b c", "1 2 3 4 5", "-1 2 x"])
-def test_a_damaged_record_is_no_record(text: str, call: Call, tmp_path: Path) -> None:
-    """A full disk may leave half a line."""
+def test_damaged_record_is_ignored(text: str, call: Call, tmp_path: Path) -> None:
     (tmp_path / "x.process").write_text(text)
 
     assert recall(call) is None
 
 
-def test_forgetting_twice_is_fine(call: Call) -> None:
-    """A stop may run twice."""
+def test_forget_is_idempotent(call: Call) -> None:
     forget(call)
     forget(call)
 
     assert recall(call) is None
 
 
-def test_without_its_leader_a_session_is_ours_only_with_our_mark(
+def test_leaderless_session_includes_only_marked_processes(
     call: Call, sleeper: subprocess.Popen[bytes], tmp_path: Path
 ) -> None:
-    """The leader's number may have become somebody else's."""
     gone = Process(sleeper.pid, 1, boot_id())
     other = Call("stop", {"HA_RSCTMP": str(tmp_path), "OCF_RESOURCE_INSTANCE": "y"})
 
@@ -111,8 +105,7 @@ def test_without_its_leader_a_session_is_ours_only_with_our_mark(
     assert relatives(other, gone) == []
 
 
-def test_in_the_session_of_others_only_what_has_our_mark_is_ours(call: Call) -> None:
-    """A supervisor may have started it, beside much else that a stop must not end."""
+def test_foreign_session_includes_only_marked_processes(call: Call) -> None:
     with subprocess.Popen(
         ["sh", "-c", "sleep 60 & CLUSTERD_RESOURCE=x sleep 60 & echo $!; sleep 60"],
         start_new_session=True,

@@ -1,4 +1,4 @@
-"""Echo requests to this machine itself."""
+"""ICMP echo on the loopback interface."""
 
 import asyncio
 import os
@@ -14,6 +14,5 @@ pytestmark = [
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
-def test_full_packets_reach_ourselves(host: str) -> None:
-    """The loopback interface carries packets of 64 KiB."""
+def test_loopback_replies_to_echo_requests(host: str) -> None:
     assert asyncio.run(find_dropped_packet_size(host, 5.0)) is None

@@ -1,4 +1,4 @@
-"""Warm start: an agent on our kit must not be able to tell it from an exec."""
+"""Warm start: a forked agent behaves like one in a new interpreter."""
 
 import os
 import shutil
@@ -14,13 +14,13 @@ from tests.process.runner_harness import RunnerProcess, run_request, running_run
 
 pytestmark = pytest.mark.process
 
-KIT = "#!/usr/bin/env python3\n# clusterd.ocf\n"
+SDK = "#!/usr/bin/env python3\n# clusterd.ocf\n"
 EXEC = f"#!{sys.executable} -E\n"  # An option in the first line: never warm.
 
 
 @pytest.fixture
 def runner(tmp_path: Path) -> Iterator[RunnerProcess]:
-    """Start a runner that has the kit imported."""
+    """Start a runner that has the SDK preloaded."""
     with running_runner(tmp_path) as started:
         yield started
 
@@ -29,7 +29,7 @@ def both(runner: RunnerProcess, text: str) -> tuple[Exited, Exited]:
     """Run the same program warm and by exec."""
     daemon = runner.connect()
     ends = []
-    for name, first in (("warm", KIT), ("cold", EXEC)):
+    for name, first in (("warm", SDK), ("cold", EXEC)):
         folder = runner.directory / name
         folder.mkdir()
         agent = folder / "Agent"
@@ -60,8 +60,9 @@ def both(runner: RunnerProcess, text: str) -> tuple[Exited, Exited]:
         pytest.param("print('a'); import sys; sys.stderr.write('b')", id="output"),
     ],
 )
-def test_it_ends_as_an_interpreter_does(runner: RunnerProcess, text: str) -> None:
-    """Exit code, signal and output are the same."""
+def test_exit_status_and_output_match_a_new_interpreter(
+    runner: RunnerProcess, text: str
+) -> None:
     warm, cold = both(runner, text)
 
     assert (warm.status, warm.signal) == (cold.status, cold.signal)
@@ -92,10 +93,9 @@ def test_it_ends_as_an_interpreter_does(runner: RunnerProcess, text: str) -> Non
         "open('/proc/self/comm').read()",
     ],
 )
-def test_it_sees_what_an_interpreter_shows(
+def test_process_state_matches_a_new_interpreter(
     runner: RunnerProcess, question: str
 ) -> None:
-    """Arguments, environment, files, signals, streams."""
     text = f"import gc, os, signal, sys, threading\nprint(repr(({question})))\n"
 
     warm, cold = both(runner, text)
@@ -104,8 +104,7 @@ def test_it_sees_what_an_interpreter_shows(
     assert warm.stderr == cold.stderr == ""
 
 
-def test_a_traceback_shows_the_agent_alone(runner: RunnerProcess) -> None:
-    """Frames of the runner would point its author to the wrong place."""
+def test_traceback_has_no_frames_of_the_runner(runner: RunnerProcess) -> None:
     text = "def fail():\n    return 1 / 0\n\nfail()\n"
 
     warm, cold = both(runner, text)
@@ -117,9 +116,8 @@ def test_a_traceback_shows_the_agent_alone(runner: RunnerProcess) -> None:
     assert "clusterd/runner" not in warm.stderr
 
 
-def test_random_numbers_differ_between_agents(runner: RunnerProcess) -> None:
-    """Forks of one process must not share the state of its dice."""
-    text = KIT + "import random\nprint(random.random())\n"
+def test_random_numbers_differ_between_forks(runner: RunnerProcess) -> None:
+    text = SDK + "import random\nprint(random.random())\n"
     agent = runner.agent("A", text)
     daemon = runner.connect()
 
@@ -130,9 +128,8 @@ def test_random_numbers_differ_between_agents(runner: RunnerProcess) -> None:
     assert len(seen) == 3
 
 
-def test_what_one_agent_changes_the_next_does_not_see(runner: RunnerProcess) -> None:
-    """Each is a fork of its own."""
-    text = KIT + "import clusterd.ocf as kit\nprint(vars(kit).pop('mark', 0))\n"
+def test_changes_by_one_agent_are_invisible_to_the_next(runner: RunnerProcess) -> None:
+    text = SDK + "import clusterd.ocf as kit\nprint(vars(kit).pop('mark', 0))\n"
     agent = runner.agent("A", text + "kit.mark = 1\n")
     daemon = runner.connect()
 
@@ -143,11 +140,10 @@ def test_what_one_agent_changes_the_next_does_not_see(runner: RunnerProcess) -> 
     assert seen == ["0\n", "0\n"]
 
 
-def test_warm_is_warm(runner: RunnerProcess) -> None:
-    """The kit is there before the agent asks for it, and only then."""
+def test_sdk_is_preloaded_only_for_agents_that_use_it(runner: RunnerProcess) -> None:
     # In two parts: a program that names the kit as a whole counts as ours.
     question = "import sys\nprint('clusterd' '.ocf.program' in sys.modules)\n"
-    ours = runner.agent("A", KIT + question)
+    ours = runner.agent("A", SDK + question)
     foreign = runner.agent("B", f"#!{sys.executable}\n{question}")
     daemon = runner.connect()
 
@@ -155,8 +151,7 @@ def test_warm_is_warm(runner: RunnerProcess) -> None:
     assert daemon.run(run_request(foreign, run="2")).stdout == "False\n"
 
 
-def test_without_the_kit_agents_are_executed(tmp_path: Path) -> None:
-    """A runner that could not import it runs them with its own interpreter."""
+def test_agents_are_executed_if_the_preload_fails(tmp_path: Path) -> None:
     with running_runner(tmp_path, "--warm", "no.such.kit") as runner:
         question = "import sys\nprint('clusterd.runner.warm' in sys.modules)\n"
         agent = runner.agent("A", f"#!/usr/bin/env python3\n# no.such.kit\n{question}")
@@ -166,18 +161,16 @@ def test_without_the_kit_agents_are_executed(tmp_path: Path) -> None:
     assert (exited.status, exited.stdout) == (0, "False\n")
 
 
-def test_an_agent_that_may_not_be_executed_is_refused(runner: RunnerProcess) -> None:
-    """As exec would."""
-    agent = runner.agent("A", KIT, mode=0o644)
+def test_non_executable_agent_is_rejected(runner: RunnerProcess) -> None:
+    agent = runner.agent("A", SDK, mode=0o644)
 
     exited = runner.connect().run(run_request(agent))
 
     assert exited.errno == 13
 
 
-def test_a_hanging_warm_agent_is_killed(runner: RunnerProcess) -> None:
-    """It has a process group of its own like any other."""
-    agent = runner.agent("A", KIT + "import time\nwhile True: time.sleep(9)\n")
+def test_hanging_agent_is_killed_at_the_timeout(runner: RunnerProcess) -> None:
+    agent = runner.agent("A", SDK + "import time\nwhile True: time.sleep(9)\n")
 
     exited = runner.connect().run(run_request(agent, timeout=0.2))
 
@@ -190,7 +183,7 @@ def test_agent_internals_and_h11_are_preloaded_but_not_pytest(
     wanted = {"clusterd.builtin_agents.vip.neighbours", "clusterd.netlink.route", "h11"}
     text = f"import sys\nprint({wanted} - set(sys.modules), 'pytest' in sys.modules)\n"
 
-    exited = runner.connect().run(order(runner.agent("A", KIT + text)))
+    exited = runner.connect().run(run_request(runner.agent("A", SDK + text)))
 
     assert exited.stdout == "set() False\n"
 
@@ -203,12 +196,12 @@ def test_agents_are_executed_once_a_preloaded_file_changes(
 ) -> None:
     package = tmp_path / "tree/clusterd"
     shutil.copytree(Path(clusterd.__file__).parent, package)
-    with a_runner(tmp_path, prefix=("env", "-C", str(package.parent))) as runner:
+    with running_runner(tmp_path, prefix=("env", "-C", str(package.parent))) as runner:
         text = "import sys\nprint('clusterd.runner' in sys.modules)\n"
-        agent, daemon = runner.agent("A", KIT + text), runner.connect()
+        agent, daemon = runner.agent("A", SDK + text), runner.connect()
 
-        before = daemon.run(order(agent, run="1"))
+        before = daemon.run(run_request(agent, run="1"))
         os.utime(package / changed, (1, 1))
-        after = daemon.run(order(agent, run="2"))
+        after = daemon.run(run_request(agent, run="2"))
 
     assert (before.stdout, after.stdout) == ("True\n", "False\n")

@@ -1,5 +1,7 @@
 """Conformance tests for any OCF agent, run with the `clusterd.ocf.testing` plugin.
 
+The test names are stable, because agent authors select tests by them.
+
 Source: OCF resource agent API 1.1, and the ways in which clusters call agents.
 """
 
@@ -27,8 +29,8 @@ def expect(answer: Answer, *codes: int) -> None:
     assert answer.code in codes, said(answer)
 
 
-def test_metadata_needs_no_parameters(subject: Subject) -> None:
-    """Tools request the metadata before a resource exists."""
+def test_its_description_needs_no_parameters(subject: Subject) -> None:
+    """`meta-data` works without parameters, before a resource exists."""
     root = subject.metadata()
 
     assert root.tag == "resource-agent"
@@ -36,28 +38,26 @@ def test_metadata_needs_no_parameters(subject: Subject) -> None:
 
 
 @pytest.mark.parametrize("action", ["start", "stop", "monitor", "meta-data"])
-def test_metadata_lists_required_action_with_timeout(
-    subject: Subject, action: str
-) -> None:
-    """Clusters take their default timeouts from the metadata."""
+def test_it_lists_what_every_agent_has(subject: Subject, action: str) -> None:
+    """The metadata lists each required action, with a default timeout."""
     found = subject.metadata().findall(f".//action[@name='{action}']")
 
     assert found
     assert all(each.get("timeout") for each in found)
 
 
-def test_unknown_action_is_unimplemented(subject: Subject) -> None:
-    """Clusters try optional actions; exit code 3 means unsupported."""
+def test_an_action_nobody_knows_is_unimplemented(subject: Subject) -> None:
+    """An unknown action exits with 3; clusters try optional actions."""
     expect(subject.run("no-such-action"), 3)
 
 
-def test_validate_all_accepts_the_given_parameters(subject: Subject) -> None:
-    """Exit code 3 is allowed because the action is optional."""
+def test_its_parameters_are_valid(subject: Subject) -> None:
+    """`validate-all` accepts the given parameters, or is unimplemented (3)."""
     expect(subject.run("validate-all"), 0, 3)
 
 
-def test_start_and_stop_are_idempotent(subject: Subject) -> None:
-    """Repeating a start or a stop succeeds, and monitor reports each state."""
+def test_a_life(subject: Subject) -> None:
+    """Start and stop are idempotent, and monitor reports each state."""
     expect(subject.run("monitor"), 7)
     expect(subject.run("start"), 0)
     expect(subject.run("monitor"), *ACTIVE)
@@ -70,8 +70,8 @@ def test_start_and_stop_are_idempotent(subject: Subject) -> None:
     expect(subject.run("stop"), 0)
 
 
-def test_promote_and_demote_are_idempotent(subject: Subject) -> None:
-    """A promotable resource starts unpromoted and sets a promotion score."""
+def test_a_life_in_two_roles(subject: Subject) -> None:
+    """Start sets a promotion score; promote and demote are idempotent."""
     if subject.metadata().find(".//action[@name='promote']") is None:
         pytest.skip("the agent is not promotable")
     expect(subject.run("start"), 0)
@@ -85,20 +85,20 @@ def test_promote_and_demote_are_idempotent(subject: Subject) -> None:
     expect(subject.run("monitor", interval=RECURRING), 0, 190)
 
 
-def test_stop_succeeds_without_a_start(subject: Subject) -> None:
-    """Recovery begins with a stop; if that fails, the node may be fenced."""
+def test_what_never_ran_can_be_stopped(subject: Subject) -> None:
+    """Stop succeeds without a start; a failed stop may get the node fenced."""
     expect(subject.run("stop"), 0)
 
 
-def test_service_does_not_inherit_the_agents_pipes(subject: Subject) -> None:
-    """A daemon that writes to them later is killed by SIGPIPE."""
+def test_what_it_starts_keeps_none_of_its_pipes(subject: Subject) -> None:
+    """The service does not inherit the agent's pipes, which risks SIGPIPE."""
     started = subject.run("start")
 
     expect(started, 0)
     assert started.let_go, "something still holds the agent's stdout or stderr"
 
 
-def test_killed_service_is_detected_and_recovered(subject: Subject) -> None:
+def test_what_was_killed_is_found_dead_and_comes_back(subject: Subject) -> None:
     """Monitor detects a crash, and a stop and a start recover from it."""
     expect(subject.run("start"), 0)
     victims = subject.kill()
@@ -112,8 +112,8 @@ def test_killed_service_is_detected_and_recovered(subject: Subject) -> None:
     expect(subject.run("monitor"), *ACTIVE)
 
 
-def test_stop_cleans_up_after_an_interrupted_start(subject: Subject) -> None:
-    """At the timeout the agent is killed without warning, at any point."""
+def test_a_start_that_was_killed_can_be_stopped(subject: Subject) -> None:
+    """Stop cleans up after a start that was killed at its timeout."""
     subject.run("start", timeout=SHORT)
 
     expect(subject.run("stop"), 0)
@@ -121,8 +121,8 @@ def test_stop_cleans_up_after_an_interrupted_start(subject: Subject) -> None:
     assert not subject.processes(), "the stop left processes"
 
 
-def test_stop_leaves_no_process(subject: Subject) -> None:
-    """A leftover process, also of a second start, would block the next one."""
+def test_a_stop_leaves_nothing(subject: Subject) -> None:
+    """Stop leaves no process behind, even after a repeated start."""
     expect(subject.run("start"), 0)
     expect(subject.run("start"), 0)
     expect(subject.run("stop"), 0)
@@ -130,8 +130,8 @@ def test_stop_leaves_no_process(subject: Subject) -> None:
     assert not subject.processes()
 
 
-def test_start_rejects_a_missing_required_parameter(subject: Subject) -> None:
-    """The agent must not guess a value."""
+def test_what_it_requires_it_misses(subject: Subject) -> None:
+    """Start rejects a missing required parameter."""
     required = [
         each.get("name", "")
         for each in subject.metadata().findall(".//parameter[@required='1']")
@@ -142,8 +142,8 @@ def test_start_rejects_a_missing_required_parameter(subject: Subject) -> None:
         expect(subject.run("start", changed={name: None}), *REFUSALS)
 
 
-def test_malformed_integer_is_rejected(subject: Subject) -> None:
-    """A typo in a number must not become another number."""
+def test_what_is_no_number_is_refused(subject: Subject) -> None:
+    """`validate-all` rejects a malformed integer."""
     numbers = [
         parameter.get("name", "")
         for parameter in subject.metadata().findall(".//parameter")
@@ -158,7 +158,7 @@ def test_malformed_integer_is_rejected(subject: Subject) -> None:
 @pytest.mark.parametrize(
     "value", ["it's", 'a "b"', "a\nb", "größer", "$(id)", "x" * 65536]
 )
-def test_stop_tolerates_unusual_parameter_values(subject: Subject, value: str) -> None:
+def test_strange_values_break_nothing(subject: Subject, value: str) -> None:
     """Quotes, line breaks and very long values must not crash the agent."""
     text = [
         parameter.get("name", "")

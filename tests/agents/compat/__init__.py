@@ -1,1 +1,1 @@
-"""Foreign agents, played by foreign cases, through our executor."""
+"""Run third-party agents through our executor, driven by external test cases."""

@@ -1,4 +1,4 @@
-"""Gives the player of a folder of cases our executor."""
+"""Connect our executor to the driver of an external directory of test cases."""
 
 import shlex
 import shutil

@@ -1,4 +1,4 @@
-"""Foreign agents through our executor: `pytest tests/agents/compat --compat DIR`.
+"""Third-party agents under our executor: `pytest tests/agents/compat --compat DIR`.
 
 All cases take many minutes; `--compat-case NAME` chooses.
 

@@ -1,4 +1,4 @@
-"""Terms of Erlang, as the protocol of its nodes has them."""
+"""Encoding and decoding of Erlang's external term format."""
 
 import pytest
 
@@ -24,23 +24,20 @@ from clusterd.builtin_agents.rabbitmq.erlang_terms import Opaque, decode, encode
         ("74000000017701616101", {"a": 1}),
     ],
 )
-def test_a_term_becomes_a_value(data: str, term: object) -> None:
-    """And what follows it is left."""
+def test_term_is_decoded_up_to_its_end(data: str, term: object) -> None:
     assert decode(bytes.fromhex(data) + b"more") == (term, len(data) // 2)
 
 
 @pytest.mark.parametrize(
     "term", ["ok", "", "rabbit@n1", 7, -1, (), [], ("a", ["b", ("c", 1)])]
 )
-def test_what_is_written_is_read_again(term: object) -> None:
-    """Texts are atoms."""
+def test_encoding_round_trips(term: object) -> None:
     data = encode(term)
 
     assert decode(data) == (term, len(data))
 
 
-def test_pids_and_references_are_passed_back_as_they_are() -> None:
-    """They mean something only to their node."""
+def test_pids_and_references_are_passed_through() -> None:
     node = encode("rabbit@n1")
     pid = Opaque(b"X" + node + bytes(12))
     reference = Opaque(b"Z\0\2" + node + bytes(12))
@@ -49,9 +46,8 @@ def test_pids_and_references_are_passed_back_as_they_are() -> None:
     assert decode(data) == ((pid, reference, "end"), len(data))
 
 
-def test_no_term_is_an_error() -> None:
-    """Cut off, or of a kind that no answer has."""
-    with pytest.raises(ValueError, match="cut off"):
+def test_truncated_or_unsupported_term_is_an_error() -> None:
+    with pytest.raises(ValueError, match="truncated"):
         decode(b"")
     with pytest.raises(ValueError, match="kind 1"):
         decode(b"\1")

@@ -1,4 +1,4 @@
-"""Who may begin a Galera cluster. Nobody, if data could be lost by it."""
+"""The Galera bootstrap election never chooses a node that could lose data."""
 
 from pathlib import Path
 
@@ -48,40 +48,40 @@ def state(uuid: str, seqno: str, flag: str) -> str:
         ({"n1": EMPTY, "n2": EMPTY, "n3": EMPTY}, "n1"),
     ],
 )
-def test_the_newest_data_begins(reports: dict[str, str], node: str) -> None:
-    """Once all have said how new theirs is."""
+def test_newest_data_wins(reports: dict[str, str], node: str) -> None:
     assert choose_bootstrap_node(MEMBERS, reports).node == node
 
 
 @pytest.mark.parametrize(
     ("reports", "why"),
     [
-        ({"n1": f"{OURS}:7", "n2": f"{OURS}:9"}, "waits for n3"),
-        ({"n1": f"{OURS}:7", "n2": f"{OURS}:9", "n3": SERVING}, "waits for n3"),
-        ({"n1": EMPTY, "n2": EMPTY}, "waits for n3"),
-        ({"n1": f"{OURS}:7", "n2": BOOTSTRAPPING, "n3": f"{OURS}:9"}, "n2 begins"),
+        ({"n1": f"{OURS}:7", "n2": f"{OURS}:9"}, "waiting for n3"),
+        ({"n1": f"{OURS}:7", "n2": f"{OURS}:9", "n3": SERVING}, "waiting for n3"),
+        ({"n1": EMPTY, "n2": EMPTY}, "waiting for n3"),
+        (
+            {"n1": f"{OURS}:7", "n2": BOOTSTRAPPING, "n3": f"{OURS}:9"},
+            "n2 is bootstrapping",
+        ),
         (
             {"n1": f"{OURS}:7", "n2": NON_PRIMARY, "n3": f"{OURS}:9"},
-            "without a majority",
+            "outside a primary component",
         ),
         ({"n1": f"{OURS}:7", "n2": f"{THEIRS}:9", "n3": EMPTY}, "different origin"),
         ({"n1": STANDALONE, "n2": f"{OURS}:9", "n3": EMPTY}, "different origin"),
         ({"n1": STANDALONE, "n2": STANDALONE, "n3": EMPTY}, "different origin"),
     ],
 )
-def test_when_in_doubt_nobody_begins(reports: dict[str, str], why: str) -> None:
-    """And the reason says what is missing."""
+def test_no_node_is_chosen_when_in_doubt(reports: dict[str, str], why: str) -> None:
     verdict = choose_bootstrap_node(MEMBERS, reports)
 
     assert verdict.node == ""
     assert why in verdict.why
 
 
-def test_what_a_decision_of_the_user_would_cost_is_told() -> None:
-    """Who would begin without the missing one, and with which data."""
+def test_reason_explains_the_effect_of_removing_a_missing_member() -> None:
     verdict = choose_bootstrap_node(MEMBERS, {"n1": f"{OURS}:7", "n2": f"{OURS}:9"})
-    assert "take it off parameter `members`: then n2 begins" in verdict.why
-    assert "at 9" in verdict.why
+    assert "remove it from parameter `members`: then n2 bootstraps" in verdict.why
+    assert "at seqno 9" in verdict.why
 
     verdict = choose_bootstrap_node(
         MEMBERS, {"n1": f"{OURS}:7", "n2": f"{THEIRS}:9", "n3": STANDALONE}
@@ -90,8 +90,7 @@ def test_what_a_decision_of_the_user_would_cost_is_told() -> None:
         assert each in verdict.why
 
 
-def test_who_left_last_need_not_wait_for_all() -> None:
-    """But for a majority, and none of it may be ahead."""
+def test_last_member_to_leave_needs_only_a_majority() -> None:
     last = f"{OURS}:9:last"
 
     assert choose_bootstrap_node(MEMBERS, {"n2": last, "n3": f"{OURS}:7"}).node == "n2"
@@ -99,8 +98,7 @@ def test_who_left_last_need_not_wait_for_all() -> None:
     assert choose_bootstrap_node(MEMBERS, {"n2": last, "n3": f"{OURS}:10"}).node == ""
 
 
-def test_a_member_taken_off_the_list_is_not_waited_for() -> None:
-    """Nor does its word count."""
+def test_removed_member_is_ignored() -> None:
     reports = {"n1": f"{OURS}:7", "n2": f"{OURS}:9", "n3": f"{OURS}:10"}
 
     assert choose_bootstrap_node(("n1", "n2"), reports).node == "n2"
@@ -119,23 +117,20 @@ def test_a_member_taken_off_the_list_is_not_waited_for() -> None:
         ("seqno", None),
     ],
 )
-def test_only_a_server_that_ended_well_has_a_saved_position(
+def test_only_a_clean_shutdown_leaves_a_saved_position(
     text: str, position: str | None
 ) -> None:
-    """A fresh node may claim that it is safe to begin with: with nothing."""
     found = parse_state(text)
 
     assert (found and str(found)) == position
 
 
-def test_a_position_survives_being_told() -> None:
-    """What one node writes, another reads."""
+def test_position_round_trips_through_text() -> None:
     for text in (f"{OURS}:7", f"{OURS}:0:last", f"{OURS}:7:torn"):
         assert str(parse_position(text)) == text
 
 
-def test_a_recovered_position_is_found_in_the_log() -> None:
-    """A GTID may follow; data that never replicated has none."""
+def test_recovered_position_is_found_in_the_log() -> None:
     line = "2026-12-17 [Note] WSREP: Recovered position: "
 
     assert str(parse_recovery(f"x\n{line}{OURS}:12,0-1-5\ny\n")) == f"{OURS}:12"
@@ -144,32 +139,28 @@ def test_a_recovered_position_is_found_in_the_log() -> None:
         parse_recovery("[ERROR] InnoDB: corrupt")
 
 
-def test_data_with_undecided_transactions_is_known_as_such() -> None:
-    """They were taken back, so that only the position is certain."""
+def test_prepared_transactions_mark_the_position_as_torn() -> None:
     error = "[ERROR] Found 1 prepared transactions! It means that server was not shut"
     line = f"[Note] WSREP: Recovered position: {OURS}:12\n"
 
     assert str(parse_recovery(f"{error}\n{line}")) == f"{OURS}:12:torn"
 
 
-def test_the_chosen_one_is_allowed_to_begin() -> None:
-    """Only the flag changes."""
+def test_marking_safe_to_bootstrap_changes_only_that_flag() -> None:
     assert mark_safe_to_bootstrap(state(OURS, "7", "0")) == state(OURS, "7", "1")
 
 
-def test_a_member_without_majority_does_not_serve() -> None:
-    """Though its server answers."""
+def test_non_primary_member_is_not_serving() -> None:
     good = {"wsrep_cluster_status": "Primary", "wsrep_ready": "ON"}
 
     assert describe_problem(good) == ""
-    assert "majority" in describe_problem(
+    assert "quorum lost" in describe_problem(
         good | {"wsrep_cluster_status": "non-Primary"}
     )
     assert "not ready" in describe_problem(good | {"wsrep_ready": "OFF"})
 
 
-def test_a_member_that_gets_what_it_missed_has_not_failed() -> None:
-    """As long as it is part of the cluster."""
+def test_member_that_is_catching_up_has_not_failed() -> None:
     state = {"wsrep_ready": "OFF", "wsrep_cluster_status": "Primary"}
 
     for each in ("Joining: receiving State Transfer", "Joined"):
@@ -178,8 +169,7 @@ def test_a_member_that_gets_what_it_missed_has_not_failed() -> None:
     assert not is_catching_up({"wsrep_local_state_comment": "Joined"})
 
 
-def test_a_slow_member_is_seen_by_how_long_writes_waited() -> None:
-    """Since the last look, and not at all after a new start."""
+def test_flow_control_is_measured_since_the_last_sample() -> None:
     paused = "wsrep_flow_control_paused_ns"
     share, record = measure_flow_control("", {paused: "4000000000"}, 100.0)
     assert share == 0
@@ -190,8 +180,7 @@ def test_a_slow_member_is_seen_by_how_long_writes_waited() -> None:
     assert measure_flow_control(record, {}, 110.0) == (0, "")
 
 
-def test_a_crashed_member_forgets_whom_it_saw(tmp_path: Path) -> None:
-    """With its old identity the others would keep it out until they gave it up."""
+def test_saved_view_is_removed_before_a_start(tmp_path: Path) -> None:
     (tmp_path / "grastate.dat").write_text(state(OURS, "7", "0"))
     (tmp_path / "gvwstate.dat").write_text("my_uuid: 1f757da2\n")
     data = DataDirectory(str(tmp_path))

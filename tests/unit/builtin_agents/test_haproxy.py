@@ -1,4 +1,4 @@
-"""What HAProxy says is read the same from all its versions."""
+"""Parsing of HAProxy's responses across its versions."""
 
 import socketserver
 import threading
@@ -39,7 +39,7 @@ bind socket (Cannot assign requested address) for [192.0.2.7:80].
 
 @contextmanager
 def answering(path: Path, answers: Mapping[str, str]) -> Iterator[str]:
-    """Answer on a unix socket, one question for each connection."""
+    """Serve a unix socket, one command per connection."""
 
     class Answer(socketserver.StreamRequestHandler):
         def handle(self) -> None:
@@ -57,12 +57,12 @@ def answering(path: Path, answers: Mapping[str, str]) -> Iterator[str]:
 
 
 def test_failed_reloads_and_old_workers_are_counted() -> None:
-    """Current workers are no old ones."""
     assert parse_workers(PROCESSES) == (2, 2)
 
 
-def test_a_master_that_tells_how_a_reload_went_is_believed(tmp_path: Path) -> None:
-    """Since 2.7; its alerts are the reason, with what to do about them."""
+def test_reload_failure_reported_by_the_master_is_raised_with_a_hint(
+    tmp_path: Path,
+) -> None:
     with (
         answering(tmp_path / "a", {"show info": "Pid: 29318\nStopping: 0\n"}) as admin,
         answering(tmp_path / "m", {"reload": REFUSED}) as master,
@@ -74,13 +74,12 @@ def test_a_master_that_tells_how_a_reload_went_is_believed(tmp_path: Path) -> No
     assert str(refusal.value) == (
         "the old worker keeps serving: Binding [b.cfg:12] for frontend more: protocol "
         "tcpv4: cannot bind socket (Cannot assign requested address) for "
-        "[192.0.2.7:80]; order the resource of that address first, or set "
+        "[192.0.2.7:80]; start the resource for that address first, or set "
         "net.ipv4.ip_nonlocal_bind=1"
     )
 
 
-def test_a_worker_that_stops_does_not_serve(tmp_path: Path) -> None:
-    """It may still answer while its connections end."""
+def test_stopping_worker_is_not_serving(tmp_path: Path) -> None:
     answers = {"show info": "Pid: 29318\nStopping: 1\n"}
     with answering(tmp_path / "a", answers) as admin:
         balancer = HAProxyClient(admin=admin, master="/nowhere", patience=30)
@@ -88,7 +87,6 @@ def test_a_worker_that_stops_does_not_serve(tmp_path: Path) -> None:
             balancer.worker_pid()
 
 
-def test_without_an_alert_the_end_of_the_output_is_the_complaint() -> None:
-    """Better than nothing."""
+def test_output_tail_is_used_when_there_is_no_alert() -> None:
     assert summarize_alerts("a" * 400) == "a" * 300
     assert summarize_alerts("") == "no reason given"

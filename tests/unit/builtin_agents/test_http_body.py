@@ -1,4 +1,4 @@
-"""What a good answer contains."""
+"""Matching of HTTP response bodies."""
 
 import pytest
 
@@ -18,8 +18,7 @@ from clusterd.builtin_agents.http_body import check_body, validate_expectation
         (b'"ok"', "json:=ok"),
     ],
 )
-def test_what_is_there_is_found(body: bytes, expected: str) -> None:
-    """As a text, by a pattern, or where a JSON pointer leads (RFC 6901)."""
+def test_text_regex_and_json_pointer_match(body: bytes, expected: str) -> None:
     validate_expectation(expected)
 
     assert check_body(body, expected) == ""
@@ -28,23 +27,21 @@ def test_what_is_there_is_found(body: bytes, expected: str) -> None:
 @pytest.mark.parametrize(
     ("body", "expected", "complaint"),
     [
-        (b"bad", "fine", "without `fine`"),
-        (b"not ok", "regex:^ok", "without `regex:^ok`"),
-        (b'{"status": "down"}', "json:/status=ok", "`/status` with `down`, not `ok`"),
-        (b'{"status": "ok"}', "json:/state=ok", "without `/state`"),
-        (b"[1]", "json:/1=1", "without `/1`"),
-        (b"[1]", "json:/x=1", "without `/x`"),
-        (b"<html>", "json:/status=ok", "with what is no JSON"),
-        (b"[" * 60000, "json:/status=ok", "with what is no JSON"),
+        (b"bad", "fine", "a body without `fine`"),
+        (b"not ok", "regex:^ok", "a body without `regex:^ok`"),
+        (b'{"status": "down"}', "json:/status=ok", "`down` at `/status`, not `ok`"),
+        (b'{"status": "ok"}', "json:/state=ok", "JSON without `/state`"),
+        (b"[1]", "json:/1=1", "JSON without `/1`"),
+        (b"[1]", "json:/x=1", "JSON without `/x`"),
+        (b"<html>", "json:/status=ok", "a body that is not JSON"),
+        (b"[" * 60000, "json:/status=ok", "a body that is not JSON"),
     ],
 )
-def test_what_is_not_there_is_named(body: bytes, expected: str, complaint: str) -> None:
-    """In words that follow "it answers"."""
+def test_mismatch_is_described(body: bytes, expected: str, complaint: str) -> None:
     assert check_body(body, expected) == complaint
 
 
 @pytest.mark.parametrize("expected", ["regex:(", "json:/status", "json:status=ok"])
-def test_what_expects_nothing_is_refused(expected: str) -> None:
-    """Before anything starts."""
-    with pytest.raises(ValueError, match=r"^must be"):
+def test_invalid_expectation_is_rejected(expected: str) -> None:
+    with pytest.raises(ValueError, match=r"^must (be|have the form) "):
         validate_expectation(expected)

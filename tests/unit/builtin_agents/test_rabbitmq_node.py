@@ -1,4 +1,4 @@
-"""What lies on the disk of a RabbitMQ node decides whether it is a member."""
+"""How a RabbitMQ node's files determine its cluster membership."""
 
 from pathlib import Path
 
@@ -20,13 +20,12 @@ def node(tmp_path: Path) -> RabbitNode:
 
 
 def run(node: RabbitNode, cluster: str) -> None:
-    """Leave what a node leaves that has run, with a queue."""
+    """Create the files of a node that has run and has a queue."""
     Path(node.directory, "queue").mkdir(parents=True)
     Path(node.directory, "cluster_nodes.config").write_text(cluster)
 
 
-def test_a_member_keeps_its_data(node: RabbitNode) -> None:
-    """Also if nobody noted that it had joined."""
+def test_member_keeps_its_data(node: RabbitNode) -> None:
     Path(f"{node.directory}.joining").touch()
     run(node, BOTH)
 
@@ -37,10 +36,9 @@ def test_a_member_keeps_its_data(node: RabbitNode) -> None:
     assert not Path(f"{node.directory}.joining").exists()
 
 
-def test_who_failed_to_join_tries_it_again_and_nothing_is_removed(
+def test_failed_join_moves_the_data_aside(
     node: RabbitNode,
 ) -> None:
-    """Only a node without data can join."""
     Path(f"{node.directory}.joining").touch()
     run(node, "{['rabbit@n2'],['rabbit@n2']}.")
     with pytest.raises(Failed, match="did not join"):
@@ -53,8 +51,7 @@ def test_who_failed_to_join_tries_it_again_and_nothing_is_removed(
     assert kept.is_dir()
 
 
-def test_who_founded_a_cluster_may_stand_alone(node: RabbitNode) -> None:
-    """It never was to join anybody."""
+def test_first_node_may_run_alone(node: RabbitNode) -> None:
     run(node, "{['rabbit@n2'],['rabbit@n2']}.")
 
     node.set_aside_unjoined()

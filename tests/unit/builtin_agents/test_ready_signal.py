@@ -1,4 +1,4 @@
-"""A program says itself that it is ready: to a socket, or in its output."""
+"""Readiness signals: sd_notify and log lines."""
 
 import socket
 from pathlib import Path
@@ -10,8 +10,7 @@ from clusterd.builtin_agents.ready_signal import (
 )
 
 
-def test_a_notification_is_awaited_and_its_status_told() -> None:
-    """As systemd(1) is told: fields may come in any datagram."""
+def test_notify_signal_waits_for_ready_and_reports_the_status() -> None:
     awaited = NotifySignal()
     name = "\0" + awaited.environment["NOTIFY_SOCKET"].removeprefix("@")
     said = [awaited.missing()]
@@ -21,14 +20,13 @@ def test_a_notification_is_awaited_and_its_status_told() -> None:
             said.append(awaited.missing())
 
     assert said == [
-        "it has not said READY=1",
-        "it has not said READY=1, but `loading 3 of 7`",
+        "the process has not sent READY=1",
+        "the process has not sent READY=1 (status: `loading 3 of 7`)",
         "",
     ]
 
 
-def test_a_line_counts_if_it_is_new(tmp_path: Path) -> None:
-    """Not what an earlier start left; a line may come in pieces."""
+def test_only_new_log_lines_count(tmp_path: Path) -> None:
     log = tmp_path / "log"
     log.write_text("up at 1\n")
     awaited = watch_ready_signal("line:^up at [0-9]+$", str(log), is_new=False)
@@ -39,4 +37,4 @@ def test_a_line_counts_if_it_is_new(tmp_path: Path) -> None:
             file.write(text)
         said.append(awaited.missing())
 
-    assert said == ["no line of its output has `^up at [0-9]+$`"] * 2 + [""]
+    assert said == ["no output line matches `^up at [0-9]+$`"] * 2 + [""]

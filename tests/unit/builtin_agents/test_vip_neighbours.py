@@ -1,4 +1,4 @@
-"""Who claims an address in an ARP packet."""
+"""Parsing of address claims in ARP packets."""
 
 import struct
 
@@ -39,6 +39,5 @@ def test_only_the_sender_address_is_a_claim(
     assert parse_arp_claim(packet, VIP) == holder
 
 
-def test_a_mac_is_shown_as_everybody_does() -> None:
-    """Users search their switches for it."""
+def test_mac_is_formatted_with_colons() -> None:
     assert format_mac(MAC) == "02:00:5e:10:00:01"

@@ -1,4 +1,4 @@
-"""Addresses and routes; what needs no kernel is tried on values."""
+"""Address parsing and route selection, without a kernel."""
 
 import ipaddress
 
@@ -25,16 +25,14 @@ def route(network: str, index: int, *, is_direct: bool = True) -> Route:
         ("::ffff:192.0.2.1", "::ffff:192.0.2.1"),
     ],
 )
-def test_an_address_has_one_canonical_form(text: str, canonical: str) -> None:
-    """Text is never compared: long forms of IPv6 would look like others."""
+def test_address_has_one_canonical_form(text: str, canonical: str) -> None:
     assert format_ip(parse_ip(text)) == canonical
 
 
 @pytest.mark.parametrize(
     "text", ["", "300.1.1.1", "1.2.3", "::1%lo", "host", "1::2::3"]
 )
-def test_what_is_no_address_is_refused(text: str) -> None:
-    """Names are not looked up: an agent must not wait for a resolver."""
+def test_invalid_address_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match="IPv4 or IPv6"):
         parse_ip(text)
 
@@ -44,10 +42,9 @@ def test_what_is_no_address_is_refused(text: str) -> None:
     network=st.ip_addresses(v=4),
     prefix=st.integers(min_value=0, max_value=32),
 )
-def test_a_route_covers_exactly_its_network(
+def test_route_covers_exactly_its_network(
     ip: ipaddress.IPv4Address, network: ipaddress.IPv4Address, prefix: int
 ) -> None:
-    """The same answer as the library's, for every address and prefix."""
     net = ipaddress.ip_network((network, prefix), strict=False)
 
     covers = route(str(net), 1).covers(ip.packed)
@@ -76,8 +73,9 @@ def test_a_route_covers_exactly_its_network(
         pytest.param([route("198.51.100.0/24", 1)], [], id="none"),
     ],
 )
-def test_the_nearest_network_decides(routes: list[Route], indexes: list[int]) -> None:
-    """More than one interface means that nobody can tell."""
+def test_best_route_is_direct_then_longest_prefix(
+    routes: list[Route], indexes: list[int]
+) -> None:
     found = best_routes(routes, parse_ip("192.0.2.10"))
 
     assert [each.index for each in found] == indexes

@@ -1,4 +1,4 @@
-"""An agent reads its parameters: all mistakes at once, and none that stops a stop."""
+"""Parameter parsing and validation in the `Agent` base class."""
 
 import pytest
 
@@ -28,15 +28,13 @@ def example(action: str = "start", **parameters: str) -> Example:
     return Example(Call(action, given))
 
 
-def test_values_have_their_types_and_defaults() -> None:
-    """What is not set, or empty, is the default."""
+def test_values_are_typed_and_have_defaults() -> None:
     agent = example(path="/srv", port="", mode="FAST")
 
     assert (agent.path, agent.port, agent.wait, agent.mode) == ("/srv", 80, 1.0, "fast")
 
 
-def test_all_mistakes_are_told_at_once() -> None:
-    """One round of correction, not five."""
+def test_all_errors_are_reported_together() -> None:
     with pytest.raises(NotConfigured) as caught:
         example(port="0", wait="long", mode="saef", prot="1")
 
@@ -48,8 +46,7 @@ def test_all_mistakes_are_told_at_once() -> None:
     assert "unknown parameter `prot` (did you mean `port`?)" in told
 
 
-def test_what_runners_add_is_not_unknown() -> None:
-    """Pacemaker passes these to every agent."""
+def test_standard_cluster_parameters_are_accepted() -> None:
     agent = example(
         path="/srv", crm_feature_set="3.19.7", CRM_meta_timeout="1", trace_ra="1"
     )
@@ -58,21 +55,18 @@ def test_what_runners_add_is_not_unknown() -> None:
 
 
 @pytest.mark.parametrize("action", ["stop", "monitor"])
-def test_a_typo_in_an_option_does_not_keep_it_from_stopping(action: str) -> None:
-    """What runs with a typo must still be stopped: the default takes its place."""
+def test_malformed_optional_parameter_does_not_prevent_stop(action: str) -> None:
     agent = example(action, path="/srv", port="many", prot="1")
 
     assert agent.port == 80
 
 
-def test_a_missing_required_parameter_stops_every_action() -> None:
-    """Nobody knows what to stop then."""
+def test_missing_required_parameter_fails_every_action() -> None:
     with pytest.raises(NotConfigured, match="`path` is required"):
         example("stop")
 
 
-def test_a_private_value_is_never_shown() -> None:
-    """The reason of a failure is seen by everybody."""
+def test_private_value_is_never_shown() -> None:
 
     class Pin(Text):
         """Four digits."""
@@ -93,8 +87,7 @@ def test_a_private_value_is_never_shown() -> None:
     assert "hunter2" not in str(caught.value)
 
 
-def test_an_operation_without_its_method_is_refused_at_definition() -> None:
-    """A promise in the metadata that nobody keeps is found by the first import."""
+def test_operation_without_a_method_is_rejected_at_class_definition() -> None:
     with pytest.raises(TypeError, match="no method `reload_agent`"):
         type(
             "Broken",

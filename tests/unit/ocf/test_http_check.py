@@ -1,4 +1,4 @@
-"""One question over HTTP: URLs, statuses, and answers of many servers."""
+"""The HTTP health check client: URLs, status lists and response parsing."""
 
 import socket
 import threading
@@ -32,8 +32,9 @@ CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
         ("http://[::1]", ("http", "::1", 80, "/")),
     ],
 )
-def test_urls_are_read(text: str, parts: tuple[str, str, int, str]) -> None:
-    """Scheme, host, port, path with query."""
+def test_url_is_split_into_its_parts(
+    text: str, parts: tuple[str, str, int, str]
+) -> None:
     url = parse_url(text)
 
     assert (url.scheme, url.host, url.port, url.path) == parts
@@ -43,21 +44,19 @@ def test_urls_are_read(text: str, parts: tuple[str, str, int, str]) -> None:
     "text",
     ["", "a", "ftp://a", "http://", "http://a:0", "http://a:99999", "http://a b"],
 )
-def test_what_is_no_url_is_refused(text: str) -> None:
-    """With a sentence that fits behind the parameter's name."""
+def test_invalid_url_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match=r"^must "):
         parse_url(text)
 
 
-def test_the_host_header_names_port_and_brackets_as_needed() -> None:
+def test_host_header_has_port_and_brackets_as_needed() -> None:
     """RFC 9110, 7.2."""
     texts = ["http://a", "http://a:81", "http://[::1]:81"]
 
     assert [parse_url(text).authority for text in texts] == ["a", "a:81", "[::1]:81"]
 
 
-def test_statuses_are_numbers_and_ranges() -> None:
-    """Ends included."""
+def test_status_list_accepts_numbers_and_inclusive_ranges() -> None:
     ranges = parse_statuses("200-299, 401")
 
     good = [s for s in (199, 200, 299, 300, 401) if any(s in each for each in ranges)]
@@ -66,8 +65,7 @@ def test_statuses_are_numbers_and_ranges() -> None:
         parse_statuses("2xx")
 
 
-def test_headers_are_lines() -> None:
-    """A value may have anything but the end of its line."""
+def test_headers_are_parsed_by_line_without_leaking_values() -> None:
     assert parse_headers("") == {}
     assert parse_headers("A: b: c\n X-Token:d ") == {"A": "b: c", "X-Token": "d"}
     with pytest.raises(ValueError, match="line 2") as refused:
@@ -98,7 +96,7 @@ def server(*pieces: bytes, pause: float = 0.0) -> Iterator[Url]:
 
 
 def get(url: Url, seconds: float = 2.0) -> Answer:
-    """Ask as an agent does."""
+    """Send a GET request as an agent does."""
     return fetch(url, method="GET", seconds=seconds, trust=Trust())
 
 
@@ -123,16 +121,13 @@ def get(url: Url, seconds: float = 2.0) -> Answer:
         pytest.param([b"HTTP/1.1 204 No Content\r\n\r\n"], b"", id="no body"),
     ],
 )
-def test_bodies_are_read_however_they_are_framed(
-    pieces: list[bytes], body: bytes
-) -> None:
+def test_body_is_read_in_every_framing(pieces: list[bytes], body: bytes) -> None:
     """RFC 9112, 6.3."""
     with server(*pieces) as url:
         assert get(url).body == body
 
 
-def test_an_endless_body_is_cut() -> None:
-    """A check reads at most 64 KiB."""
+def test_long_body_is_truncated_at_the_limit() -> None:
     with server(b"HTTP/1.1 200 OK\r\n\r\n", b"x" * 200_000) as url:
         assert len(get(url).body) == BODY_LIMIT
 
@@ -140,14 +135,12 @@ def test_an_endless_body_is_cut() -> None:
 @pytest.mark.parametrize(
     "text", [b"SSH-2.0-OpenSSH\r\n\r\n", b"", b"HTTP/1.1 huh\r\n\r\n"]
 )
-def test_what_does_not_speak_http_is_told(text: bytes) -> None:
-    """A port may belong to another service."""
+def test_non_http_response_is_an_error(text: bytes) -> None:
     with server(text) as url, pytest.raises(ValueError, match="response"):
         get(url)
 
 
-def test_a_trickle_of_bytes_does_not_prolong_the_limit() -> None:
-    """The limit is for everything, not for each read."""
+def test_slow_body_does_not_extend_the_deadline() -> None:
     drops = [b"x"] * 100  # With a limit for each read, this answer would complete.
     with (
         server(b"HTTP/1.1 200 OK\r\n\r\n", *drops, pause=0.05) as url,

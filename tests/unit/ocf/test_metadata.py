@@ -1,4 +1,4 @@
-"""Metadata as OCF 1.1 has it, from what the class declares."""
+"""Generation of OCF 1.1 metadata from an agent class."""
 
 import pytest
 from lxml import etree
@@ -29,8 +29,7 @@ class Example(Agent):
         """Do nothing."""
 
 
-def test_the_document_says_what_the_class_declares() -> None:
-    """Element by element; text is escaped."""
+def test_metadata_matches_the_class_and_is_escaped() -> None:
     root = etree.fromstring(metadata(Example).encode())
 
     assert dict(root.items()) == {"name": "Example", "version": "2.5"}
@@ -51,8 +50,7 @@ def test_the_document_says_what_the_class_declares() -> None:
     assert "default" not in first.findall("content")[0].attrib
 
 
-def test_the_actions_every_agent_has_are_listed_too() -> None:
-    """Tools take what is listed for what is there."""
+def test_meta_data_and_validate_all_are_always_listed() -> None:
     root = etree.fromstring(metadata(Example).encode())
 
     actions = [dict(action.items()) for action in root.findall("actions/action")]
@@ -68,8 +66,7 @@ def test_the_actions_every_agent_has_are_listed_too() -> None:
 @pytest.mark.parametrize(
     ("span", "text"), [(20, "20s"), (0.25, "250ms"), (1.5, "1.5s"), (0, "0s")]
 )
-def test_times_are_written_with_their_unit(span: float, text: str) -> None:
-    """Bare numbers are read as seconds by some and milliseconds by others."""
+def test_durations_are_written_with_a_unit(span: float, text: str) -> None:
     assert seconds(span) == text
 
 

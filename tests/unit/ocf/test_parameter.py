@@ -1,4 +1,4 @@
-"""Parameters: text in, typed values out, and a sentence for what is wrong."""
+"""Parsing and error messages of the parameter types."""
 
 import pytest
 
@@ -19,40 +19,32 @@ from clusterd.ocf.parameter import Choice, Flag, Integer, Seconds, Text, parse_s
         ("0", 0.0),
     ],
 )
-def test_times_are_read_in_the_units_that_clusters_use(
-    text: str, seconds: float
-) -> None:
-    """Without a unit it is seconds."""
+def test_durations_accept_the_usual_units(text: str, seconds: float) -> None:
     assert parse_seconds(text) == pytest.approx(seconds)
 
 
 @pytest.mark.parametrize("text", ["", "soon", "-1s", "inf", "nan", "3 parsecs", "ms"])
-def test_what_is_no_time_is_refused(text: str) -> None:
-    """Neither negative nor endless: both would break a limit."""
+def test_invalid_duration_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match="must be a time"):
         parse_seconds(text)
 
 
 @pytest.mark.parametrize("text", ["yes", "TRUE", "on", "1", " y "])
-def test_yes_has_many_spellings(text: str) -> None:
-    """Those that Pacemaker accepts."""
+def test_flag_accepts_all_spellings_of_true(text: str) -> None:
     assert Flag(help="x").parse(text) is True
 
 
 @pytest.mark.parametrize("text", ["no", "False", "off", "0", ""])
-def test_no_has_many_spellings_too(text: str) -> None:
-    """Empty is no."""
+def test_flag_accepts_all_spellings_of_false(text: str) -> None:
     assert Flag(help="x").parse(text) is False
 
 
-def test_what_is_neither_yes_nor_no_is_refused() -> None:
-    """Never guess a switch."""
+def test_invalid_flag_is_rejected() -> None:
     with pytest.raises(ValueError, match="yes or no"):
         Flag(help="x").parse("perhaps")
 
 
-def test_numbers_have_bounds_that_include_their_ends() -> None:
-    """And the sentence names the bound."""
+def test_integer_bounds_are_inclusive() -> None:
     port = Integer(help="x", minimum=1, maximum=65535)
 
     assert [port.parse("1"), port.parse("65535"), port.parse("")] == [1, 65535, 0]
@@ -64,8 +56,7 @@ def test_numbers_have_bounds_that_include_their_ends() -> None:
         port.parse("0x10")
 
 
-def test_a_choice_is_a_word_of_its_list_in_any_case() -> None:
-    """It reads in the spelling of the list."""
+def test_choice_ignores_case() -> None:
     choice = Choice("off", "warn", "fail", default="off", help="x")
 
     assert choice.parse(" Warn ") == "warn"
@@ -73,11 +64,9 @@ def test_a_choice_is_a_word_of_its_list_in_any_case() -> None:
         choice.parse("never")
 
 
-def test_text_loses_the_blanks_around_it() -> None:
-    """They come from copying and are never meant."""
+def test_text_is_stripped() -> None:
     assert Text(help="x").parse("  a b ") == "a b"
 
 
-def test_an_unset_time_is_zero() -> None:
-    """Without a default there is no other value."""
+def test_unset_duration_is_zero() -> None:
     assert Seconds(help="x").parse("") == 0.0

@@ -1,4 +1,4 @@
-"""From a command line to an exit code and one exit reason."""
+"""Dispatch of actions, exit codes and exit reasons."""
 
 from collections.abc import Mapping
 
@@ -89,32 +89,28 @@ def call(action: str, environment: Mapping[str, str] | None = None) -> int:
         ("PromotedDegraded", 191),
     ],
 )
-def test_each_fault_is_its_exit_code_with_a_reason_in_one_line(
+def test_each_exception_gives_its_exit_code_and_a_one_line_reason(
     fault: str, code: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """OCF 1.1; the reason ends at the line's end, so it must be one line."""
     assert call("start", {"OCF_RESKEY_fault": fault}) == code
     assert capsys.readouterr().err == "ocf-exit-reason:it is so\n"
 
 
-def test_every_fault_has_its_place_in_this_test() -> None:
-    """A new one must be tried too."""
+def test_every_exception_class_is_covered() -> None:
     assert set(FAULTS.values()) == set(AgentFault.__subclasses__())
 
 
 @pytest.mark.parametrize(("fault", "code"), [("os", 1), ("permission", 4)])
-def test_errors_of_the_system_are_reasons_too(
+def test_os_error_becomes_the_exit_reason(
     fault: str, code: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """With the file they are about."""
     assert call("start", {"OCF_RESKEY_fault": fault}) == code
     assert "/etc/x" in capsys.readouterr().err
 
 
-def test_a_bug_is_a_failure_with_a_trace_for_the_log(
+def test_bug_is_a_failure_with_a_traceback(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """The reason names it; the trace tells where."""
     assert call("start", {"OCF_RESKEY_fault": "bug"}) == 1
     told = capsys.readouterr().err
     assert "Traceback" in told
@@ -123,10 +119,9 @@ def test_a_bug_is_a_failure_with_a_trace_for_the_log(
     )
 
 
-def test_the_runner_chooses_the_prefix_of_reasons(
+def test_exit_reason_prefix_comes_from_the_environment(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """OCF_EXIT_REASON_PREFIX."""
     environment = {"OCF_RESKEY_fault": "Failed", "OCF_EXIT_REASON_PREFIX": "why:"}
 
     call("start", environment)
@@ -134,33 +129,29 @@ def test_the_runner_chooses_the_prefix_of_reasons(
     assert capsys.readouterr().err == "why:it is so\n"
 
 
-def test_a_probe_finds_nothing_without_a_reason(
+def test_probe_of_a_stopped_resource_gives_no_exit_reason(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """For a recurring monitor the same is a failure that needs one."""
     assert call("monitor") == 7
     assert capsys.readouterr().err == ""
     assert call("monitor", {"OCF_RESKEY_CRM_meta_interval": "10000"}) == 7
     assert "it is gone" in capsys.readouterr().err
 
 
-def test_a_method_may_answer_by_number() -> None:
-    """A promoted resource says 8."""
+def test_method_can_return_an_exit_code() -> None:
     assert call("promote") == 8
 
 
-def test_an_unknown_action_is_unimplemented(
+def test_unknown_action_is_unimplemented(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """And the known ones are named."""
     assert call("dance") == 3
     assert "start|monitor|promote" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("arguments", [[], ["start", "now"]])
-def test_anything_but_one_word_is_answered_with_the_usage(
+def test_wrong_argument_count_prints_usage(
     arguments: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """OCF.md section 1: exactly one argument."""
     assert perform(Example, arguments, {}) == 2
     assert capsys.readouterr().err.startswith("usage: Example {start|")

@@ -15,7 +15,7 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.launch import _open_log, make_folder, write_secret
 from clusterd.ocf.process import read_text, remove
 from clusterd.ocf.safe_files import UnsafePathError
-from clusterd.ocf.service import _last_words
+from clusterd.ocf.service import _log_tail
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="chown needs root")
 
@@ -94,7 +94,7 @@ def test_log_and_pid_files_cannot_be_redirected(service, protected, kind):
     else:
         os.mkfifo(log)
 
-    assert read_text(str(log)) == _last_words(str(log)) == ""
+    assert read_text(str(log)) == _log_tail(str(log)) == ""
     with pytest.raises(OSError, match=r"unsafe path|No such device"):
         _open_log(str(log), "name")
     with pytest.raises(OSError, match=r"unsafe path|No such device"):

@@ -118,7 +118,7 @@ def test_missing_promotion_score_is_detected(tmp_path: Path) -> None:
 
     code, told = judged(written(tmp_path, silent, "Stateful"), "-k", "two_roles")
 
-    assert (code, "without a promotion score" in told) == (1, True)
+    assert (code, "set no promotion score" in told) == (1, True)
 
 
 @pytest.mark.parametrize(

@@ -250,4 +250,4 @@ def test_a_process_writes_into_the_journal(host: SystemdHost) -> None:
 
     assert told == [["up", "down"], ["down"]]
     assert run("stop", program)[0] == 0
-    assert "`journalctl -t shop` has its last words" in run("start", "exit 3")[1]
+    assert "see `journalctl -t shop`" in run("start", "exit 3")[1]

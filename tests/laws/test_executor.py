@@ -186,7 +186,7 @@ class Executions(RuleBasedStateMachine):
 
     @invariant()
     def one_at_a_time(self) -> None:
-        """Two agents of one resource never run at once, but for killed ones."""
+        """Check that a resource never has two agents running, except killed ones."""
         alive = [
             a.instance for run, a in self.running.items() if run not in self.killed
         ]

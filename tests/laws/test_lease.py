@@ -29,7 +29,7 @@ class Rules:
     from_sending: bool = True
     """The holder counts from the sending of a renewal, not from its answer."""
     whole_majority: bool = True
-    """The taker waits for a majority of refusals, not for its own alone."""
+    """The successor waits for a majority of refusals, not only its own."""
     from_append: bool = True
     """Voters refuse from the appending of the eviction, not from its commit."""
     drift_counted: bool = True
@@ -100,7 +100,7 @@ class Trial:
         return (base + FAST.lease + RELEASE) / rate
 
     def taken(self) -> float:
-        """Return the real instant at which the taker begins."""
+        """Return the real instant at which the successor starts."""
         rules, chance = self._rules, self._chance
         others = [v for v in self.voters if v != HOLDER]
         need = majority(len(self.voters))

@@ -49,9 +49,10 @@ def explain(
 def why_not(
     decision: Decision, name: str, node: str, describer: Describer | None = None
 ) -> tuple[WhyNot, ...]:
-    """Return why `name` is (or is not) on `node`, for each primitive in it.
+    """Return why `name` is or is not on `node`, for each primitive in it.
 
-    For a clone, the instance most relevant to the node is used. Raises UnknownObjectError.
+    For a clone, the instance most relevant to the node is used. Raises
+    UnknownObjectError.
     """
     w = decision.world
     place = w.node(node)

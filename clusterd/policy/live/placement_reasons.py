@@ -115,7 +115,7 @@ class PlacementReasons:
             return f"colocated with {other}"
         partner = self.context.world.by_id.get(other)
         if partner is not None and assigned_nodes(partner):
-            return f"{other} is not placed there"
+            return f"colocated with {other}, which runs elsewhere"
         return f"colocated with {other}, which cannot run"
 
     def why_move(self, resource: Resource, current: Node, new: Node) -> Reason:

@@ -38,7 +38,7 @@ def running(evidence, **settings):
 
 
 def verify(log):
-    """Order the probe that the coordinator would order."""
+    """Dispatch the probe that the coordinator would dispatch."""
     (probe,) = verifications(log.state)
     probe = replace(probe, operation_id=f"probe-{log.state.index}")
     log.accepted(Intend(operations=(probe,)))

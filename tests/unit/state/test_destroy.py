@@ -1,4 +1,4 @@
-"""`Destroy` and `Audit` in the log, and the API verbs that propose them."""
+"""`Destroy` and `Audit` in the log, and the API methods that propose them."""
 
 from dataclasses import replace
 

@@ -261,7 +261,7 @@ def test_maintenance_hold_applies_to_nested_primitives() -> None:
     assert "maintenance" not in meta_of(other)
 
 
-def wished(live: Cluster) -> list[tuple[str | None, str | None, str | None]]:
+def locations_of(live: Cluster) -> list[tuple[str | None, str | None, str | None]]:
     """Return resource, node and score of every location."""
     found = to_cib(live.state()).constraints
     return [(each.get("rsc"), each.get("node"), each.get("score")) for each in found]
@@ -283,7 +283,7 @@ def test_hold_constraints_come_last() -> None:
         ),
     )
 
-    assert wished(live) == [
+    assert locations_of(live) == [
         ("vip", "n2", "5"),
         ("vip", "n1", "-INFINITY"),
         ("vip", "n1", "INFINITY"),

@@ -50,51 +50,53 @@ def _configure(backend: FakeBackend, port: int, limit: int) -> list[str]:
 
 
 @pytest.fixture
-def door() -> FakeBackend:
+def backend() -> FakeBackend:
     """Return a cluster that runs both."""
     backend = FakeBackend.with_nodes("n1", text="")
     _configure(backend, port=80, limit=1)
     return backend
 
 
-def test_reloadable_change_restarts_nothing(door: FakeBackend) -> None:
-    assert _configure(door, port=80, limit=2) == ["proxy reloaded"]
-    assert _configure(door, port=80, limit=2) == []
-    assert _configure(door, port=80, limit=1) == ["proxy reloaded"]
+def test_reloadable_change_restarts_nothing(backend: FakeBackend) -> None:
+    assert _configure(backend, port=80, limit=2) == ["proxy reloaded"]
+    assert _configure(backend, port=80, limit=2) == []
+    assert _configure(backend, port=80, limit=1) == ["proxy reloaded"]
 
 
-def test_summary_shows_a_reload(door: FakeBackend) -> None:
-    door.commit(_change(port=80, limit=2))
-    view = door.replicated.view(has_quorum=True, now_wall=door.wall)
+def test_summary_shows_a_reload(backend: FakeBackend) -> None:
+    backend.commit(_change(port=80, limit=2))
+    view = backend.replicated.view(has_quorum=True, now_wall=backend.wall)
 
     (events,) = plan_lines(plan(view))
 
     assert events == "reload proxy on n1: its definition changed"
 
 
-def test_non_reloadable_change_causes_a_restart(door: FakeBackend) -> None:
+def test_non_reloadable_change_causes_a_restart(backend: FakeBackend) -> None:
     done = ["vip stopped", "proxy stopped", "proxy started", "vip started"]
 
-    assert _configure(door, port=81, limit=2) == done
-    assert _configure(door, port=81, limit=3) == ["proxy reloaded"]
+    assert _configure(backend, port=81, limit=2) == done
+    assert _configure(backend, port=81, limit=3) == ["proxy reloaded"]
 
 
-def test_failed_reload_is_recovered_by_a_restart(door: FakeBackend) -> None:
-    door.failing.add(("n1", "proxy", "reload-agent"))
+def test_failed_reload_is_recovered_by_a_restart(backend: FakeBackend) -> None:
+    backend.failing.add(("n1", "proxy", "reload-agent"))
 
-    done = _configure(door, port=80, limit=2)
+    done = _configure(backend, port=80, limit=2)
 
     assert done[0] == "proxy failed"
     assert done[-2:] == ["proxy started", "vip started"]
-    assert _configure(door, port=80, limit=2) == []
+    assert _configure(backend, port=80, limit=2) == []
 
 
-def test_requested_reload_runs_once(door: FakeBackend) -> None:
-    before = door.replicated.index
+def test_requested_reload_runs_once(backend: FakeBackend) -> None:
+    before = backend.replicated.index
     request = Request(verb="reload", args={"resource": "proxy"}, author="alice")
-    for command in METHODS["reload"].build(request, door.state(), door.wall).commands:
-        door.commit(command)
-    door.settle()
+    for command in (
+        METHODS["reload"].build(request, backend.state(), backend.wall).commands
+    ):
+        backend.commit(command)
+    backend.settle()
 
-    events = [each.text for each in door.replicated.history if each.index > before]
+    events = [each.text for each in backend.replicated.history if each.index > before]
     assert events == ["reload of proxy", "proxy reloaded on n1"]

@@ -35,7 +35,7 @@ STARTED = Operation(
 
 
 def busy() -> Cluster:
-    """Return a cluster in which much has to be done."""
+    """Return a cluster whose plan has many kinds of action."""
     live = cluster(
         ["n1", "n2", "n3"], [primitive("a", monitor()), primitive("b", ip="1")]
     ).settle()

@@ -53,7 +53,8 @@ def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
             doubles += built.holders.overlap_seconds(0.0)
     lines = [
         f"{timing.name}, {'a' if fences else 'no'} fence device: the inequality gives"
-        f" {takeover_wait(timing, BOUNDS.kernel_filter):.2f} s; two holders for {doubles:.3f} s",
+        f" {takeover_wait(timing, BOUNDS.kernel_filter):.2f} s;"
+        f" two holders for {doubles:.3f} s",
         *(
             f"  {name:24} {median(all_):5.2f} s [{min(all_):.2f}..{max(all_):.2f}]"
             for name, all_ in outages.items()

@@ -58,12 +58,10 @@ def _with(agent: str, more: str = "") -> str:
 @pytest.mark.parametrize(
     ("content", "expected"),
     [
-        pytest.param(
-            b"resources: [a, b", "a bracket or brace is not closed", id="no YAML"
-        ),
+        pytest.param(b"resources: [a, b", "unclosed bracket or brace", id="no YAML"),
         pytest.param(b"resources: {\x00}", "", id="a zero byte"),
         pytest.param(b"cluster: {name: \xff\xfe}", "UTF-8", id="no UTF-8"),
-        pytest.param(b"", "the file holds no configuration", id="empty"),
+        pytest.param(b"", "the file contains no configuration", id="empty"),
         pytest.param(b"- 1\n- 2\n", "", id="a list"),
         pytest.param(b"resources: {a: &x [*x]}", "", id="a loop"),
         pytest.param(
@@ -138,7 +136,7 @@ def test_agent_without_valid_metadata_is_rejected_with_reason(
     done = node.apply(_with("Silent"))
 
     assert done.returncode == 64, done
-    assert "the agent `ocf:test:Silent` cannot be used: " in done.stderr
+    assert "agent `ocf:test:Silent` cannot be used: " in done.stderr
     assert expected in done.stderr
     assert str(file) in done.stderr
     assert "cluster.yaml:4:" in done.stderr

@@ -1,3 +1,3 @@
-"""A cluster resource manager that keeps services available, and says why."""
+"""clusterd, a high-availability cluster resource manager."""
 
 __version__ = "0.2.0"

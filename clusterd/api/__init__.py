@@ -1,1 +1,1 @@
-"""The door: what users and programs may ask a node, and what they get."""
+"""The JSON-lines API: protocol, clients, servers and method handlers."""

@@ -1,8 +1,8 @@
-"""An access: the one file with which a user asks a cluster from elsewhere.
+"""Read and write access files, the credentials of remote API users.
 
-Its head says where and who, the PEM blocks below are the certificate, its key and
-the cluster's authority. OpenSSL reads over the head, so the file is also what
-`curl --cert` takes.
+A header names the cluster, the user and the API endpoints (under the key `doors`). PEM
+blocks follow: client certificate, private key and CA certificate. OpenSSL skips the
+header, so the file also works with `curl --cert`.
 """
 
 from dataclasses import dataclass
@@ -14,12 +14,12 @@ NodeAddress: TypeAlias = tuple[str, str]
 
 
 class AccessFileError(ValueError):
-    """The text is no access; the message says what is missing."""
+    """The text is not a valid access file."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Access:
-    """`doors` are (node, `host:port`); `pem` is certificate, key and authority."""
+    """A parsed access file; `endpoints` are (node, `host:port`) pairs."""
 
     cluster: str
     user: str
@@ -28,12 +28,12 @@ class Access:
 
     @property
     def ca_certificate(self) -> str:
-        """The certificate of the cluster's authority, the last in the file."""
+        """The cluster's CA certificate, which is the last PEM block."""
         return self.pem[self.pem.rindex(_CERTIFICATE) :]
 
 
 def format_access_file(access: Access) -> str:
-    """Return the file's content."""
+    """Return the text of the access file."""
     endpoints = " ".join(f"{node}={address}" for node, address in access.endpoints)
     return (
         f"# Cluster credentials of user {access.user}. Keep this file secret.\n"
@@ -43,7 +43,7 @@ def format_access_file(access: Access) -> str:
 
 
 def parse_access_file(text: str) -> Access:
-    """Return what the file says. Raises AccessFault."""
+    """Parse an access file. Raises AccessFileError."""
     head, begin, rest = text.partition(_BEGIN)
     lines = [each.partition(":") for each in head.splitlines() if each[:1] != "#"]
     header = {key.strip(): value.strip() for key, _, value in lines}

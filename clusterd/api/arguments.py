@@ -1,4 +1,4 @@
-"""Reading the arguments of a request: the right type, or a refusal that says so."""
+"""Read and validate the arguments of an API request."""
 
 from collections.abc import Mapping
 
@@ -15,31 +15,31 @@ from clusterd.state.resource_state import all_names
 
 NAME_MAX = 64
 MESSAGE_MAX = 500
-"""Characters of a `-m` message: it stands in one line of `status`."""
+"""Maximum length of a `-m` message, which `status` prints on one line."""
 
 
 class Arguments:
-    """The arguments of one request. Every method raises RequestRefused."""
+    """Typed access to request arguments; invalid ones raise RequestRefusedError."""
 
     def __init__(self, data: Mapping[str, Json]) -> None:
         self._data = data
 
     def text(self, key: str) -> str:
-        """Return a text that must be there."""
+        """Return a required, non-empty string."""
         value = self.optional_text(key)
         if not value:
             raise usage_error(f"`{key}` is missing")
         return value
 
     def optional_text(self, key: str) -> str | None:
-        """Return a text, or None if it is absent."""
+        """Return a string, or None if it is absent."""
         value = self._data.get(key)
         if value is None or isinstance(value, str):
             return value
         raise usage_error(f"`{key}` must be a string")
 
     def name(self, key: str) -> str | None:
-        """Return a name fit for a node, cluster or user, or None if it is absent."""
+        """Return a valid node, cluster or user name, or None if it is absent."""
         name = self.optional_text(key)
         if not name:
             return None
@@ -52,7 +52,7 @@ class Arguments:
         return name
 
     def texts(self, key: str) -> tuple[str, ...]:
-        """Return a list of texts; empty if absent."""
+        """Return a list of strings; empty if it is absent."""
         value = self._data.get(key)
         if value is None:
             return ()
@@ -64,7 +64,7 @@ class Arguments:
         return texts
 
     def flag(self, key: str, *, default: bool = False) -> bool:
-        """Return true or false."""
+        """Return a boolean, or `default` if it is absent."""
         value = self._data.get(key)
         if value is None:
             return default
@@ -91,7 +91,7 @@ class Arguments:
         return int(value)
 
     def message(self) -> str:
-        """Return the reason the user gave, in one line."""
+        """Return the user's reason for the change, folded into one line."""
         message = " ".join((self.optional_text("message") or "").split())
         if len(message) > MESSAGE_MAX:
             raise usage_error(
@@ -101,7 +101,7 @@ class Arguments:
         return message
 
     def expiry(self, now_wall: float) -> float | None:
-        """Return when a hold ends (wall), or None: never by itself."""
+        """Return the Unix time at which a hold expires, or None for never."""
         until = self.number("until_wall")
         if until is not None and until <= now_wall:
             raise usage_error("the expiry time is in the past")
@@ -119,7 +119,7 @@ class Arguments:
 
 
 def known_node(name: str, state: Replicated) -> NodeName:
-    """Return the member's name. Raises RequestRefused with a near name."""
+    """Return `name` if it is a member; otherwise raise RequestRefusedError."""
     if state.member(NodeName(name)) is None:
         if state.configuration.top_of(ResourceName(name)) is not None:
             raise swapped_arguments(
@@ -130,7 +130,7 @@ def known_node(name: str, state: Replicated) -> NodeName:
 
 
 def known_resource(name: str, state: Replicated) -> ResourceName:
-    """Return the resource's name. Raises RequestRefused with a near name."""
+    """Return `name` if it is a resource; otherwise raise RequestRefusedError."""
     if state.configuration.top_of(ResourceName(name)) is None:
         if state.member(NodeName(name)) is not None:
             raise swapped_arguments(

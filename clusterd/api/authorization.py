@@ -1,4 +1,4 @@
-"""Who may do what."""
+"""Role checks and audit logging for API requests."""
 
 from dataclasses import dataclass
 
@@ -14,12 +14,12 @@ _AUDITED_ARGUMENTS = (
     *("node", "nodes", "resource", "name", "server", "state"),
     *("if_version", "dry_run", "message", "request_id"),
 )
-"""Arguments that stand in the journal; others may be long, or secret."""
+"""The arguments that are logged; others may be long or secret."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Caller:
-    """Who asks, and from where. `name` empty: as the request says."""
+    """The authenticated client. With an empty `name`, the request's author is used."""
 
     name: str = ""
     role: Role
@@ -32,7 +32,7 @@ def may_see_parameters(caller: Caller) -> bool:
 
 
 def require_role(caller: Caller, verb: str, needed: Role) -> None:
-    """Raise RequestRefused if the caller may not ask for this."""
+    """Raise RequestRefusedError unless the caller has the role `needed`."""
     if caller.role.includes(needed):
         return
     raise forbidden(
@@ -43,7 +43,7 @@ def require_role(caller: Caller, verb: str, needed: Role) -> None:
 
 
 def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note:
-    """Return the line that says who asked for a change, and what came of it."""
+    """Return the journal entry that records a request, its author and its outcome."""
     arguments = [
         f"{key}={request.args[key]}"
         for key in _AUDITED_ARGUMENTS
@@ -52,7 +52,7 @@ def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note
     author = request.author or "unknown user"
     return Note(
         name="audit",
-        # Agents set attributes in each of their monitors.
+        # Agents set attributes on every monitor, which would flood the journal.
         level=Level.DEBUG if request.args.get("agent") else Level.NOTICE,
         text=" ".join([f"{author} requested: {request.verb}", *arguments]),
         fields={

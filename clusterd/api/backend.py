@@ -1,4 +1,4 @@
-"""What the service needs of the daemon: one small protocol and its values."""
+"""The interface through which API handlers use the daemon."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -23,7 +23,7 @@ from clusterd.state.vitals import VitalsResponse
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BootstrapOptions:
-    """What `cluster init` asks for. `address` is `host:port`, empty: choose."""
+    """The options of `cluster init`. An empty `address` is detected automatically."""
 
     node: NodeName | None
     cluster: str
@@ -34,7 +34,7 @@ class BootstrapOptions:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinOptions:
-    """What `cluster join` asks for. `node` None: the host's name."""
+    """The options of `cluster join`. If `node` is None, the host name is used."""
 
     token: str
     node: NodeName | None
@@ -45,7 +45,7 @@ class JoinOptions:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterMembership:
-    """This node now belongs to a cluster; `fingerprint` is that of its CA."""
+    """The result of a bootstrap or join; `fingerprint` identifies the CA."""
 
     cluster: str
     node: NodeName
@@ -55,7 +55,7 @@ class ClusterMembership:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class IssuedToken:
-    """A token as text, shown once, and when (wall) it expires."""
+    """A new join token, which is shown only once, and its expiry time."""
 
     text: str
     expires_wall: float
@@ -63,10 +63,10 @@ class IssuedToken:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UserCredentials:
-    """What a user needs to come in from elsewhere.
+    """The credentials of a remote API user.
 
-    `pem` is a certificate, its key and the authority; `fingerprint` the SHA-256 of
-    the certificate; `doors` where the members listen, as (node, `host:port`).
+    `pem` holds the certificate, its key and the CA certificate. `fingerprint` is the
+    certificate's SHA-256. `endpoints` are the members' (node, `host:port`) pairs.
     """
 
     pem: str
@@ -75,19 +75,18 @@ class UserCredentials:
 
 
 class Backend(Protocol):
-    """The daemon as the service sees it.
+    """The daemon operations that API handlers need.
 
-    Coroutines may take long: the service bounds them. To refuse, raise
-    `api.faults.RequestRefused`. Cancelling `propose` does not take back what
-    was proposed.
+    Coroutines may block indefinitely; the server applies the timeout. They refuse by
+    raising `RequestRefusedError`. Cancelling `propose` does not withdraw the proposal.
     """
 
     def state(self) -> Replicated:
-        """Return the newest state this node has applied."""
+        """Return the latest state that this node has applied."""
         ...
 
     def live(self) -> LocalView:
-        """Return what this node knows beside the log, as of now."""
+        """Return this node's non-replicated state: quorum, lease and links."""
         ...
 
     def now_wall(self) -> float:
@@ -99,18 +98,18 @@ class Backend(Protocol):
         ...
 
     async def propose(self, command: Command, request: str = "") -> Reply:
-        """Commit the command and return what applying it here answered.
+        """Commit a command and return the result of applying it.
 
-        With the id of a request that was applied before: what that was answered.
+        If the request ID `request` was applied before, return the earlier result.
         """
         ...
 
     async def plan(self, state: ClusterState) -> Transition:
-        """Plan this state, real or imagined, without carrying anything out."""
+        """Compute the transition for a state without executing it."""
         ...
 
     async def load_configuration(self, text: str, file: str) -> Loaded:
-        """Read a configuration with the metadata of the agents of this node."""
+        """Parse and validate a configuration against this node's agent metadata."""
         ...
 
     async def agents(self) -> tuple[AgentMetadata, ...]:
@@ -118,28 +117,28 @@ class Backend(Protocol):
         ...
 
     async def metrics(self) -> bytes:
-        """Return the metrics in the text format of Prometheus."""
+        """Return the metrics in the Prometheus text format."""
         ...
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        """Ask every member how it is doing; this node comes first."""
+        """Collect health data from every member; this node comes first."""
         ...
 
     async def usage(self) -> tuple[Usage, ...]:
-        """Return what resources use on every node that answers."""
+        """Return the resource usage on every reachable node."""
         ...
 
     async def facts(self) -> dict[str, dict[str, str]]:
-        """Return what each machine says of itself: texts by node and name of a file."""
+        """Return system information as text, by node and file name."""
         ...
 
     async def balancers(
         self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
     ) -> tuple[Balancer, ...]:
-        """Return what the load balancers among these resources say, on every node.
+        """Query the load balancers among `resources` on every node.
 
-        With `server` (`backend/name`) they are told to give it a `state` instead:
-        `ready`, `drain` or `maint`.
+        With `server` (`backend/name`), set that server to `state` instead: `ready`,
+        `drain` or `maint`.
         """
         ...
 
@@ -148,7 +147,7 @@ class Backend(Protocol):
         ...
 
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
-        """Return what the configured fence agents can do, as far as they told."""
+        """Return the known capabilities of the configured fence agents."""
         ...
 
     async def call_fence_agent(self, call: CallAgent) -> Answer:
@@ -156,7 +155,7 @@ class Backend(Protocol):
         ...
 
     async def cluster_init(self, founding: BootstrapOptions) -> ClusterMembership:
-        """Found a cluster with this node as its first member."""
+        """Bootstrap a cluster with this node as its first member."""
         ...
 
     async def cluster_join(self, joining: JoinOptions) -> ClusterMembership:
@@ -164,49 +163,43 @@ class Backend(Protocol):
         ...
 
     async def cluster_recover(self, author: str) -> Reply:
-        """Go on without all other members, which are gone for good.
-
-        Refused while a majority is there.
-        """
+        """Remove all other members; refused while the cluster has quorum."""
         ...
 
     async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
         """Destroy the cluster; return the members that did not confirm.
 
-        Raises RequestRefused.
+        Raises RequestRefusedError.
         """
         ...
 
     async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:
-        """Release everything, leave the voters, and forget the cluster.
+        """Release all resources, leave the cluster and delete its local data.
 
-        `is_alone`: no majority is left that could be asked.
+        With `is_alone` there is no quorum, so the removal is not committed.
         """
         ...
 
     async def transfer_leadership(self, node: NodeName) -> None:
-        """Ask a member to coordinate. It may come to nothing: the log tells."""
+        """Ask a member to take over as leader. Best effort; watch the state."""
         ...
 
     async def kill_agent(self, node: NodeName, operation: str) -> None:
-        """Kill the agent that carries out an operation there. The log tells more."""
+        """Kill the agent of an operation on `node`. Best effort; watch the state."""
         ...
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
-        """Have every member keep a secret, None: forget it; return whom it missed."""
+        """Store a secret (None deletes it); return the members that missed it."""
         ...
 
     async def rotate_ca(self) -> str:
-        """Give the cluster a new authority; return its fingerprint.
-
-        All members must answer.
-        """
+        """Rotate the CA on all members, which must respond; return its fingerprint."""
         ...
 
     async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
-        """Make a token that admits one machine within `valid_for` seconds."""
+        """Create a join token for one node, valid for `valid_for` seconds."""
         ...
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
-        """Make a certificate for a user; only the log makes it worth anything."""
+        """Issue a user certificate; it is valid once `SetUser` is committed."""
         ...

@@ -2,7 +2,7 @@
 
 A change builder is a pure function from a request and the replicated state to a
 `Change`. It returns no commands if the state is already as requested, and raises
-RequestRefused if the request is invalid or unsafe.
+RequestRefusedError if the request is invalid or unsafe.
 """
 
 from collections.abc import Callable
@@ -26,7 +26,7 @@ from clusterd.wire.codec import to_data
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Change:
-    """What a request comes to: commands, and what was asked in plain words."""
+    """The log commands for a request, and a summary of them for the user."""
 
     commands: tuple[Command, ...] = ()
     summary: tuple[str, ...] = ()
@@ -36,11 +36,7 @@ ChangeBuilder: TypeAlias = Callable[[Request, Replicated, float], Change]
 
 
 async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
-    """Answer one of the verbs of `api.verbs`.
-
-    `plan` is what the cluster will do, in words; None: the planner did not say,
-    which stops a dry run and a move, but nothing else.
-    """
+    """Build and commit a change, unless its request ID was already applied."""
     before = context.previous_reply()
     if before is not None:
         summary = (f"already applied as log entry {before.index}",)
@@ -54,12 +50,16 @@ async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
 async def commit_change(
     context: RequestContext, state: Replicated, change: Change
 ) -> Json:
-    """Imagine, plan and commit what is wanted; or only show it."""
+    """Validate a change on a copy of the state, then commit it unless `dry_run`.
+
+    Only a dry run, a move and a request with `preview` consult the planner; otherwise
+    `plan` is None in the result.
+    """
     is_dry = context.arguments.flag("dry_run")
     if not change.commands:
         return _response(change, state.index, plan=[], is_dry=is_dry)
     simulated = simulate_commands(state, change.commands)
-    plan = await _preview(context, change, simulated, must=is_dry)
+    plan = await _preview(context, change, simulated, required=is_dry)
     index = state.index
     if not is_dry:
         for done, command in enumerate(change.commands):
@@ -85,12 +85,12 @@ def _response(
 
 
 async def _preview(
-    context: RequestContext, change: Change, simulated: Replicated, *, must: bool
+    context: RequestContext, change: Change, simulated: Replicated, *, required: bool
 ) -> list[str] | None:
     first = change.commands[0]
     if isinstance(first, StartMove):
         return await _preview_move(context, first, simulated)
-    if not must and not context.arguments.flag("preview"):
+    if not required and not context.arguments.flag("preview"):
         return None
     return plan_lines(await context.plan(simulated))
 
@@ -98,7 +98,7 @@ async def _preview(
 async def _preview_move(
     context: RequestContext, command: StartMove, simulated: Replicated
 ) -> list[str]:
-    """Plan twice: how it gets there, and whether it would stay."""
+    """Plan twice: once for the move, and once to check that it would not revert."""
     transition: Transition = await context.plan(simulated)
     node = move_destination(command.move, transition, simulated)
     later = await context.plan(state_after_move(command.move, node, simulated))

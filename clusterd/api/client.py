@@ -1,4 +1,4 @@
-"""A synchronous client for the doors. Standard library only, and little of it."""
+"""The synchronous API client. It imports little, to keep `clusterctl` fast."""
 
 import socket
 from abc import ABC, abstractmethod
@@ -23,25 +23,35 @@ from clusterd.api.protocol import (
 )
 
 LOCAL_DAEMON_HINT = "systemctl status clusterd"
-"""The hint where the daemon of this machine is the one that does not answer."""
+"""The hint shown when the local daemon is unreachable."""
 GRACE = 1.0
-"""Seconds a node may be late before it counts as unreachable."""
+"""Seconds beyond the request timeout before a node counts as unreachable."""
 _CHUNK = 65_536
 _WAKE_INTERVAL = 0.5
-"""Seconds an endless stream blocks at a time. Python handles a signal that comes just
-before a system call only after it: without an end, that Ctrl-C would be lost."""
+"""Longest blocking read on an endless stream, in seconds.
+
+Python handles a signal that arrives just before a system call only after the call
+returns, so an unbounded read could miss a Ctrl-C.
+"""
 
 
-class ApiError(Exception):
-    """The node (or the way to it) answered with a fault."""
+class AnswerFault(Exception):
+    """An API request failed; `fault` has the error code, message and hint."""
 
     def __init__(self, fault: Fault) -> None:
         super().__init__(f"{fault.code}: {fault.text}")
         self.fault = fault
 
 
+ApiError = AnswerFault
+"""The preferred name; the class keeps the name under which it was released."""
+
+
 class Client(ABC):
-    """Asks one daemon; one connection per request. `place` is what users call it."""
+    """Base class of API clients; opens one connection per request.
+
+    `place` names the socket or cluster in error messages.
+    """
 
     def __init__(self, target: str, author: str, grace: float) -> None:
         self.place = target
@@ -50,7 +60,7 @@ class Client(ABC):
 
     @abstractmethod
     def _connect(self, timeout: float) -> socket.socket:
-        """Return a connection whose silence ends after `timeout`, or AnswerFault."""
+        """Return a connected socket with this timeout. Raises ApiError."""
 
     def request(
         self,
@@ -58,7 +68,7 @@ class Client(ABC):
         args: Mapping[str, Json] | None = None,
         timeout: float = TIMEOUT,
     ) -> Json:
-        """Ask, skip events, return the answer. Raises AnswerFault."""
+        """Send a request and return its result, ignoring events. Raises ApiError."""
         with self.stream(verb, args, timeout) as stream:
             for _ in stream:
                 pass
@@ -72,10 +82,9 @@ class Client(ABC):
         *,
         endless: bool = False,
     ) -> "Stream":
-        """Ask; iterate over the events, then `result` is the answer.
+        """Send a request; iterate over the stream for events, then read `result`.
 
-        `endless`: however long it is silent, that is no fault. Raises AnswerFault,
-        here or while iterating.
+        With `endless`, reads never time out. Raises ApiError, here or while iterating.
         """
         request = Request(
             verb=verb, args=args or {}, author=self.author, timeout=timeout
@@ -99,7 +108,7 @@ class Client(ABC):
 
 
 class LocalClient(Client):
-    """Asks the daemon of this machine through its unix socket."""
+    """A client for the local daemon's Unix socket."""
 
     def __init__(
         self, path: str = SOCKET_PATH, author: str = "", grace: float = GRACE
@@ -128,7 +137,7 @@ class LocalClient(Client):
 
 
 def unreachable_error(target: str, cause: str, hint: str = LOCAL_DAEMON_HINT) -> Fault:
-    """Return the fault of a daemon that nobody can reach."""
+    """Return the E-UNREACHABLE error for a failed connection."""
     return Fault(
         code="E-UNREACHABLE",
         text=f"no daemon on {target} ({cause})",
@@ -138,12 +147,12 @@ def unreachable_error(target: str, cause: str, hint: str = LOCAL_DAEMON_HINT) ->
 
 
 def describe_os_error(error: OSError) -> str:
-    """Return why a connection failed, in a few words."""
+    """Return a short, lower-case description of a socket error."""
     return (error.strerror or str(error)).lower()
 
 
 class Stream:
-    """The answer to one request: events to iterate over, then `result`."""
+    """The response to one request: an iterable of events, then `result`."""
 
     def __init__(
         self, connection: socket.socket, target: str, timeout: float | None
@@ -166,16 +175,16 @@ class Stream:
         self.close()
 
     def close(self) -> None:
-        """Hang up; the node stops working for this request.
+        """Close the connection, which ends a streaming request.
 
-        From any thread: one that waits for the next event wakes up.
+        Safe to call from any thread; it wakes a thread that is waiting for an event.
         """
-        with suppress(OSError):  # The other side may have gone already.
+        with suppress(OSError):  # The peer may have closed already.
             self._connection.shutdown(socket.SHUT_RDWR)
         self._connection.close()
 
     def __iter__(self) -> Iterator[Json]:
-        """Yield the events as they come. Raises AnswerFault."""
+        """Yield the events as they arrive. Raises ApiError."""
         while True:
             response = self._read_response()
             match response:
@@ -209,7 +218,7 @@ class Stream:
         try:
             chunk = self._connection.recv(_CHUNK)
         except OSError as error:
-            # A timeout with a number is the kernel's: the connection is dead.
+            # A TimeoutError with an errno is ETIMEDOUT: the connection is dead.
             if not isinstance(error, TimeoutError) or error.errno is not None:
                 text = (
                     f"lost the connection to {self._place} ({describe_os_error(error)})"

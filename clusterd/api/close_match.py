@@ -1,4 +1,4 @@
-"""The name that was probably meant."""
+"""Find "did you mean" suggestions for misspelled names."""
 
 from collections.abc import Iterable
 from difflib import SequenceMatcher, get_close_matches
@@ -7,9 +7,9 @@ CUTOFF = 0.5
 
 
 def closest_match(name: str, known: Iterable[str]) -> str:
-    """Return the known name most like `name`; empty: none is, or several are alike.
+    """Return the known name most similar to `name`, or "" for no match or a tie.
 
-    Of n1, n2 and n3 nobody can say which one `n9` was to be.
+    For example, `n9` gets no suggestion among n1, n2 and n3.
     """
     found = get_close_matches(name, list(known), n=2, cutoff=CUTOFF)
     if len(found) == 2 and _similarity(found[0], name) == _similarity(found[1], name):

@@ -33,9 +33,9 @@ def check_fencing(
     traits: Mapping[AgentName, AgentTraits],
     nodes: frozenset[NodeName],
 ) -> Loaded:
-    """Return what was loaded; refused if a device or a chain of timeouts is no good.
+    """Reject a configuration with an invalid fence device or fencing timeouts.
 
-    `nodes`: the members, which the text need not name.
+    `nodes` are the current members, which the configuration need not list.
     """
     configuration = loaded.configuration
     if configuration is None:
@@ -74,9 +74,10 @@ def check_addresses(
     members: Iterable[Member],
     resolved: Mapping[str, Collection[str]],
 ) -> Loaded:
-    """Return `loaded`, refused if a resource has the address of one of `members`.
+    """Reject a configuration in which a resource manages a member's cluster address.
 
-    `resolved`: the IP addresses of host names, as far as they are known.
+    Stopping or moving that resource would cut the member off from the cluster.
+    `resolved` maps host names to their IP addresses, where known.
     """
     if loaded.configuration is None:
         return loaded
@@ -123,7 +124,7 @@ def _managed_addresses(primitive: Primitive) -> Iterator[tuple[str, str]]:
 
 
 def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:
-    """Return what was loaded, with a warning for each wish that stays one."""
+    """Add a warning for each feature that only the simulator supports."""
     if loaded.configuration is None:
         return loaded
     found = tuple(
@@ -150,7 +151,10 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
 
 
 def locate_diagnostic(message: str, text: str, file: str) -> Diagnostic:
-    """Point at the last quoted word, each sought behind the one before."""
+    """Return a diagnostic that points at the last `quoted` word of `message`.
+
+    The quoted words are searched for in `text` in order, each after the previous one.
+    """
     place, width = 0, 1
     for word in _QUOTED.findall(message):
         whole = re.compile(rf"(?<![\w.-]){re.escape(word)}(?![\w.-])")

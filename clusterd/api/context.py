@@ -1,4 +1,4 @@
-"""One request on its way through the service."""
+"""The per-request context that API handlers receive."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -29,7 +29,7 @@ RETRY_INTERVAL = 1.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestContext:
-    """A request, whose it is, through which door, and when (loop time) it must end."""
+    """A request with its caller, the backend and its deadline (event loop time)."""
 
     request: Request
     caller: Caller
@@ -38,18 +38,18 @@ class RequestContext:
 
     @property
     def arguments(self) -> Arguments:
-        """The arguments, to be read with checks."""
+        """The request's arguments, with validating accessors."""
         return Arguments(self.request.args)
 
     def state(self) -> Replicated:
-        """Return the state of the cluster. Raises RequestRefused without one."""
+        """Return the cluster state; raise RequestRefusedError if there is none."""
         state = self.backend.state()
         if not state.cluster:
             raise no_cluster()
         return state
 
     def previous_reply(self) -> Accepted | None:
-        """Return what this request was answered when it was made before, by its id."""
+        """Return the earlier reply if this request ID was already applied."""
         name = self.arguments.name("request_id")
         reply = (
             cached_reply(self.state(), idempotency_id(name, left=1)) if name else None
@@ -57,18 +57,19 @@ class RequestContext:
         return reply if isinstance(reply, Accepted) else None
 
     def require_quorum(self) -> None:
-        """Raise RequestRefused where nothing can be agreed on.
+        """Raise RequestRefusedError unless a majority of the voters is reachable.
 
-        Between two coordinators it can: whoever asks then only waits a little longer.
+        An election in progress is accepted: it only delays the request.
         """
         live = self.backend.live()
         if not live.has_majority:
             raise no_quorum(live)
 
     async def commit(self, command: Command, left: int = 1) -> Accepted:
-        """Propose a command and wait until it is applied. Raises RequestRefused.
+        """Propose a command and wait until it is applied.
 
-        `left`: how many commands of this request are to come, this one included.
+        `left` is the number of commands this request has still to commit, including
+        this one. Raises RequestRefusedError.
         """
         self.require_quorum()
         name = self.arguments.name("request_id")
@@ -79,7 +80,7 @@ class RequestContext:
         return reply
 
     async def await_change(self, change: Awaitable[T]) -> T:
-        """Wait for a change that may happen even if nobody waits any more."""
+        """Await a change until the deadline; on timeout its outcome is unknown."""
         try:
             async with asyncio.timeout_at(self.deadline):
                 return await change
@@ -90,7 +91,7 @@ class RequestContext:
             raise not_confirmed(self.request.timeout) from None
 
     async def plan(self, state: Replicated) -> Transition:
-        """Plan a state, real or imagined. Raises RequestRefused when it takes long."""
+        """Compute the transition for a real or simulated state, by the deadline."""
         has_quorum = self.backend.live().has_majority
         view = state.view(has_quorum=has_quorum, now_wall=self.backend.now_wall())
         return await self.await_read(
@@ -98,7 +99,7 @@ class RequestContext:
         )
 
     async def await_read(self, work: Awaitable[T], failed: str) -> T:
-        """Wait for something that changes nothing."""
+        """Await a read until the deadline; `failed` begins the timeout message."""
         try:
             async with asyncio.timeout_at(self.deadline):
                 return await work
@@ -113,7 +114,7 @@ class RequestContext:
     ) -> None:
         """Repeat a best-effort peer request until the replicated state reflects it.
 
-        Raises RequestRefused with the text `failed` at the deadline.
+        Raises RequestRefusedError with the text `failed` at the deadline.
         """
         while not is_done(self.state()):
             left = self.deadline - asyncio.get_running_loop().time()

@@ -1,4 +1,4 @@
-"""The words of refusals: code, what, why, what to do. Documented in docs/reference."""
+"""Constructors for API errors, each with a code, message, hint and exit status."""
 
 from collections.abc import Collection, Iterable
 from typing import assert_never
@@ -11,7 +11,7 @@ from clusterd.state.reply import Refusal, Refused
 
 
 class RequestRefusedError(Exception):
-    """A request is not carried out; `fault` says why, in words for the user."""
+    """A handler refuses a request; `fault` is the error sent to the client."""
 
     def __init__(self, fault: Fault) -> None:
         super().__init__(f"{fault.code}: {fault.text}")
@@ -19,14 +19,14 @@ class RequestRefusedError(Exception):
 
 
 def usage_error(text: str, hint: str = "") -> RequestRefusedError:
-    """Return the refusal of a request that makes no sense as it stands."""
+    """Return the error for a missing or invalid argument."""
     return RequestRefusedError(
         Fault(code="E-USAGE", text=text, hint=hint, exit=Exit.USAGE)
     )
 
 
 def forbidden(text: str, hint: str = "") -> RequestRefusedError:
-    """Return the refusal of somebody who may not ask, or not for this."""
+    """Return the error for a caller who lacks permission."""
     return RequestRefusedError(
         Fault(code="E-FORBIDDEN", text=text, hint=hint, exit=Exit.FORBIDDEN)
     )
@@ -40,7 +40,7 @@ def not_safe(text: str, hint: str = "") -> RequestRefusedError:
 
 
 def unknown_method(verb: str, known: Collection[str]) -> RequestRefusedError:
-    """Return the refusal of a verb this daemon does not have."""
+    """Return the error for an unknown API method."""
     suggestion = closest_match(verb, known)
     hint = (
         f"did you mean {suggestion}?"
@@ -58,17 +58,17 @@ def unknown_method(verb: str, known: Collection[str]) -> RequestRefusedError:
 
 
 def unknown_resource(name: str, known: Iterable[str]) -> RequestRefusedError:
-    """Return the refusal of a name that no resource has."""
+    """Return the error for an unknown resource name."""
     return _unknown("E-UNKNOWN-RES", "resource", name, known)
 
 
 def unknown_node(name: str, known: Iterable[str]) -> RequestRefusedError:
-    """Return the refusal of a name that no member has."""
+    """Return the error for an unknown node name."""
     return _unknown("E-UNKNOWN-NODE", "node", name, known)
 
 
 def swapped_arguments(code: str, text: str) -> RequestRefusedError:
-    """Return the refusal of a node where a resource belongs, or the reverse."""
+    """Return the error for a node given as a resource, or the reverse."""
     hint = "the resource comes first, then the node"
     return RequestRefusedError(
         Fault(code=code, text=text, hint=hint, exit=Exit.NOT_FOUND)
@@ -90,7 +90,7 @@ def _unknown(
 
 
 def no_cluster() -> RequestRefusedError:
-    """Return the refusal of a node that belongs to no cluster yet."""
+    """Return the error for a node that does not belong to a cluster."""
     return RequestRefusedError(
         Fault(
             code="E-NO-CLUSTER",
@@ -101,7 +101,7 @@ def no_cluster() -> RequestRefusedError:
 
 
 def already_member(cluster: str) -> RequestRefusedError:
-    """Return the refusal to found or join a second time."""
+    """Return the error for a bootstrap or join on an existing member."""
     return RequestRefusedError(
         Fault(
             code="E-IN-CLUSTER",
@@ -113,7 +113,7 @@ def already_member(cluster: str) -> RequestRefusedError:
 
 
 def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedError:
-    """Return the refusal of a change that no majority can agree on now."""
+    """Return the error for a change without quorum; see `Fault.is_unknown`."""
     if live.removal:
         return RequestRefusedError(
             Fault(
@@ -154,7 +154,7 @@ def _silence_duration(live: LocalView, unreachable: list[NodeName]) -> str:
 
 
 def not_confirmed(seconds: float) -> RequestRefusedError:
-    """Return the refusal when a proposal was made and nobody confirmed it in time."""
+    """Return the error for a proposal whose commit was not confirmed in time."""
     return RequestRefusedError(
         Fault(
             code="E-TIMEOUT",
@@ -168,7 +168,7 @@ def not_confirmed(seconds: float) -> RequestRefusedError:
 
 
 def timed_out(what: str, seconds: float) -> RequestRefusedError:
-    """Return the refusal when something took longer than the user grants."""
+    """Return the error for a request that exceeded its timeout."""
     return RequestRefusedError(
         Fault(
             code="E-TIMEOUT",
@@ -180,7 +180,7 @@ def timed_out(what: str, seconds: float) -> RequestRefusedError:
 
 
 def from_refusal(reply: Refused) -> RequestRefusedError:
-    """Return what the replicated state said no to, in the API's words."""
+    """Convert a refusal by the replicated state machine into an API error."""
     return RequestRefusedError(
         Fault(
             code=reply.why.value,

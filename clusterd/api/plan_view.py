@@ -1,4 +1,4 @@
-"""A transition as users see it: lines for people, data for programs. Pure."""
+"""Format a scheduler transition as text lines or as JSON."""
 
 from clusterd.api.protocol import Json
 from clusterd.model.names import history_name
@@ -13,7 +13,7 @@ _MOVING = (Verb.MOVE, Verb.MIGRATE, Verb.RECOVER)
 
 
 def plan_lines(transition: Transition) -> list[str]:
-    """Return what would happen, one line for each resource concerned."""
+    """Return one line for each resource that the transition affects."""
     return [summary_line(each) for each in transition.summary]
 
 
@@ -33,7 +33,7 @@ def _differ(ends: list[str]) -> bool:
 
 
 def plan_data(transition: Transition, resource: str | None, state: Replicated) -> Json:
-    """Return the transition as data; `resource`: only what concerns it."""
+    """Return the transition as JSON, optionally limited to one resource."""
     names = _matching_names(resource, state)
     placements = [
         each

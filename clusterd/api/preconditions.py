@@ -1,4 +1,4 @@
-"""Would this take away the last place where something can run? Pure."""
+"""Safety checks before taking a node out of service: quorum and eligible nodes."""
 
 from collections.abc import Iterator
 
@@ -15,7 +15,7 @@ from clusterd.state.views.resources import resource_document
 
 
 def require_other_eligible_node(nodes: frozenset[NodeName], state: Replicated) -> None:
-    """Raise RequestRefused when something runs on `nodes` and may go nowhere else."""
+    """Raise RequestRefusedError if a resource on `nodes` can run nowhere else."""
     stranded = list(_stranded_resources(nodes, state))
     if not stranded:
         return
@@ -57,7 +57,7 @@ def _has_eligible_node(
 
 
 def require_quorum_after_leave(live: LocalView) -> None:
-    """Raise RequestRefused when the voters left behind would be no majority."""
+    """Raise RequestRefusedError if the remaining voters would have no quorum."""
     remaining = [each for each in live.voters if each != live.node]
     reachable = [each for each in remaining if live.reaches(each)]
     if remaining and len(reachable) > len(remaining) // 2:
@@ -78,7 +78,7 @@ def require_quorum_after_leave(live: LocalView) -> None:
 
 
 def require_quorum_without(without: NodeName, state: Replicated) -> None:
-    """Raise RequestRefused when no majority is left online without this node."""
+    """Raise RequestRefusedError if losing this online node would lose quorum."""
     online = {e.name for e in state.members if e.state is MemberState.ONLINE}
     if without not in online or state.can_lose_one:
         return

@@ -1,4 +1,4 @@
-"""What would be: the state after commands, and after a move has arrived. Pure."""
+"""Simulate commands and moves on a copy of the state, for dry runs. No I/O."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -24,7 +24,7 @@ from clusterd.state.resource_state import parts_of
 
 
 def simulate_commands(state: Replicated, commands: Iterable[Command]) -> Replicated:
-    """Return the state these commands would make. Raises RequestRefused."""
+    """Return the state after applying `commands`. Raises RequestRefusedError."""
     for command in commands:
         state, reply = apply(state, state.index, Proposal(request="", command=command))
         if isinstance(reply, Refused):
@@ -33,7 +33,7 @@ def simulate_commands(state: Replicated, commands: Iterable[Command]) -> Replica
 
 
 def move_destination(move: Move, transition: Transition, state: Replicated) -> NodeName:
-    """Return where the plan takes a moving resource. Raises RequestRefused."""
+    """Return the node that the plan moves a resource to, or refuse the move."""
     placement = _placement(move.resource, transition, state)
     if move.is_promotion:
         node = promotion_target(move.resource, transition, state)
@@ -62,7 +62,7 @@ def _placement_obstacle(move: Move, placement: Placement | None) -> str:
 
 
 def state_after_move(move: Move, node: NodeName, state: Replicated) -> Replicated:
-    """Return the state in which `move` has ended well on `node`."""
+    """Return the state after `move` has completed on `node`."""
     if move.is_promotion:
         return state_after_switchover(move, node, state)
     status = state.status
@@ -96,7 +96,7 @@ def _stopped(history: NodeHistory) -> NodeHistory:
 def require_stable_move(
     move: Move, node: NodeName, later: Transition, state: Replicated
 ) -> None:
-    """Raise RequestRefused when the plan after arrival would undo the move."""
+    """Raise RequestRefusedError if the plan after the move would undo it."""
     if move.is_promotion:
         require_stable_switchover(move, node, later, state)
         return
@@ -119,7 +119,7 @@ def require_stable_move(
 
 
 def _stay_hint(move: Move, node: NodeName, placement: Placement) -> str:
-    """Return the commands that would let it stay: for a while, or for good."""
+    """Return the commands that would keep the resource on `node`."""
     commands = [f"clusterctl resource pin {move.resource} {node} --for 2h"]
     preferred = next((e for e in placement.scores if e.node == placement.node), None)
     if preferred is not None and preferred.parts:

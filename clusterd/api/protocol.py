@@ -1,7 +1,7 @@
-"""Requests and answers as lines of JSON. Light: the client imports only this.
+"""The API wire format: requests and responses as lines of JSON.
 
-One connection carries one request line, then any number of event lines, then one
-line that is `done` or `error`.
+A connection carries one request line, any number of event lines, and a final `done` or
+`error` line. Every client imports this module, so keep its imports cheap.
 """
 
 import json
@@ -15,15 +15,15 @@ Json: TypeAlias = "bool | int | float | str | list[Json] | dict[str, Json] | Non
 PROTOCOL = 1
 SOCKET_PATH = "/run/clusterd/api.sock"
 TIMEOUT = 1.0
-"""Seconds within which a node answers unless the request asks for longer."""
+"""Default request timeout, in seconds."""
 TIMEOUT_MAX = 86_400.0
 REQUEST_BYTES = 2 * 1024 * 1024
-"""A configuration of thousands of resources fits; a runaway client does not."""
+"""Enough for a configuration with thousands of resources."""
 RESPONSE_BYTES = 64 * 1024 * 1024
 
 
 class Exit(IntEnum):
-    """What `clusterctl` says by exiting. Documented in docs/reference/cli.md."""
+    """Exit statuses of `clusterctl`; see docs/reference/cli.md."""
 
     DONE = 0
     REFUSED = 1
@@ -41,12 +41,12 @@ class Exit(IntEnum):
 
 
 class ProtocolError(Exception):
-    """A line is not what the protocol says; the text is for the other side."""
+    """A request or response is malformed or too large."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """What a user asks. `timeout` in seconds; `author` is a login name."""
+    """An API request. `verb` is the method name and `timeout` is in seconds."""
 
     verb: str
     args: Mapping[str, Json] = field(default_factory=dict)
@@ -56,23 +56,23 @@ class Request:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Event:
-    """One of several things that come before the end."""
+    """An intermediate message of a streaming method."""
 
     data: Json
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Done:
-    """The answer, and the end."""
+    """The final message of a successful request."""
 
     data: Json
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """It was not done: a stable code, why, what to do, how to exit.
+    """An API error: stable code, message, hint and exit status.
 
-    `is_unknown`: it may still be done; nobody can say yet.
+    `is_unknown` means that the outcome is unknown: the change may still be applied.
     """
 
     code: str
@@ -83,7 +83,10 @@ class Fault:
 
 
 class FaultDocument(TypedDict):
-    """A fault as it travels, and as programs read it."""
+    """An error: stable code, message, hint and exit status.
+
+    `unknown` is true if the change may still be applied.
+    """
 
     code: str
     text: str
@@ -96,7 +99,7 @@ Response: TypeAlias = Event | Done | Fault
 
 
 def encode_request(request: Request) -> bytes:
-    """Return the request as one line. Raises ProtocolFault when it is too long."""
+    """Encode a request as one line. Raises ProtocolError if it is too large."""
     line = _encode_line(
         {
             "verb": request.verb,
@@ -113,7 +116,7 @@ def encode_request(request: Request) -> bytes:
 
 
 def decode_request(line: bytes) -> Request:
-    """Return the request of a line. Raises ProtocolFault."""
+    """Decode a request line. Raises ProtocolError."""
     data = _decode_object(line)
     verb, args = data.get("verb"), data.get("args", {})
     author, timeout = data.get("author", ""), data.get("timeout", TIMEOUT)
@@ -131,7 +134,7 @@ def decode_request(line: bytes) -> Request:
 
 
 def encode_response(response: Response) -> bytes:
-    """Return the answer as one line."""
+    """Encode a response as one line."""
     match response:
         case Event(data=data):
             return _encode_line({"event": data})
@@ -142,7 +145,7 @@ def encode_response(response: Response) -> bytes:
 
 
 def error_document(fault: Fault) -> FaultDocument:
-    """Return the fault as it travels, and as `-o json` prints it."""
+    """Return an error as it is sent to clients and printed by `-o json`."""
     data = FaultDocument(
         code=fault.code, text=fault.text, hint=fault.hint, exit=int(fault.exit)
     )
@@ -152,7 +155,7 @@ def error_document(fault: Fault) -> FaultDocument:
 
 
 def decode_response(line: bytes) -> Response:
-    """Return the answer of a line. Raises ProtocolFault."""
+    """Decode a response line. Raises ProtocolError."""
     data = _decode_object(line)
     if "event" in data:
         return Event(data=data["event"])
@@ -173,13 +176,13 @@ def decode_response(line: bytes) -> Response:
 def _exit(number: Json) -> Exit:
     try:
         return Exit(number) if isinstance(number, int) else Exit.REFUSED
-    except ValueError:  # A newer daemon knows more codes: still a refusal.
+    except ValueError:  # A newer daemon may use other exit statuses.
         return Exit.REFUSED
 
 
 def _encode_line(data: dict[str, Json]) -> bytes:
-    # Output of agents may hold lone surrogates (bytes that were no UTF-8): the
-    # default ASCII form of json carries them, UTF-8 itself would not.
+    # Agent output may contain lone surrogates (from invalid UTF-8). JSON's default
+    # ASCII escaping can encode them; UTF-8 cannot.
     return json.dumps(data, separators=(",", ":")).encode() + b"\n"
 
 

@@ -1,4 +1,4 @@
-"""Asking a cluster from elsewhere: the same client, over mutual TLS."""
+"""The client of the remote API, over mutual TLS."""
 
 import socket
 import ssl
@@ -14,11 +14,11 @@ from clusterd.api.client import (
 )
 
 CONNECT_SECONDS = 3.0
-"""For one node; then the next one is tried."""
+"""Connection timeout per node, after which the next node is tried."""
 
 
 class RemoteClient(Client):
-    """Asks the first node that answers. `file` is the access `access` was read from."""
+    """Connects to the first reachable node; `file` is the path of `access`."""
 
     def __init__(self, access: Access, file: Path, grace: float = GRACE) -> None:
         super().__init__(access.cluster, access.user, grace)
@@ -50,7 +50,7 @@ class RemoteClient(Client):
             (host.strip("[]"), int(port)), min(timeout, CONNECT_SECONDS)
         )
         try:
-            # A node's certificate is for its name, wherever it is reached.
+            # Node certificates are issued for the node name, not the address.
             connection = self._context.wrap_socket(plain, server_hostname=node)
         except OSError:
             plain.close()

@@ -1,7 +1,7 @@
-"""The door for users elsewhere: the same requests, over mutual TLS.
+"""The server of the remote API, over mutual TLS.
 
-The certificate says who it is; what they may do stands in the log, so that a role
-changes, or ends, at once and everywhere.
+The client certificate identifies the user. Roles are kept in the replicated state, so a
+change or revocation takes effect immediately on every node.
 """
 
 import asyncio
@@ -17,18 +17,18 @@ from clusterd.net.listener import Listener
 
 HANDSHAKE_SECONDS = 5.0
 HANDSHAKES_MAX = 32
-"""Concurrent TLS handshakes, which anybody can start; they run in the event loop."""
+"""Limit on concurrent TLS handshakes: unauthenticated work in the event loop."""
 ACCEPT_INTERVAL = 0.005
 SHUTDOWN_SECONDS = 1.0
 
 
 class RemoteServer(ApiServer):
-    """Serves users with a certificate of the cluster's authority."""
+    """Serves users whose certificate was issued by the cluster CA."""
 
     _listener: Listener | None = None
 
     async def start(self, host: str, port: int, context: ssl.SSLContext) -> None:
-        """Listen. `context` must demand a certificate. Raises OSError."""
+        """Listen; `context` must require client certificates. Raises OSError."""
         assert context.verify_mode is ssl.CERT_REQUIRED, "clients must authenticate"
 
         def protocol() -> asyncio.StreamReaderProtocol:
@@ -55,7 +55,7 @@ class RemoteServer(ApiServer):
 
     @property
     def port(self) -> int:
-        """The port in use; of interest when 0 was asked for."""
+        """The bound port, which is useful after listening on port 0."""
         assert self._listener is not None, "the server is started"
         return self._listener.port
 

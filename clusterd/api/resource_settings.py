@@ -1,4 +1,4 @@
-"""What counts for a resource: its own values, and what it inherits. Pure."""
+"""Compute the effective settings of a resource, including inherited ones."""
 
 from collections.abc import Iterable, Iterator
 from itertools import chain
@@ -18,9 +18,9 @@ Table = dict[str, str]
 
 
 def effective_settings(name: str, state: ClusterState) -> dict[str, Table]:
-    """Return `params`, `meta` and `utilization` of a resource, as a CIB names them.
+    """Return a resource's `params`, `meta` and `utilization` under their CIB names.
 
-    The innermost value counts. What counts only while a rule holds is not there.
+    The innermost value wins. Values that depend on a rule are omitted.
     """
     candidates = (_ancestry(each, name) for each in resources(state))
     ancestry = next((each for each in candidates if each), ())
@@ -37,7 +37,7 @@ def effective_settings(name: str, state: ClusterState) -> dict[str, Table]:
 
 
 def _ancestry(resource: CibResource, name: str) -> tuple[CibResource, ...]:
-    """Return the resource called `name` and what it is in, from the inside out."""
+    """Return the resource `name` and its parents, innermost first."""
     if resource.id == name:
         return (resource,)
     for each in _children(resource):

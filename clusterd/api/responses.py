@@ -1,4 +1,7 @@
-"""The shapes of answers that are no read model. Types only: clients import them."""
+"""Typed results of the change and configuration methods, for API clients.
+
+The class names determine the JSON `kind` and must not change.
+"""
 
 from typing import NotRequired, TypedDict
 
@@ -6,7 +9,7 @@ from clusterd.state.documents import Health, ProblemDocument, ProtectionDocument
 
 
 class ChangeAnswer(TypedDict):
-    """What a changing verb answers; `plan` None: the planner did not say."""
+    """The result of a change; `plan` is null if no preview was computed."""
 
     index: int
     changed: bool
@@ -17,7 +20,7 @@ class ChangeAnswer(TypedDict):
 
 
 class Reached(TypedDict):
-    """What the `wait` verb answers."""
+    """The result of `wait`."""
 
     reached: bool
     index: int
@@ -33,7 +36,7 @@ class DifferenceDocument(TypedDict):
 
 
 class DiagnosticDocument(TypedDict):
-    """One diagnostic and its place; `rendered` has the source line and a caret."""
+    """A diagnostic with its location; `rendered` includes the source line."""
 
     code: str
     severity: str
@@ -48,17 +51,17 @@ class DiagnosticDocument(TypedDict):
 
 
 class ValidationAnswer(TypedDict):
-    """What `config-validate` answers."""
+    """The result of `config-validate`."""
 
     ok: bool
     diagnostics: list[DiagnosticDocument]
 
 
 class ComparisonDocument(TypedDict):
-    """What `config-diff` and `config-apply` answer.
+    """The result of `config-diff` and `config-apply`.
 
-    `summary` is what the cluster would do; None: the planner did not say.
-    `not_compared` lists the secret parameters that were ignored for role `read`.
+    `summary` lists the actions the cluster would take, or is null if the planner did
+    not respond. `not_compared` lists the secret parameters ignored for role `read`.
     """
 
     ok: bool
@@ -72,7 +75,7 @@ class ComparisonDocument(TypedDict):
 
 
 class ApplyAnswer(ComparisonDocument):
-    """What `config-apply` answers. `ok` False: nothing was changed."""
+    """The result of `config-apply`. If `ok` is false, nothing was changed."""
 
     version: int
     index: int
@@ -80,7 +83,7 @@ class ApplyAnswer(ComparisonDocument):
 
 
 class ConfigVersionDocument(TypedDict):
-    """One version that was in force."""
+    """One stored version of the configuration."""
 
     version: int
     author: str
@@ -89,6 +92,6 @@ class ConfigVersionDocument(TypedDict):
 
 
 class ConfigurationAnswer(ConfigVersionDocument):
-    """A version with its text; version 0 before the first one."""
+    """A configuration version with its text; version 0 if none was applied."""
 
     text: str

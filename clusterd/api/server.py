@@ -1,8 +1,8 @@
-"""The servers behind the doors. Thin: frames, rights, time limits.
+"""The API server: framing, authorization, timeouts and dispatch to handlers.
 
-A request that fails in an unforeseen way is answered with E-INTERNAL and told to
-`on_fault`; it never takes the daemon with it. Every change that is asked for leaves
-a line for the journal, whatever became of it.
+An unexpected exception fails only its own request, with E-INTERNAL, and is passed to
+`on_error`. Every request that needs more than role `read` is written to the audit log,
+whatever its outcome.
 """
 
 import asyncio
@@ -46,20 +46,20 @@ from clusterd.model.note import Note
 from clusterd.model.user import Role
 
 REQUEST_SECONDS = 5.0
-"""A client that connects must have sent its request by then."""
+"""Time allowed between connecting and sending the request."""
 REQUESTS_MAX = 100
-"""Open connections; a client that needs more is a loop gone wild."""
+"""Limit on open connections, against runaway clients."""
 LINGER_SECONDS = 0.5
-"""A client that read its answer hangs up at once; a broken one is not waited for."""
+"""Time to wait for a client to close after the response was sent."""
 TIMEOUT_GRACE = 0.5
-"""Seconds beyond a request's timeout for its own words about it."""
+"""Seconds past the timeout, so that a handler can report a more specific error."""
 REAUTHORIZE_SECONDS = 1.0
-"""Rights are checked on every commit, and this often in case the log has ended."""
+"""A stream's role is checked on every commit, and at least this often."""
 _CREDENTIALS = struct.Struct("3i")  # struct ucred: pid, uid, gid (unix(7)).
 
 
 class ApiServer(ABC):
-    """Answers requests; who is asking, and where, its kinds know."""
+    """Base class of the API servers; subclasses listen and authenticate."""
 
     def __init__(
         self,
@@ -74,7 +74,7 @@ class ApiServer(ABC):
 
     @abstractmethod
     def _caller(self, writer: asyncio.StreamWriter) -> Caller:
-        """Return who is at the other end. Raises RequestRefused."""
+        """Authenticate the client. Raises RequestRefusedError."""
 
     @abstractmethod
     async def stop_listening(self) -> None:
@@ -86,7 +86,7 @@ class ApiServer(ABC):
         return len(self._open)
 
     async def close(self) -> None:
-        """Stop listening and hang up on everybody."""
+        """Stop listening and close all connections."""
         await self.stop_listening()
         for task in tuple(self._open):
             task.cancel()
@@ -104,7 +104,7 @@ class ApiServer(ABC):
             await _send(writer, response)
             await _linger(reader, writer)
         except (OSError, asyncio.CancelledError):
-            pass  # The client is gone, or the daemon goes.
+            pass  # The client disconnected, or the daemon is stopping.
         finally:
             self._open.discard(task)
             writer.close()
@@ -115,10 +115,10 @@ class ApiServer(ABC):
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> Response:
         try:
-            self._caller(writer)  # Read nothing from a stranger.
+            self._caller(writer)  # Authenticate before reading.
             self._check_request_limit()
             request = await _read_request(reader)
-            caller = self._caller(writer)  # Its rights may have changed meanwhile.
+            caller = self._caller(writer)  # The role may have changed meanwhile.
         except RequestRefusedError as refusal:
             return refusal.fault
         except ProtocolError as error:
@@ -144,7 +144,7 @@ class ApiServer(ABC):
             return refusal.fault
         except (ConnectionError, asyncio.CancelledError):
             raise
-        except Exception as error:  # noqa: BLE001  # One request, not the daemon.
+        except Exception as error:  # noqa: BLE001  # Fail only this request.
             return self._internal_error(error)
 
     def _internal_error(self, error: Exception) -> Fault:
@@ -200,7 +200,7 @@ class ApiServer(ABC):
             raise timed_out("the request did not complete", request.timeout) from None
 
     def _reauthorize(self, caller: Caller, writer: asyncio.StreamWriter) -> None:
-        """Raise RequestRefused if the user was removed or has another role now."""
+        """Raise RequestRefusedError if the user was removed or changed roles."""
         role = self._caller(writer).role
         if role is not caller.role:
             raise forbidden(
@@ -211,7 +211,7 @@ class ApiServer(ABC):
     async def _watch_role(
         self, caller: Caller, writer: asyncio.StreamWriter
     ) -> NoReturn:
-        """End a stream when its caller's rights change, even if it has no events."""
+        """End a stream when the caller's role changes, even if it has no events."""
         while True:
             self._reauthorize(caller, writer)
             with contextlib.suppress(TimeoutError):
@@ -222,11 +222,11 @@ class ApiServer(ABC):
 _KEEP_SOCKET: dict[str, Any] = (
     {"cleanup_socket": False} if sys.version_info >= (3, 13) else {}
 )
-"""A successor goes on with the same socket; a dead one is removed at the next start."""
+"""Keep the socket file on close: a reloaded daemon inherits the socket."""
 
 
 class LocalServer(ApiServer):
-    """Serves the unix socket. `uids`: who may come in, beside root."""
+    """Serves the Unix socket to root and to the additional `uids`."""
 
     def __init__(
         self,
@@ -241,15 +241,14 @@ class LocalServer(ApiServer):
 
     @property
     def descriptor(self) -> int:
-        """The descriptor on which it listens."""
-        assert self._server is not None, "it has been started"
+        """The file descriptor of the listening socket."""
+        assert self._server is not None, "the server is started"
         return self._server.sockets[0].fileno()
 
     async def start(self, path: str, listening: socket.socket | None = None) -> None:
-        """Listen on `path`; a dead socket there is replaced, a live one is not.
+        """Listen on `path`, replacing a stale socket, or use `listening`.
 
-        `listening`: a socket that does already. Raises OSError when another process
-        answers there.
+        Raises OSError if another process is listening on `path`.
         """
         listening = listening or _listen(path)
         self._server = await asyncio.start_unix_server(
@@ -307,12 +306,12 @@ async def _read_request(reader: asyncio.StreamReader) -> Request:
 
 
 async def _linger(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Let the client read the answer before the connection goes.
+    """Drain the connection, so that the client can read the response.
 
-    Closing while some of its request is unread would reset the connection and
-    throw the answer away: a refusal comes before the request was read.
+    An error may be sent before the request was read. Closing with unread data would
+    then reset the connection and discard the response.
     """
-    if writer.can_write_eof():  # TLS cannot close one side alone.
+    if writer.can_write_eof():  # TLS has no half-close.
         writer.write_eof()
     try:
         async with asyncio.timeout(LINGER_SECONDS):
@@ -337,7 +336,7 @@ def _peer_uid(writer: asyncio.StreamWriter) -> int:
 def _listen(path: str) -> socket.socket:
     _remove_stale_socket(path)
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    mask = os.umask(0o177)  # Nobody else may knock, not even for a moment.
+    mask = os.umask(0o177)  # Create the socket with mode 0600 atomically.
     try:
         listening.bind(path)
     except OSError:
@@ -349,7 +348,7 @@ def _listen(path: str) -> socket.socket:
 
 
 def _remove_stale_socket(path: str) -> None:
-    """Remove a socket nobody listens on any more. Raises OSError if one does."""
+    """Remove the socket file unless it is in use, which raises OSError."""
     if not Path(path).is_socket():
         return
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:

@@ -1,4 +1,4 @@
-"""A move of the promoted role: the copies stay, one hands over to another. Pure."""
+"""Simulate a switchover: moving a clone's promoted role to another instance."""
 
 from dataclasses import replace
 
@@ -16,7 +16,7 @@ from clusterd.state.resource_state import parts_of
 
 
 def promoted_nodes(clone: Clone, state: Replicated) -> list[NodeName]:
-    """Return the nodes with a promoted copy."""
+    """Return the nodes that run a promoted instance."""
 
     def has_one(node: NodeName) -> bool:
         parts = _instance_primitives(node, clone, state)
@@ -28,9 +28,9 @@ def promoted_nodes(clone: Clone, state: Replicated) -> list[NodeName]:
 def _instance_primitives(
     node: NodeName, clone: Clone, state: Replicated
 ) -> list[ResourceName]:
-    """Return what a copy on a node consists of; none: none of those with names.
+    """Return the primitives of the clone's instance on `node`.
 
-    Of several with names there, the promoted one.
+    If the clone has named replicas, return the active one, preferring a promoted one.
     """
     names = [each.name for each in primitives_of(clone)]
     if not clone.copies:
@@ -43,7 +43,7 @@ def _instance_primitives(
 def promotion_target(
     resource: ResourceName, transition: Transition, state: Replicated
 ) -> NodeName | None:
-    """Return the node on which a plan promotes a copy, or None."""
+    """Return the node on which the transition promotes an instance, or None."""
     names = parts_of(resource, state)
     operations = (each.operation for each in transition.actions if each.operation)
     return next(
@@ -57,9 +57,10 @@ def promotion_target(
 
 
 def state_after_switchover(move: Move, node: NodeName, state: Replicated) -> Replicated:
-    """Return the state in which the copy on `node` is promoted instead.
+    """Return the state after the promoted role has moved to `node`.
 
-    Agents rate a promoted copy higher than others, so the ratings change places, too.
+    Agents give the promoted instance a higher promotion score, so the scores are
+    swapped too.
     """
     status = state.status
     history = dict(status.history)
@@ -95,7 +96,7 @@ def state_after_switchover(move: Move, node: NodeName, state: Replicated) -> Rep
 def require_stable_switchover(
     move: Move, node: NodeName, later: Transition, state: Replicated
 ) -> None:
-    """Raise RequestRefused when the plan after the move would promote another."""
+    """Raise RequestRefusedError if the next plan would promote another node."""
     other = promotion_target(move.resource, later, state)
     if other in (None, node):
         return

@@ -1,10 +1,10 @@
-"""The cluster from Python: `Cluster` waits, `AsyncCluster` is awaited.
+"""The Python client library: blocking `Cluster` and asyncio `AsyncCluster`.
 
-Both ask what `clusterctl` asks, and know nothing it does not.
+Both use the same API as `clusterctl`. `ApiError` and `AnswerFault` are the same class.
 """
 
-from clusterd.api.client import ApiError as AnswerFault
+from clusterd.api.client import AnswerFault, ApiError
 from clusterd.client.async_cluster import AsyncCluster
 from clusterd.client.cluster import Cluster
 
-__all__ = ["AnswerFault", "AsyncCluster", "Cluster"]
+__all__ = ["AnswerFault", "ApiError", "AsyncCluster", "Cluster"]

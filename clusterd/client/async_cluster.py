@@ -1,4 +1,4 @@
-"""The same for programs that must not wait: each request in a thread of its own."""
+"""The asyncio client, which runs each blocking request in a thread."""
 
 import asyncio
 import functools
@@ -18,7 +18,7 @@ T = TypeVar("T")
 def _in_thread(
     method: Callable[Concatenate[Cluster, P], T],
 ) -> Callable[Concatenate["AsyncCluster", P], Coroutine[Any, Any, T]]:
-    """Return the method as a coroutine with the same arguments and answer."""
+    """Wrap a `Cluster` method as a coroutine with the same signature."""
 
     @functools.wraps(method)
     async def wrapper(self: "AsyncCluster", /, *args: P.args, **kwargs: P.kwargs) -> T:
@@ -30,7 +30,7 @@ def _in_thread(
 class AsyncCluster:
     """A `Cluster` whose methods are coroutines.
 
-    A cancelled call returns at once; what it asked for may happen all the same.
+    A cancelled call returns immediately, but its request may still take effect.
     """
 
     def __init__(
@@ -46,7 +46,7 @@ class AsyncCluster:
     def elsewhere(
         cls, access: Path, *, timeout: float = DEFAULT_TIMEOUT
     ) -> "AsyncCluster":
-        """Return the cluster of an access file (`clusterctl user create`)."""
+        """Connect to a remote cluster with a file from `clusterctl user create`."""
         cluster = cls()
         cluster.cluster = Cluster.elsewhere(access, timeout=timeout)
         return cluster
@@ -54,7 +54,7 @@ class AsyncCluster:
     async def events(
         self, *, since_index: int | None = None
     ) -> AsyncIterator[HistoryDocument]:
-        """Yield what happens, as it happens, without end; as `Cluster.events`."""
+        """Yield events as they occur, indefinitely; see `Cluster.events`."""
         queue: asyncio.Queue[Json | ApiError] = asyncio.Queue()
         loop = asyncio.get_running_loop()
         stream = await asyncio.to_thread(self.cluster.follow, since_index)

@@ -1,4 +1,4 @@
-"""A cluster to ask and to steer from Python."""
+"""The blocking Python client for querying and managing a cluster."""
 
 import getpass
 import os
@@ -25,17 +25,18 @@ from clusterd.state.documents import (
 from clusterd.state.views.incidents import incidents
 
 DEFAULT_TIMEOUT = 5.0
-"""How long an answer may take: an election takes a few heartbeats."""
+"""Seconds per request; long enough to outlast an election."""
 WAIT_TIMEOUT = 600.0
 
 
 class Cluster:
-    """Asks the daemon of this machine, or of a cluster elsewhere.
+    """A client for the local daemon, or with `elsewhere` for a remote cluster.
 
-    `socket` None: as `clusterctl` does, $CLUSTERD_SOCKET or the usual place.
-    `author` stands in history and status beside what is changed; None: this user.
-    Every method raises AnswerFault, whose `fault` has the code, the sentence and
-    the hint that `clusterctl` would print. Times: seconds; `*_wall`: since 1970.
+    `socket` defaults to $CLUSTERD_SOCKET or the standard path, as in `clusterctl`.
+    `author` is recorded with each change and defaults to the current user.
+
+    Methods raise ApiError, whose `fault` has the code, message and hint that
+    `clusterctl` would print. Durations are in seconds; `*_wall` values are Unix times.
     """
 
     def __init__(
@@ -52,8 +53,8 @@ class Cluster:
 
     @classmethod
     def elsewhere(cls, access: Path, *, timeout: float = DEFAULT_TIMEOUT) -> "Cluster":
-        """Return the cluster of an access file (`clusterctl user create`)."""
-        from clusterd.api.access_file import (  # noqa: PLC0415  # TLS is slow.
+        """Connect to a remote cluster with a file from `clusterctl user create`."""
+        from clusterd.api.access_file import (  # noqa: PLC0415  # Slow import.
             parse_access_file,
         )
         from clusterd.api.remote_client import RemoteClient  # noqa: PLC0415
@@ -65,15 +66,15 @@ class Cluster:
     def ask(
         self, verb: str, args: Mapping[str, Json] | None = None, timeout: float = 0.0
     ) -> Json:
-        """Ask for any verb of the API; what has no method here has one there."""
+        """Call any API method by name; see docs/reference/api.md."""
         return self._client.request(verb, args, timeout or self._timeout)
 
     def status(self) -> StatusDocument:
-        """Return whether everything is fine, and everything that is known."""
+        """Return the status of the cluster, its nodes and its resources."""
         return cast("StatusDocument", self.ask("status"))
 
     def health(self) -> HealthDocument:
-        """Examine all nodes."""
+        """Run the health checks on all nodes."""
         return cast("HealthDocument", self.ask("health"))
 
     def history(
@@ -84,7 +85,7 @@ class Cluster:
         since_wall: float | None = None,
         limit: int = 500,
     ) -> list[HistoryDocument]:
-        """Return what happened, the oldest first."""
+        """Return the event history, oldest first."""
         arguments: dict[str, Json] = {
             "resource": resource,
             "node": node,
@@ -97,13 +98,13 @@ class Cluster:
         return answer["entries"]
 
     def incidents(self) -> list[IncidentDocument]:
-        """Return what happened, each cause with what followed from it."""
+        """Return the history grouped into incidents: a cause and its consequences."""
         return incidents(self.history())
 
     def events(self, *, since_index: int | None = None) -> Iterator[HistoryDocument]:
-        """Yield what happens, as it happens, without end.
+        """Yield events as they occur, indefinitely.
 
-        `since_index`: begin after that entry; None: with what comes next.
+        Start after the log index `since_index`, or by default with the next event.
         """
         with self.follow(since_index) as stream:
             for event in stream:
@@ -124,7 +125,7 @@ class Cluster:
         node: str | None = None,
         timeout: float = WAIT_TIMEOUT,
     ) -> Reached:
-        """Return when nothing is under way, or a resource or node is in `state`."""
+        """Wait until the cluster converges, or a resource or node is in `state`."""
         arguments = {"resource": resource, "node": node, "state": state}
         given: dict[str, Json] = {k: v for k, v in arguments.items() if v is not None}
         return cast("Reached", self.ask("wait", given, timeout))
@@ -138,9 +139,10 @@ class Cluster:
         dry_run: bool = False,
         request_id: str | None = None,
     ) -> ChangeAnswer:
-        """Move a resource now; nothing stays behind.
+        """Move a resource without leaving a constraint behind.
 
-        `request_id`: a name of yours; asked again with it, nothing is done twice.
+        `request_id` is an idempotency key: a retry with the same ID is applied only
+        once.
         """
         arguments = {"resource": resource, "node": node, "request_id": request_id}
         return self._change("move", arguments, message=message, dry_run=dry_run)
@@ -154,7 +156,7 @@ class Cluster:
         dry_run: bool = False,
         request_id: str | None = None,
     ) -> ChangeAnswer:
-        """Stop and start a resource where it runs; `request_id` as for `move`."""
+        """Restart a resource in place; `request_id` works as for `move`."""
         arguments = {"resource": resource, "node": node, "request_id": request_id}
         return self._change("restart", arguments, message=message, dry_run=dry_run)
 
@@ -166,7 +168,7 @@ class Cluster:
         override: Sequence[str] = (),
         dry_run: bool = False,
     ) -> ChangeAnswer:
-        """Empty nodes and keep them empty; `lasting`: for so many seconds."""
+        """Put nodes in standby, for `lasting` seconds or until `online`."""
         arguments: dict[str, Json] = {
             "nodes": list(nodes),
             "override": list(override),
@@ -175,7 +177,7 @@ class Cluster:
         return self._change("standby", arguments, message=message, dry_run=dry_run)
 
     def online(self, *nodes: str, dry_run: bool = False) -> ChangeAnswer:
-        """End standby and maintenance of nodes."""
+        """Take nodes out of standby and maintenance."""
         return self._change("online", {"nodes": list(nodes)}, dry_run=dry_run)
 
     def maintenance(
@@ -187,7 +189,7 @@ class Cluster:
         message: str = "",
         lasting: float | None = None,
     ) -> ChangeAnswer:
-        """Take the cluster's hands off a node, a resource or everything; or on."""
+        """Turn maintenance on or off for a node, a resource or the cluster."""
         arguments: dict[str, Json] = {
             "on": on,
             "node": node,
@@ -204,12 +206,12 @@ class Cluster:
         message: str = "",
         lasting: float | None = None,
     ) -> ChangeAnswer:
-        """Keep a resource off a node until `unban`, or for so many seconds."""
+        """Keep a resource off a node, for `lasting` seconds or until `unban`."""
         arguments = {"resource": resource, "node": node, "until_wall": _until(lasting)}
         return self._change("ban", arguments, message=message)
 
     def unban(self, resource: str, node: str | None = None) -> ChangeAnswer:
-        """Let a resource run again where it was banned from; None: everywhere."""
+        """Remove the ban of a resource from one node, or by default from all."""
         return self._change("unban", {"resource": resource, "node": node})
 
     def pin(
@@ -220,22 +222,22 @@ class Cluster:
         message: str = "",
         lasting: float | None = None,
     ) -> ChangeAnswer:
-        """Keep a resource on a node until `unpin`, or for so many seconds."""
+        """Keep a resource on a node, for `lasting` seconds or until `unpin`."""
         arguments = {"resource": resource, "node": node, "until_wall": _until(lasting)}
         return self._change("pin", arguments, message=message)
 
     def unpin(self, resource: str, node: str | None = None) -> ChangeAnswer:
-        """Let a resource run wherever is best again."""
+        """Remove the pin of a resource."""
         return self._change("unpin", {"resource": resource, "node": node})
 
     def cleanup(
         self, resource: str | None = None, node: str | None = None
     ) -> ChangeAnswer:
-        """Forget failures, look again, try again."""
+        """Clear failures, so that resources are probed again and retried."""
         return self._change("cleanup", {"resource": resource, "node": node})
 
     def configuration(self, version: int | None = None) -> ConfigurationAnswer:
-        """Return a version of the configuration with its text; None: the newest."""
+        """Return a configuration version with its text, by default the latest."""
         arguments: dict[str, Json] = {} if version is None else {"version": version}
         return cast("ConfigurationAnswer", self.ask("config-show", arguments))
 
@@ -251,10 +253,11 @@ class Cluster:
         if_version: int | None = None,
         dry_run: bool = False,
     ) -> ApplyAnswer:
-        """Put a configuration in force, all of it or nothing.
+        """Replace the configuration atomically.
 
-        `if_version`: only if that one is still in force. What is wrong with the text
-        is no fault of the request: `ok` is False and `diagnostics` say why.
+        With `if_version`, apply it only if that version is still the active one. An
+        invalid configuration does not raise: `ok` is False and `diagnostics` lists the
+        errors.
         """
         arguments: dict[str, Json] = {
             "text": text,
@@ -277,4 +280,4 @@ class Cluster:
 
 
 def _until(lasting: float | None) -> float | None:
-    return None if lasting is None else time.time() + lasting  # noqa: TID251  # The edge.
+    return None if lasting is None else time.time() + lasting  # noqa: TID251

@@ -1,1 +1,1 @@
-"""The daemon: one event loop that runs a NodeMachine and performs its effects."""
+"""The daemon: an event loop that runs a NodeMachine and performs its I/O."""

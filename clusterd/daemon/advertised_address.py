@@ -1,4 +1,4 @@
-"""Which address the other members shall use for this node."""
+"""Determine the address that this node advertises to the other members."""
 
 import ipaddress
 import socket
@@ -9,15 +9,14 @@ from clusterd.netlink.addresses import AddressManager
 
 
 class AddressError(Exception):
-    """No usable address; the text says what to give."""
+    """No usable address was given or found."""
 
 
 def advertised_address(requested: str, peer_address: str | None) -> str:
-    """Return `host:port`: as asked, else the one used to reach `towards`.
+    """Return this node's `host:port`; several links are separated by commas.
 
-    Several, with commas, are several links.
-
-    `towards` (`host:port` of a member) None: the address of the default route.
+    Without `requested`, use the source address of the route to `peer_address` (a
+    member's `host:port`), or of the default route if that is None.
     """
     if requested:
         try:
@@ -30,7 +29,7 @@ def advertised_address(requested: str, peer_address: str | None) -> str:
     family = socket.AF_INET6 if ":" in target else socket.AF_INET
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as probe:
-            probe.connect((target, 9))  # Nothing is sent: only the route is asked.
+            probe.connect((target, 9))  # A route lookup; nothing is sent.
             found = probe.getsockname()[0]
     except OSError:
         found = _only_address()
@@ -40,7 +39,7 @@ def advertised_address(requested: str, peer_address: str | None) -> str:
 
 
 def _only_address() -> str:
-    """Return this machine's address if it has but one that others could reach."""
+    """Return this machine's only routable address. Raises AddressError otherwise."""
     addresses = AddressManager()
     try:
         found = [each.address.ip for each in addresses.all()]

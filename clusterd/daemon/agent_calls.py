@@ -1,6 +1,6 @@
-"""Runs of agents that no operation in the log asks for: whoever asks waits.
+"""Run ad hoc agent calls, such as `meta-data`, that are not operations in the log.
 
-The daemon never forks, so these go through the runner, too.
+They go through the runner because the daemon must not fork agents.
 """
 
 import asyncio
@@ -12,25 +12,25 @@ from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent
 from clusterd.executor.inputs import AgentExited
 
 PREFIX = "errand/"
-"""Run ids that begin so are answered here and not by the executor."""
+"""Prefix of the run IDs whose results belong here and not to the executor."""
 
 
 class AgentCalls:
-    """Sends agents out and waits for them."""
+    """Sends agent calls to the runner and awaits their results."""
 
     def __init__(
         self,
         nonce: str,
         perform: Callable[[RunAgent | CollectedAgent | KillAgent], None],
     ) -> None:
-        """`nonce` makes run ids unique; `perform` hands runs to the runner."""
+        """`nonce` makes run IDs unique; `perform` sends effects to the runner."""
         self._nonce = nonce
         self._perform = perform
         self._numbers = itertools.count(1)
         self._waiting: dict[str, asyncio.Future[AgentExited]] = {}
 
     def handle_exit(self, exited: AgentExited) -> bool:
-        """Take in a finished run if it is ours; tell whether it was."""
+        """Consume the result of an ad hoc call; return False for any other run."""
         if not exited.run.startswith(PREFIX):
             return False
         self._perform(CollectedAgent(run=exited.run))
@@ -40,9 +40,9 @@ class AgentCalls:
         return True
 
     async def run(self, request: RunAgent) -> AgentExited:
-        """Run an agent and return how it ended; its own `run` is not looked at.
+        """Run an agent under a new run ID and return its result.
 
-        Who is cancelled while it waits has the agent killed.
+        Cancelling the call kills the agent.
         """
         run = f"{PREFIX}{self._nonce}/{next(self._numbers)}"
         future: asyncio.Future[AgentExited] = asyncio.get_running_loop().create_future()

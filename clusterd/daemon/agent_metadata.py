@@ -1,6 +1,6 @@
-"""What the agents of this node say of themselves, asked through the runner.
+"""Load and cache the metadata of the agents installed on this node.
 
-The daemon never forks: `meta-data` is one more run of an agent.
+The `meta-data` action goes through the runner, like any other agent call.
 """
 
 import asyncio
@@ -21,19 +21,16 @@ from clusterd.model.names import InstanceName
 from clusterd.model.result import ExitCode
 
 METADATA_TIMEOUT = 4.0
-"""Seconds all agents that are asked together have to say what they are.
-
-Those who wait for it are given five.
-"""
+"""Total seconds for one batch of agents; below the 5 s that clients wait."""
 _CONCURRENCY = 16
-"""Agents that run at the same time: some may hang without costing others their turn."""
+"""Agents run in parallel, so that a few hanging ones do not block the rest."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MetadataResult:
-    """What agents said, by their full name, and why others said nothing usable.
+    """Metadata by full agent name, and the errors of unusable agents.
 
-    An agent that is not there is in neither.
+    An agent that is not installed appears in neither.
     """
 
     agents: Mapping[str, AgentMetadata]
@@ -41,10 +38,10 @@ class MetadataResult:
 
 
 class MetadataCache:
-    """Asks agents for their metadata; remembers it as long as the file is the same."""
+    """Agent metadata, cached until the agent file's modification time changes."""
 
     def __init__(self, directories: Sequence[Path], agent_calls: AgentCalls) -> None:
-        """`folders` are for `ocf` agents."""
+        """`directories` is the search path for OCF agents."""
         self._directories = directories
         self._agent_calls = agent_calls
         self._cache: dict[AgentName, tuple[float, AgentMetadata]] = {}
@@ -55,7 +52,7 @@ class MetadataCache:
         return list_agents(self._directories)
 
     async def read(self, names: Iterable[AgentName]) -> MetadataResult:
-        """Ask these agents, all within `LIMIT`; what cannot be read is explained."""
+        """Load the metadata of these agents within `METADATA_TIMEOUT`."""
         until = asyncio.get_running_loop().time() + METADATA_TIMEOUT
         requested = tuple(names)
         found = await asyncio.gather(*(self._read(name, until) for name in requested))
@@ -68,11 +65,11 @@ class MetadataCache:
     async def read_usable(
         self, names: Iterable[AgentName]
     ) -> tuple[AgentMetadata, ...]:
-        """Return what those say that can be read."""
+        """Return the metadata of the usable agents among `names`."""
         return tuple((await self.read(names)).agents.values())
 
     async def _read(self, name: AgentName, until: float) -> AgentMetadata | str | None:
-        """Return the metadata, or why there is none; None for no such agent."""
+        """Return the metadata, an error message, or None if it is not installed."""
         file = find_agent(name, self._directories)
         if file is None or name.standard not in ("ocf", "fence"):
             return None if file is None else _service_metadata(name, file)
@@ -103,7 +100,7 @@ class MetadataCache:
             agent=str(name),
             action="meta-data",
             instance=InstanceName(f"meta-data-{name.type}"),
-            # Some agents look for their library.
+            # Some agents need OCF_ROOT to find their shell library.
             environment=fence.ENVIRONMENT if name.is_fence else {"OCF_ROOT": OCF_ROOT},
             stdin=fence.METADATA_REQUEST if name.is_fence else "",
             timeout=METADATA_TIMEOUT,
@@ -112,7 +109,7 @@ class MetadataCache:
 
 
 def _service_metadata(name: AgentName, file: Path) -> AgentMetadata | str:
-    """Return what the file of a service says; nothing has to be run for it."""
+    """Read the metadata from a unit file or init script, without running it."""
     try:
         return metadata_from_file(name, file)
     except AgentUnreadableError as error:
@@ -120,7 +117,7 @@ def _service_metadata(name: AgentName, file: Path) -> AgentMetadata | str:
 
 
 def _error_text(exited: AgentExited, file: Path) -> str:
-    """Say why this run told nothing; empty when it did."""
+    """Return why the `meta-data` call failed, or "" if it succeeded."""
     if exited.errno is not None:
         return not_started(exited.errno, str(file)).reason
     if exited.timed_out:

@@ -1,4 +1,4 @@
-"""What the API asks of this daemon, answered from the engine."""
+"""The daemon's implementation of the API backend."""
 
 import asyncio
 from collections.abc import Mapping
@@ -63,10 +63,9 @@ def _link(found: LinkStatistics) -> Link:
 
 
 class DaemonBackend:
-    """Fulfils `api.door.Door`."""
+    """Implements `api.backend.Backend` on top of the lifecycle and its engine."""
 
     def __init__(self, lifecycle: Lifecycle) -> None:
-        """Begin; the lifecycle knows whether there is an engine at all."""
         self._lifecycle = lifecycle
         self._metrics = Metrics(self.status, lambda: lifecycle.engine)
 
@@ -75,11 +74,11 @@ class DaemonBackend:
         return self._lifecycle.engine
 
     def state(self) -> Replicated:
-        """Return the newest state this node has applied; empty outside a cluster."""
+        """Return the latest applied state; empty outside a cluster."""
         return self._engine.state() if self._engine is not None else Replicated()
 
     def live(self) -> LocalView:
-        """Return what this node knows beside the log, as of now."""
+        """Return this node's non-replicated state: quorum, lease and links."""
         engine = self._engine
         if engine is None:
             node = NodeName("")
@@ -118,26 +117,26 @@ class DaemonBackend:
         """Return as soon as `state().index` is greater than `since`."""
         engine = self._engine
         if engine is None:
-            await asyncio.Event().wait()  # Until the request's own time limit.
+            await asyncio.Event().wait()  # Until the request times out.
             return
         await engine.runtime.changed(since)
 
     async def propose(self, command: Command, request: str = "") -> Reply:
-        """Commit the command and return what applying it here answered."""
+        """Commit a command and return the result of applying it."""
         engine = self._engine
         if engine is None:
             return Refused(why=Refusal.NO_QUORUM, text="this node has no cluster")
         return await engine.propose(command, request)
 
     async def plan(self, state: ClusterState) -> Transition:
-        """Plan this state, real or imagined, without carrying anything out."""
+        """Compute the transition for a state without executing it."""
         assert self._engine is not None, "only called inside a cluster"
         return await self._engine.planner.plan(state)
 
     async def load_configuration(self, text: str, file: str) -> Loaded:
-        """Read a configuration with the metadata of the agents of this node.
+        """Parse and validate a configuration against this node's agent metadata.
 
-        What only the scheduler knows is in the form that agents carry out.
+        Bundles are converted into the resources that agents can run.
         """
         loaded = await self._load(text, file)
         if loaded.configuration is None:
@@ -172,33 +171,33 @@ class DaemonBackend:
         return tuple(found[name] for name in sorted(found))
 
     async def metrics(self) -> bytes:
-        """Return the metrics in the text format of Prometheus."""
+        """Return the metrics in the Prometheus text format."""
         usage = () if self._engine is None else await self._engine.usage()
         return self._metrics.text(usage)
 
     def status(self) -> StatusDocument | None:
-        """Return what `clusterctl status` shows; None outside a cluster."""
+        """Return the status document, or None outside a cluster."""
         state = self.state()
         if not state.cluster:
             return None
         return status_document(state, self.live(), self.now_wall())
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        """Ask every member how it is doing; this node comes first."""
+        """Collect health data from every member; this node comes first."""
         return await self._lifecycle.collect_vitals()
 
     async def usage(self) -> tuple[Usage, ...]:
-        """Return what resources use on every node that answers."""
+        """Return the resource usage on every reachable node."""
         return () if self._engine is None else await collect_usage(self._engine)
 
     async def facts(self) -> dict[str, dict[str, str]]:
-        """Return what each machine says of itself: texts by node and name of a file."""
+        """Return system information as text, by node and file name."""
         return {} if self._engine is None else await collect_facts(self._engine)
 
     async def balancers(
         self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
     ) -> tuple[Balancer, ...]:
-        """Return what load balancers say, or tell them a server's state."""
+        """Query the load balancers, or set the state of one of their servers."""
         if self._engine is None:
             return ()
         query = Wanted(resources=resources, server=server, state=state)
@@ -209,7 +208,7 @@ class DaemonBackend:
         return self._engine.member_addresses.resolved if self._engine else {}
 
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
-        """Return what the configured fence agents can do, as far as they told."""
+        """Return the known capabilities of the configured fence agents."""
         return self._engine.fencing.traits if self._engine is not None else {}
 
     async def call_fence_agent(self, call: CallAgent) -> Answer:
@@ -218,7 +217,7 @@ class DaemonBackend:
         return await self._engine.fencing.call(call)
 
     async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
-        """Found a cluster with this node as its first member."""
+        """Bootstrap a cluster with this node as its first member."""
         return await self._lifecycle.bootstrap(options)
 
     async def cluster_join(self, options: JoinOptions) -> ClusterMembership:
@@ -226,7 +225,7 @@ class DaemonBackend:
         return await self._lifecycle.join(options)
 
     async def cluster_recover(self, author: str) -> Reply:
-        """Go on without all other members, which are gone for good."""
+        """Remove all other members after a permanent loss of quorum."""
         assert self._engine is not None, "only called inside a cluster"
         return await self._engine.force_single_member(author)
 
@@ -235,33 +234,33 @@ class DaemonBackend:
         return await self._lifecycle.destroy(author)
 
     async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:
-        """Release everything, leave the voters, and forget the cluster."""
+        """Release all resources, leave the cluster and delete its local data."""
         return await self._lifecycle.leave(author, is_alone=is_alone)
 
     async def transfer_leadership(self, node: NodeName) -> None:
-        """Ask a member to coordinate."""
+        """Ask a member to take over as leader."""
         assert self._engine is not None, "only called inside a cluster"
         await peer_commands.send(self._engine, node, peer_commands.CAMPAIGN)
 
     async def kill_agent(self, node: NodeName, operation: str) -> None:
-        """Kill the agent that carries out an operation on this node."""
+        """Kill the agent of an operation on `node`."""
         assert self._engine is not None, "only called inside a cluster"
         await peer_commands.send(
             self._engine, node, peer_commands.CANCEL + operation.encode()
         )
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
-        """Have every member keep a secret; return whom it missed."""
+        """Store a secret on every member; return those that missed it."""
         return await self._lifecycle.set_secret(name, value)
 
     async def rotate_ca(self) -> str:
-        """Give the cluster a new authority; return its fingerprint."""
+        """Rotate the cluster CA and return its fingerprint."""
         return await self._lifecycle.rotate_ca()
 
     async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
-        """Make a token that admits one machine within `valid_for` seconds."""
+        """Create a join token for one node, valid for `valid_for` seconds."""
         return await self._lifecycle.issue_token(valid_for, author)
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
-        """Make a certificate for a user; only the log makes it worth anything."""
+        """Issue a user certificate; it is valid once `SetUser` is committed."""
         return self._lifecycle.issue_credentials(user, valid_for)

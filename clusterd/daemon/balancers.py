@@ -1,4 +1,4 @@
-"""Asks the load balancers, on whichever node they run, through their agent."""
+"""Query and control HAProxy resources on any node, through their agent."""
 
 import asyncio
 from collections.abc import Iterator
@@ -18,17 +18,17 @@ from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError
 
 PREFIX = b"balancer "
-"""How the question of another member begins."""
+"""Prefix of the peer request."""
 AGENT = "HAProxy"
 AGENT_TIMEOUT = 3.0
-"""Seconds an agent has for its answer."""
+"""Seconds allowed for the agent call."""
 GRACE = 0.5
-"""Seconds another node has beyond that."""
+"""Additional seconds allowed for a peer's response."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Wanted:
-    """Whom to ask; or to tell that `server` (`backend/name`) gets this `state`."""
+    """A balancer request: query `resources`, or set `server` to `state` in them."""
 
     resources: tuple[ResourceName, ...]
     server: str = ""
@@ -41,14 +41,14 @@ _SERVERS = Codec[tuple[Server, ...]](tuple[Server, ...])
 
 
 async def query_balancers(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
-    """Return what the balancers of all nodes say, by node."""
+    """Send the request to the balancers on all online nodes; return their results."""
     nodes = [m.name for m in engine.state().members if m.state is MemberState.ONLINE]
     found = await asyncio.gather(*(_query_node(engine, each, query) for each in nodes))
     return tuple(each for balancers in found for each in balancers)
 
 
 async def serve(engine: Engine, request: bytes) -> bytes:
-    """Answer another member."""
+    """Serve a peer's balancer request."""
     query = _REQUEST.decode(request.removeprefix(PREFIX))
     return _BALANCERS.encode(await _query_local(engine, query))
 
@@ -84,7 +84,7 @@ async def _query_local(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
 def _running_balancers(
     engine: Engine, node: NodeName, resources: tuple[ResourceName, ...]
 ) -> Iterator[Operation]:
-    """Yield how each balancer was started that runs on a node."""
+    """Yield the start operation of each balancer that is active on `node`."""
     for history in engine.state().status.history.values():
         started = history.started
         if (

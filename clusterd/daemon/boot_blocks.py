@@ -1,4 +1,4 @@
-"""Keep the boot-time blocks of exclusive systemd units up to date."""
+"""Maintain the files that keep exclusive systemd units from starting at boot."""
 
 import asyncio
 from collections.abc import Callable
@@ -17,9 +17,10 @@ _MIN_INTERVAL = 1.0
 async def keep_boot_blocks(
     engine: Engine, directory: Path, log: Callable[[Note], None]
 ) -> None:
-    """Update `directory` after each change of the state, until cancelled.
+    """Update `directory` after each state change, until cancelled.
 
-    Not only the configuration counts: a unit's workers are known after its probe.
+    Configuration changes are not enough: a unit's workers are known only after its
+    probe.
     """
     last_error = ""
     while is_systemd_running():

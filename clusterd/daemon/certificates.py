@@ -1,9 +1,13 @@
-"""A member's certificates: renewed in time, the authority exchanged by command.
+"""Renew this node's certificate and rotate the cluster CA.
 
-An exchange has four stages, each done by every member before the next begins: believe
-the new authority too; show a certificate of the new one; dial everybody anew with it;
-believe only that, and hang up on whoever came in by the old one.
-Everybody believes everybody all the while, and what was interrupted can be done again.
+A rotation has four stages, and every member completes one before the next begins:
+
+1. BELIEVE: trust the new CA in addition to the old one.
+2. SHOW: present a certificate issued by the new CA.
+3. MEET: reconnect to all peers with that certificate.
+4. FORGET: trust only the new CA, and close connections authenticated by the old one.
+
+Members trust each other throughout, and an interrupted rotation can be repeated.
 """
 
 import asyncio
@@ -33,15 +37,15 @@ from clusterd.wire.codec import decode, encode
 PREFIX = b"keys:"
 DONE = b"done"
 STAGE_TIMEOUT = 5.0
-"""Seconds each member has for a stage."""
+"""Seconds allowed for each member to complete a stage."""
 ROTATION_LOCKOUT = 30.0
-"""Seconds in which no other exchange may begin: longer than one can take."""
+"""Seconds during which a second rotation is refused; longer than a rotation takes."""
 RENEWAL_CHECK_INTERVAL = 86_400.0
 RENEW_BEFORE = tls.NODE_CERTIFICATE_LIFETIME / 2
 
 
 class Stage(Enum):
-    """What a member is asked to do."""
+    """A stage of the CA rotation; see the module docstring."""
 
     BELIEVE = "believe"
     SHOW = "show"
@@ -51,7 +55,7 @@ class Stage(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Exchange:
-    """One stage, with the new authority as PEM."""
+    """The peer request for one rotation stage, with the new CA as PEM."""
 
     stage: Stage
     certificate: str
@@ -59,12 +63,12 @@ class Exchange:
 
 
 class CertificateManager:
-    """What this member shows and believes, on disk and in use."""
+    """Manages this node's certificate and trusted CAs, on disk and in use."""
 
     def __init__(
         self, directory: Path, addresses: Sequence[str], log: Callable[[Note], None]
     ) -> None:
-        """`addresses`: where this node is reached."""
+        """`addresses` are this node's links, which its certificate lists."""
         self._directory = directory
         self._log = log
         self._addresses = addresses
@@ -75,13 +79,13 @@ class CertificateManager:
     def subscribe(
         self,
         *listeners: Callable[[tls.Credentials], None],
-        meet: Callable[[], Awaitable[None]],
+        reconnect: Callable[[], Awaitable[None]],
     ) -> None:
-        """Name who shall know each change; `meet` dials all others anew."""
-        self._listeners, self._reconnect = listeners, meet
+        """Register callbacks for new credentials, and one to reconnect to peers."""
+        self._listeners, self._reconnect = listeners, reconnect
 
     async def renew_periodically(self) -> None:
-        """Renew the certificate whenever it is time, until cancelled."""
+        """Renew the certificate whenever it is due, until cancelled."""
         while True:
             await asyncio.sleep(RENEWAL_CHECK_INTERVAL)
             try:
@@ -91,7 +95,7 @@ class CertificateManager:
                 self._log(Note(name="not-renewed", level=Level.ERROR, text=text))
 
     def renew(self, before: timedelta = RENEW_BEFORE) -> None:
-        """Take a new certificate if the old one ends soon, or has not begun."""
+        """Renew the certificate if it expires soon or is not yet valid."""
         credentials, authority = load_credentials(self._directory), self.authority
         now = wall_time()
         if needs_renewal(credentials, authority, now, before):
@@ -101,11 +105,11 @@ class CertificateManager:
 
     @property
     def authority(self) -> tls.CertificateAuthority:
-        """The authority that signs now."""
+        """The current signing CA."""
         return load_ca(self._directory)
 
     async def serve(self, sender: NodeName, request: bytes) -> bytes:
-        """Do one stage that another member asks for; return DONE, or why not."""
+        """Run a stage for a peer; return DONE or an error message."""
         exchange = decode(Exchange, request.removeprefix(PREFIX))
         refusal = await self._run_stage(exchange)
         if not refusal:
@@ -115,7 +119,7 @@ class CertificateManager:
         return refusal.encode() or DONE
 
     async def _run_stage(self, exchange: Exchange) -> str:
-        """Do one stage; return why not, or nothing."""
+        """Run one stage locally; return an error message, or "" on success."""
         new = exchange.certificate.encode()
         credentials = load_credentials(self._directory)
         match exchange.stage:
@@ -149,7 +153,7 @@ class CertificateManager:
             listener(credentials)
 
     async def rotate_ca(self, engine: Engine) -> str:
-        """Give the cluster a new authority; return its fingerprint."""
+        """Rotate the cluster CA and return its fingerprint."""
         authority = tls.create_ca(engine.identity.cluster, wall_time())
         for stage in Stage:
             wanted = Exchange(
@@ -161,7 +165,7 @@ class CertificateManager:
         return tls.fingerprint(authority.certificate)
 
     async def _run_stage_everywhere(self, engine: Engine, exchange: Exchange) -> None:
-        """Have a stage done by every member. Raises RequestRefused."""
+        """Run one stage on every member. Raises RequestRefusedError."""
         request = PREFIX + encode(exchange, Exchange)
         own = engine.identity.name
         others = [m.name for m in engine.state().members if m.name != own]
@@ -178,7 +182,7 @@ class CertificateManager:
 
 
 async def _request_stage(engine: Engine, node: NodeName, request: bytes) -> str:
-    """Have a member do a stage; return why it did not, or nothing."""
+    """Run one stage on a peer; return an error message, or "" on success."""
     try:
         answer = await engine.network.request(node, request, STAGE_TIMEOUT)
     except PeerUnreachableError as error:

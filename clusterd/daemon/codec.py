@@ -1,4 +1,4 @@
-"""The node's `Codec` contract, fulfilled by `wire`."""
+"""Adapt the `wire` encoding to the `Codec` interface of the node machine."""
 
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
@@ -6,20 +6,20 @@ from clusterd.wire import command as wire
 
 
 class WireCodec:
-    """Bytes for the log and its snapshots, as every node of the cluster writes them."""
+    """Serializes Raft log entries and snapshots."""
 
     def proposal_to_bytes(self, proposal: Proposal) -> bytes:
-        """Return the entry's data."""
+        """Encode a proposal as the data of a log entry."""
         return wire.command_to_bytes(proposal)
 
     def proposal_from_bytes(self, data: bytes) -> Proposal:
-        """Return what `proposal_to_bytes` was given. Raises ValueError."""
+        """Decode the data of a log entry. Raises ValueError."""
         return wire.command_from_bytes(data)
 
     def state_to_bytes(self, state: Replicated) -> bytes:
-        """Return a snapshot's data."""
+        """Encode the state as the data of a snapshot."""
         return wire.state_to_bytes(state)
 
     def state_from_bytes(self, data: bytes) -> Replicated:
-        """Return what `state_to_bytes` was given. Raises ValueError."""
+        """Decode the data of a snapshot. Raises ValueError."""
         return wire.state_from_bytes(data)

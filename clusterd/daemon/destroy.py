@@ -1,8 +1,8 @@
-"""`cluster destroy`: agree on it, then let every member delete its data.
+"""Implement `cluster destroy`: commit the decision, then delete each member's data.
 
-From log format 2 on it is a log command. A member that has applied it stays up until
-the others have too, because they learn of the commit only from a running leader.
-Before format 2 older daemons may be members, so it is a request to each member.
+From log format 2 on, it is a log command. A member that has applied it stays up until
+the others have too, because they learn of the commit only from a running leader. Before
+format 2, older daemons may be members, so a peer request is sent to each.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused
 
 APPLIED = b"destroyed"
-"""Request: the sender has applied `Destroy`. Answered when the receiver has, too."""
+"""Peer request: the sender has applied `Destroy`. Returns once the receiver has."""
 APPLY_TIMEOUT = 2.0
 """Seconds for which a member waits for the others to apply `Destroy`."""
 _AUTHOR_MAX = 100
@@ -70,13 +70,13 @@ class DestroyProtocol:
         return self._engine.state().destroyed_by, missed
 
     async def serve_applied(self, sender: NodeName) -> bytes:
-        """Answer `APPLIED`. Only this node's own log makes it delete anything."""
+        """Serve `APPLIED`. A node deletes data only on the basis of its own log."""
         self._confirmed.add(sender)
         await self._wait_until(lambda state: bool(state.destroyed_by))
         return peer_commands.DONE
 
     async def serve_legacy_destroy(self, sender: NodeName, request: bytes) -> bytes:
-        """Answer the request that replaces the log command before format 2."""
+        """Serve the peer request that replaces the log command before format 2."""
         if self._engine.state().format >= FORMAT_2:
             return b"this cluster can be destroyed only through its log"
         # The sender may have applied the last stop a moment before this node.

@@ -1,4 +1,4 @@
-"""One effect, one call into host or net. The only place where deeds are done."""
+"""Route each effect of the node machine to the network, disk or helper process."""
 
 import asyncio
 from collections.abc import Callable
@@ -32,16 +32,16 @@ from clusterd.node.inputs import Input, PlanFailed, Planned
 
 
 class Disk(Protocol):
-    """Where the log is saved; it answers with `Persisted` or `PersistFailed`."""
+    """Raft log storage; reports back with `Persisted` or `PersistFailed`."""
 
     def save(self, persist: Persist) -> None:
-        """Queue this for one durable transaction; never blocks."""
+        """Queue one durable transaction without blocking."""
         ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Adapters:
-    """Everything a node needs of the world."""
+    """The I/O components and callbacks that perform effects."""
 
     network: PeerNetwork
     disk: Disk
@@ -56,16 +56,16 @@ class Adapters:
 
 
 class EffectDispatcher:
-    """Carries out effects, in the order given, without ever waiting."""
+    """Performs effects in order, without blocking."""
 
     def __init__(self, adapters: Adapters, feed: Callable[[Input], None]) -> None:
-        """`feed` takes what comes back later."""
+        """`feed` receives the inputs that result from effects later."""
         self._adapters = adapters
         self._feed = feed
         self._plans: set[asyncio.Task[None]] = set()
 
     def perform(self, effect: Effect) -> None:
-        """Carry out one effect."""
+        """Perform one effect."""
         adapters = self._adapters
         match effect:
             case SendLink(to=to, message=message):
@@ -96,7 +96,7 @@ class EffectDispatcher:
                 assert_never(effect)
 
     def close(self) -> None:
-        """Forget the plans that are still being made."""
+        """Cancel the pending planner requests."""
         for task in self._plans:
             task.cancel()
 
@@ -111,7 +111,7 @@ class EffectDispatcher:
                 request.state, request.transition
             )
         except PlannerError as error:
-            # The same plan would fail at once again; give the world a second.
+            # Delay the retry: the same input would fail again immediately.
             await asyncio.sleep(1.0)
             self._feed(
                 PlanFailed(correlation_id=request.correlation_id, error=str(error))

@@ -1,4 +1,4 @@
-"""A running member: the node machine with its network, disk and companions."""
+"""Connect the node machine to its network, Raft storage and helper processes."""
 
 import asyncio
 import itertools
@@ -66,10 +66,10 @@ from clusterd.state.usage import Usage
 
 
 class Engine:
-    """Everything that runs while this machine is a member.
+    """All components that run while this node is a cluster member.
 
-    `on_stop` is told once when the node cannot go on; `answer` answers what other
-    members ask beside the log.
+    `on_stop` is called once if the node cannot continue. `serve_peer` handles peer
+    requests other than Raft and heartbeat messages.
     """
 
     def __init__(
@@ -80,7 +80,10 @@ class Engine:
         on_stop: Callable[[Stop], None],
         serve_peer: Callable[[NodeName, bytes], Awaitable[bytes]],
     ) -> None:
-        """Open the log and connect the parts. Raises StorageFault, CertificateFault."""
+        """Open the log and connect the components.
+
+        Raises StorageError or CertificateError.
+        """
         self.identity = identity
         self._log = log
         self._removal_reporter: NodeName | None = None
@@ -173,13 +176,13 @@ class Engine:
 
     @property
     def machine(self) -> NodeMachine:
-        """The node machine, for its views."""
+        """The node machine, for read-only access."""
         return self.runtime.machine
 
     async def start(self) -> None:
-        """Start the companions, the network and the machine.
+        """Start the helper processes, the network and the node machine.
 
-        A witness has no companions: it runs nothing, holds nothing, plans nothing.
+        A witness runs no resources, so it starts no runner, guard or planner.
         """
         if not self.identity.is_witness:
             self._runner.start()
@@ -192,7 +195,7 @@ class Engine:
             self.runtime.feed(RunnerAttached(boot=boot))
 
     async def stop(self) -> None:
-        """Stop; resources, runner and guard go on without us."""
+        """Stop the engine; resources, the runner and the guard keep running."""
         self.runtime.stop()
         self._performer.close()
         self.fencing.close()
@@ -206,7 +209,7 @@ class Engine:
         await self._disk.close()
 
     async def propose(self, command: Command, request: str = "") -> Reply:
-        """Commit `command`; return what applying it here answered."""
+        """Commit a command and return the result of applying it."""
         return await self._submit(
             lambda correlation_id: ClientRequest(
                 correlation_id=correlation_id, command=command, request=request
@@ -214,17 +217,17 @@ class Engine:
         )
 
     async def force_single_member(self, author: str) -> Reply:
-        """Go on without all other members: `author` says that they are gone."""
+        """Remove all other members, which `author` has declared permanently lost."""
         reply = await self._submit(
             lambda t: RecoveryRequested(correlation_id=t, author=author)
         )
         if isinstance(reply, Accepted):
-            # It is on disk once something behind it is committed.
+            # The change is durable once a later entry is committed.
             await self.runtime.changed(reply.index)
         return reply
 
     async def _submit(self, ask: Callable[[int], Input]) -> Reply:
-        """Feed what `ask` makes of a ticket, and return what is answered to it."""
+        """Feed the input that `ask` builds for a correlation ID; await its reply."""
         correlation_id = next(self._correlation_ids)
         future: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
         self._waiting[correlation_id] = future
@@ -235,15 +238,15 @@ class Engine:
             self._waiting.pop(correlation_id, None)
 
     def state(self) -> Replicated:
-        """Return the newest state this node has applied."""
+        """Return the latest state that this node has applied."""
         return self.machine.state
 
     def local_member(self) -> Member | None:
-        """Return this node as the log has it; None before it is known."""
+        """Return this node's member record, or None if the log has none yet."""
         return self.machine.state.member(self.identity.name)
 
     def unreleased(self) -> tuple[str, ...]:
-        """Return the resources that the guard failed to end after the last lease."""
+        """Return the resources the guard failed to stop when the lease expired."""
         return self._guard.unreleased
 
     def outdated_helpers(self) -> tuple[str, ...]:
@@ -263,7 +266,7 @@ class Engine:
         return ""
 
     async def usage(self) -> tuple[Usage, ...]:
-        """Return what resources use on this node."""
+        """Return the resource usage on this node."""
         return tuple(
             Usage(
                 node=self.identity.name,
@@ -276,7 +279,7 @@ class Engine:
         )
 
     async def call_agent(self, operation: Operation) -> AgentExited:
-        """Have an agent do something here that changes nothing of what the log says."""
+        """Run an agent action locally, without recording it in the log."""
         invocation = agent_input(operation, self.identity.name)
         request = RunAgent(
             run="",
@@ -290,19 +293,19 @@ class Engine:
         return await self._agent_calls.run(request)
 
     def request_leadership(self) -> None:
-        """Ask whoever leads to hand over to this node."""
+        """Ask the current leader to transfer leadership to this node."""
         self.runtime.feed(LeadershipRequested())
 
     def kill_agent(self, operation: str) -> None:
-        """Kill the agent that carries out this operation; it counts as failed."""
+        """Kill the agent of an operation, which then counts as failed."""
         self._runner.perform(KillAgent(run=operation))
 
     def release_exclusive(self) -> None:
-        """Release everything exclusive: this node is about to leave."""
+        """Release all exclusive resources before this node leaves."""
         self.runtime.feed(ReleaseRequested())
 
     def stop_helpers(self) -> None:
-        """Let runner and guard end: this machine is no member any more."""
+        """Stop the runner and the guard, when this node's membership ends."""
         self._runner.shut_down_runner()
         self._guard.shut_down_guard()
 
@@ -345,7 +348,7 @@ class Engine:
             case AgentExited() | Noticed() | RunnerAttached() | RunnerLost():
                 self.runtime.feed(event)
             case _:
-                pass  # The rest does not come from a runner.
+                pass  # The runner sends no other inputs.
 
     def _on_guard(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
         guard = GuardAttached(
@@ -365,7 +368,7 @@ class Engine:
 
 
 def _watchdog_arguments(device: Path | None, timing: Timing) -> tuple[str, ...]:
-    """Return what the guard is told of it: no shorter than two leases."""
+    """Return the guard's watchdog options; the timeout is at least two leases."""
     if device is None:
         return ()
     return ("--watchdog", f"{device}", "--timeout", f"{math.ceil(2 * timing.lease)}")

@@ -1,8 +1,7 @@
-"""Fence agents called for the coordinator: here, or on the node it names.
+"""Run fence agents for the coordinator, locally or on a peer.
 
-Another node is asked through its `Ask` door. Options of agents hold passwords: they
-travel encrypted, reach the agent on its standard input, and are struck out of what
-it prints before anybody sees that.
+Agent options may contain passwords. They are sent over TLS (the `Ask` RPC), passed on
+standard input, and masked in the agent's output.
 """
 
 import asyncio
@@ -31,14 +30,13 @@ from clusterd.wire.codec import Codec
 REQUEST = Codec[CallFenceAgent](CallFenceAgent)
 RESPONSE = Codec[Answer](Answer)
 PREFIX = b"fence "
-"""How the question of a coordinator begins."""
+"""Prefix of the peer request."""
 GRACE = 1.0
-"""Seconds another node has for its answer beyond the agent's own limit; half of it
-for its runner."""
+"""Seconds a peer gets beyond the agent's timeout; its runner gets half of that."""
 
 
 class FenceCalls:
-    """Carries out what the fencer of the coordinator wants."""
+    """Performs the fencing effects of the node machine."""
 
     def __init__(
         self,
@@ -48,36 +46,36 @@ class FenceCalls:
         describe: Callable[[Iterable[AgentName]], Awaitable[Iterable[AgentMetadata]]],
         feed: Callable[[Input], None],
     ) -> None:
-        """`describe` returns the metadata of those agents that tell it."""
+        """`describe` returns the metadata of the usable agents among its input."""
         self._node = node
         self._network = network
         self._agent_calls = agent_calls
         self._describe = describe
         self._feed = feed
         self.traits: Mapping[AgentName, AgentTraits] = {}
-        """What the configured agents said of themselves."""
+        """The capabilities of the configured agents, from their metadata."""
         self._calls: dict[str, asyncio.Task[None]] = {}
 
     def perform(
         self, effect: CallFenceAgent | KillFenceAgent | DescribeFenceAgents
     ) -> None:
-        """Carry out one effect; what comes of it is fed back later."""
+        """Start one effect; its result is fed to the node machine later."""
         match effect:
             case CallFenceAgent(run=run):
                 self._spawn(run, self._call_and_report(effect))
             case KillFenceAgent(run=run):
                 if run in self._calls:
-                    self._calls[run].cancel()  # The other node hears it from gRPC.
+                    self._calls[run].cancel()  # gRPC propagates the cancellation.
             case DescribeFenceAgents(agents=agents):
                 self._spawn("describe", self._load_traits(agents))
 
     def close(self) -> None:
-        """Give up what is under way."""
+        """Cancel all calls in progress."""
         for task in self._calls.values():
             task.cancel()
 
     async def serve(self, body: bytes) -> bytes:
-        """Call an agent for the coordinator of another node. Raises DecodeFault."""
+        """Run an agent for a remote coordinator. Raises DecodingError."""
         return RESPONSE.encode(
             await self._call_local(REQUEST.decode(body.removeprefix(PREFIX)))
         )

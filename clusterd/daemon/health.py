@@ -1,4 +1,4 @@
-"""Examines this node and asks the others to examine themselves."""
+"""Collect health data from this node and its peers for `cluster health`."""
 
 import asyncio
 import contextlib
@@ -32,14 +32,17 @@ from clusterd.wire.errors import DecodingError
 
 PREFIX = b"vitals"
 PEER_TIMEOUT = 1.0
-"""Seconds another node has to answer, its own echo requests included."""
+"""Seconds allowed for a peer's response, including its own pings."""
 ECHO_TIMEOUT = 0.3
 
 
 async def collect_vitals(
     engine: Engine | None, paths: Paths
 ) -> tuple[VitalsResponse, ...]:
-    """Return the vitals of all members, this node's first; alone: of this one."""
+    """Return the health data of all members, this node's first.
+
+    Outside a cluster (`engine` is None), return that of this machine only.
+    """
     if engine is None:
         node = NodeName(socket.gethostname().partition(".")[0])
         return (VitalsResponse(node=node, vitals=_machine_vitals(node, paths)),)
@@ -57,7 +60,7 @@ async def _query_local(engine: Engine, paths: Paths) -> VitalsResponse:
 
 
 async def serve(engine: Engine, paths: Paths, request: bytes) -> bytes:
-    """Answer another member; nothing to a question that only newer versions know."""
+    """Serve a peer's health request; `{}` for a variant of a newer version."""
     if request != PREFIX:
         return b"{}"
     vitals = await _member_vitals(engine, paths)
@@ -89,7 +92,7 @@ async def enabled_unit_warnings(
 
 
 def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:
-    """Return what can be said of any machine, member or not."""
+    """Return the health data that needs no cluster membership."""
     disk = shutil.disk_usage(paths.data)
     return Vitals(
         node=node,
@@ -138,7 +141,7 @@ def _link_error(known: PeerStatistics | None) -> str:
 
 
 async def _lost_size(address: str) -> int | None:
-    """Return the size that gets lost on one of the links there; None: none does."""
+    """Return a packet size that a link to `address` drops (an MTU fault), or None."""
     for each in links_of(address):
         host, _ = split_address(each)
         with contextlib.suppress(PingUnavailableError):

@@ -1,4 +1,4 @@
-"""Serve metrics and readiness over HTTP, and HAProxy's agent checks; read only.
+"""Serve metrics and readiness over HTTP, and HAProxy's agent checks; read-only.
 
 The port has no authentication and shares the event loop with the heartbeats, so the
 size, duration and number of requests and the CPU time spent on them are all bounded.
@@ -62,7 +62,7 @@ class _Coalesced(Generic[T]):
 
 
 class HttpServer:
-    """A tiny HTTP server in the daemon's own loop; nothing listens before `start`."""
+    """A minimal HTTP server that runs in the daemon's event loop."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""Who this node is: the one small file that makes a machine a member."""
+"""Read and write `node.json`, the identity file that makes a machine a member."""
 
 import json
 from dataclasses import asdict, dataclass
@@ -12,15 +12,15 @@ FORMAT = 1
 
 
 class IdentityFileError(Exception):
-    """The identity file cannot be used; the text says what to do."""
+    """The identity file is unreadable or invalid."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeIdentity:
-    """`address` is `host:port` as the other members reach this node.
+    """This node's name, Raft ID and cluster; `address` is its `host:port`.
 
-    `seeds` are all members known when this node joined, as (raft id, name,
-    address); the log knows better as soon as it has been heard.
+    `seeds` lists the members at join time as (Raft ID, name, address). They are used
+    only until the log has been received.
     """
 
     cluster: str
@@ -33,9 +33,9 @@ class NodeIdentity:
 
 
 def load_identity(file: Path) -> NodeIdentity | None:
-    """Read the file; None if this machine belongs to no cluster.
+    """Read the identity file; return None if this machine is in no cluster.
 
-    Raises BrokenIdentity.
+    Raises IdentityFileError.
     """
     try:
         content = file.read_bytes()
@@ -51,7 +51,7 @@ def load_identity(file: Path) -> NodeIdentity | None:
 
 
 def save_identity(file: Path, identity: NodeIdentity) -> None:
-    """Write the file durably: afterwards this machine is a member."""
+    """Write the identity file durably, which makes this machine a member."""
     text = json.dumps({"format": FORMAT, **asdict(identity)}, indent=2) + "\n"
     write_atomically(file, text.encode(), mode=0o600)
 

@@ -1,4 +1,4 @@
-"""Letting a machine in: check the token, sign its certificate, add the member."""
+"""Handle join requests: check the token, add the member and sign its certificate."""
 
 import asyncio
 import contextlib
@@ -28,17 +28,17 @@ TOKEN_WAIT = 0.5
 
 
 class JoinHandler:
-    """Answers requests to join on behalf of the cluster."""
+    """Handles the join requests that reach this member."""
 
     def __init__(self, engine: Engine, keys: Path) -> None:
-        """Begin; the authority in `keys` signs, but the log decides whom to let in."""
+        """`keys` is the directory of the CA that signs new certificates."""
         self._engine = engine
         self._keys = keys
 
     async def on_join(self, request: JoinRequest) -> JoinResponse:
-        """Add the member, or say why not. Safe to be asked twice."""
+        """Add the member or return the reason for refusing. Safe to retry."""
         if self._engine.machine.facts(boot_time()).leader is None:
-            # Asking the log now would let the machine in once it has given up.
+            # A proposal now could commit after the joining node has given up.
             name = self._engine.identity.name
             return JoinRefused(
                 reason=f"{name} has no quorum and cannot admit a new member",
@@ -47,7 +47,7 @@ class JoinHandler:
         digest = secret_digest(request.secret)
         await self._wait_for_token(digest)
         now = wall_time()
-        # Checked before proposing, so that strangers cannot cause log writes.
+        # Check before proposing, so that invalid tokens cause no log writes.
         if reason := token_refusal(self._engine.state(), digest, request.node, now):
             hint = "create a new token on a member: clusterctl cluster token"
             return JoinRefused(reason=reason, hint=hint)
@@ -96,7 +96,7 @@ class JoinHandler:
 def token_refusal(state: Replicated, digest: str, node: NodeName, now: float) -> str:
     """Return why the token with this digest does not admit `node`, or "".
 
-    A used token only repeats a join whose answer was lost. It does not readmit a
+    A used token can only retry a join whose response was lost. It does not readmit a
     removed node, and does not hand out the identity of a member that has run.
     """
     token = next((each for each in state.tokens if each.digest == digest), None)

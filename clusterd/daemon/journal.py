@@ -1,7 +1,7 @@
-"""Notes become structured log lines: one line an event, `key=value` at its end.
+"""Write structured log lines: one line per event, ending in `key=value` fields.
 
-Written straight to stderr: a change brings a line or two on every node, and most of
-what `logging` does for a line is to ask who wrote it.
+Lines go straight to stderr. Every change logs on every node, and `logging` would spend
+most of its time per line on finding the caller.
 """
 
 import sys
@@ -24,8 +24,6 @@ _PRIORITY = {
 
 @dataclass(slots=True)
 class _Settings:
-    """What is written, and what begins a line."""
-
     min_level: Level = Level.INFO
     for_journal: bool = False
 
@@ -34,22 +32,22 @@ _SETTINGS = _Settings()
 
 
 def configure(level: str, *, for_journal: bool) -> None:
-    """Write notes of `level` and above from now on."""
+    """Set the lowest level to log, and whether stderr is the systemd journal."""
     _SETTINGS.min_level, _SETTINGS.for_journal = Level[level.upper()], for_journal
 
 
 def log(note: Note) -> None:
-    """Write one note: `2026-01-31T12:00:00.123 notice node-lost: n1 is lost key=value`.
+    """Log a note: `2026-01-31T12:00:00.123 notice node-lost: n1 is lost key=value`.
 
-    The journal adds time and priority by itself.
+    For the journal, a priority prefix replaces the time and the level.
     """
     if note.level < _SETTINGS.min_level:
         return
     fields = "".join(f" {key}={value}" for key, value in note.fields.items())
-    # A line is a line: what agents print must not forge another one.
+    # Escape newlines, so that agent output cannot forge a log line.
     text = note.text.replace("\n", "\\n")
     head = _PRIORITY[note.level] if _SETTINGS.for_journal else _stamp(note.level)
-    with suppress(OSError, ValueError):  # Whoever reads it may be gone; we go on.
+    with suppress(OSError, ValueError):  # A closed stderr is not fatal.
         sys.stderr.write(f"{head}{note.name}: {text}{fields}\n")
 
 

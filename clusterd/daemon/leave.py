@@ -1,4 +1,4 @@
-"""Leaving, for good or for a moment, and missed by nobody."""
+"""Leave the cluster gracefully, or hand over leadership before the daemon stops."""
 
 import asyncio
 import contextlib
@@ -18,14 +18,14 @@ from clusterd.state.reply import Refused, Reply
 
 POLL_INTERVAL = 0.05
 TRANSFER_TIMEOUT = 0.3
-"""Seconds a stopping coordinator waits at most for another one."""
+"""Seconds that a stopping coordinator waits for the leadership transfer."""
 
 
 async def leave_cluster(engine: Engine, author: str) -> Reply:
-    """Stand by, wait until nothing runs here, give up the lease, leave the members.
+    """Enter standby, wait until drained, release the lease, then remove this member.
 
-    May be cancelled while it waits; the standby remains and shows in `status`. Who
-    would not be let go in the end stops nothing.
+    A removal that would be refused is detected before any resource stops. If the wait
+    is cancelled, the node stays in standby, as `status` shows.
     """
     name = engine.identity.name
     left = [each for each in engine.state().members if each.name != name]
@@ -58,9 +58,9 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
 
 
 async def step_down(engine: Engine) -> None:
-    """Let another node coordinate, if this one does: it is about to stop.
+    """Transfer leadership before this node stops, if it is the leader.
 
-    Else nobody would, until the others had missed it and held an election.
+    Otherwise the cluster has no coordinator until an election timeout has passed.
     """
     own = engine.identity.name
     candidates = [
@@ -78,10 +78,9 @@ async def step_down(engine: Engine) -> None:
 
 
 async def release_lease(engine: Engine) -> None:
-    """Return when this node holds nothing that may exist only once.
+    """Release all exclusive resources and wait until the lease has ended.
 
-    For a node that nobody hears any more: there is no one to be missed by, and its
-    lease has ended or soon will.
+    For a node without quorum, which cannot drain through the log.
     """
     engine.release_exclusive()
     while True:
@@ -91,11 +90,10 @@ async def release_lease(engine: Engine) -> None:
 
 
 async def _wait_until_removed(engine: Engine) -> None:
-    """Return when the voters go on without this node.
+    """Wait until this node is no longer in the Raft voter configuration.
 
-    Until then its vote may be needed for that very decision. The leader falls
-    silent towards a node it has dismissed, which is the sign when this node does
-    not hear of the decision itself.
+    Its vote may be needed to commit that very change. The leader stops contacting a
+    removed node, so losing the leader also counts as removal.
     """
     while True:
         facts = engine.machine.facts(boot_time())

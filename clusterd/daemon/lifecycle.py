@@ -1,4 +1,4 @@
-"""From a lone machine to a member and back: founding, joining, leaving."""
+"""Manage this node's cluster membership: bootstrap, join, start, leave, destroy."""
 
 import asyncio
 import shutil
@@ -31,7 +31,7 @@ from clusterd.daemon.join import JoinHandler
 from clusterd.daemon.leave import leave_cluster, release_lease, step_down
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peer_rpc import PeerRpcDispatcher
-from clusterd.daemon.raft_storage import create_log
+from clusterd.daemon.raft_storage import FIRST_RAFT_ID, create_log
 from clusterd.host.clock import wall_time
 from clusterd.host.secret_files import write_secret
 from clusterd.host.storage_errors import CorruptedLogError, MissingLogError
@@ -75,7 +75,7 @@ from clusterd.wire.codec import encode
 
 
 class LogLostError(Exception):
-    """This node's log is damaged or gone; the text has every step of the cure."""
+    """This node's Raft log is corrupt or missing; the message says how to rejoin."""
 
     def __init__(
         self,
@@ -97,11 +97,8 @@ class LogLostError(Exception):
         )
 
 
-FIRST_RAFT_ID = 1
-
-
 class Lifecycle:
-    """Holds the engine while this machine is a member; None otherwise."""
+    """Starts and stops the engine; `engine` is None outside a cluster."""
 
     def __init__(
         self,
@@ -111,7 +108,7 @@ class Lifecycle:
         *,
         is_realtime: bool,
     ) -> None:
-        """`is_punctual`: real-time priority was granted, so short timers are safe."""
+        """With `is_realtime` priority, the short timers of `fast` are safe."""
         self._paths = paths
         self._log = log
         self._on_stop = on_stop
@@ -127,9 +124,9 @@ class Lifecycle:
         self.engine: Engine | None = None
 
     async def start(self, remote: RemoteServer) -> None:
-        """Go on as a member, if this machine is one. Raises LogLost.
+        """Resume this node's membership, if it has one. Raises LogLostError.
 
-        `remote` is open to users while it is one, also when that begins later.
+        `remote` listens whenever the node is a member, including after a later join.
         """
         self._remote = remote
         identity = load_identity(self._paths.identity)
@@ -141,7 +138,7 @@ class Lifecycle:
             raise LogLostError(error, identity, self._paths.data) from error
 
     async def stop(self) -> None:
-        """Stop being active; the resources go on."""
+        """Stop the engine and the listeners; resources keep running."""
         if self._remote is not None:
             await self._remote.close()
         await self._stop_membership()
@@ -166,7 +163,7 @@ class Lifecycle:
             await self.engine.stop()
 
     async def bootstrap(self, options: BootstrapOptions) -> ClusterMembership:
-        """Make the authority, the first log and the identity; begin."""
+        """Create the CA, the initial log and the identity, and start the engine."""
         async with self._busy:
             self._require_no_cluster()
             name = options.node or _host_name()
@@ -202,7 +199,7 @@ class Lifecycle:
             return self._membership(identity, (name,))
 
     async def join(self, options: JoinOptions) -> ClusterMembership:
-        """Ask a member to let this machine in; begin."""
+        """Join an existing cluster with a token and start the engine."""
         async with self._busy:
             self._require_no_cluster()
             try:
@@ -243,9 +240,9 @@ class Lifecycle:
         return self._membership(identity, tuple(m.node for m in reply.members))
 
     async def leave(self, author: str, *, is_alone: bool) -> Reply:
-        """Drain, leave the voters, and forget the cluster.
+        """Drain this node, remove it from the cluster and delete its local data.
 
-        `is_alone`: there is no majority that could let it go.
+        With `is_alone` there is no quorum, so the removal is not committed.
         """
         async with self._busy:
             engine = self.engine
@@ -267,7 +264,7 @@ class Lifecycle:
     async def destroy(self, author: str) -> tuple[NodeName, ...]:
         """Destroy the cluster; return the members that did not confirm.
 
-        Raises RequestRefused.
+        Raises RequestRefusedError.
         """
         destruction, destroyed = self._destruction, self._destroyed
         assert destruction is not None, "only called inside a cluster"
@@ -288,13 +285,13 @@ class Lifecycle:
         self._log(Note(name="audit", level=Level.NOTICE, text=text))
         async with self._busy:
             await release_lease(engine)
-            # Before the log goes: after a crash, replaying it resumes the deletion.
+            # Delete secrets before the log: after a crash, replay resumes the deletion.
             self._delete(_all_files(self._paths.secrets))
             await self._end_membership(engine)
         return missed
 
     async def _end_membership(self, engine: Engine) -> None:
-        """Stop everything and delete what made this machine a member."""
+        """Stop the engine and helpers, and delete the identity, keys and log."""
         engine.stop_helpers()
         await self._stop_membership()
         self.engine = None
@@ -313,7 +310,7 @@ class Lifecycle:
                 self._log(Note(name="not-deleted", level=Level.ERROR, text=text))
 
     async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
-        """Make a token; the log keeps only the hash of its secret."""
+        """Create a join token; the log stores only the hash of its secret."""
         engine = self.engine
         assert engine is not None, "only called inside a cluster"
         secret = create_secret()
@@ -337,7 +334,7 @@ class Lifecycle:
         return IssuedToken(text=token_text(token), expires_wall=command.expires_wall)
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
-        """Make a certificate for a user; only the log makes it worth anything."""
+        """Issue a user certificate; it is valid once `SetUser` is committed."""
         engine = self.engine
         assert engine is not None, "only called inside a cluster"
         authority = load_ca(self._paths.keys)
@@ -381,7 +378,7 @@ class Lifecycle:
             engine.network.set_credentials,
             self._enrol.set_credentials,
             lambda _: reload_context(context, self._paths.keys),
-            meet=engine.network.reconnect_all,
+            reconnect=engine.network.reconnect_all,
         )
         self._renewal = asyncio.create_task(certificates.renew_periodically())
         self._boot_blocks = asyncio.create_task(
@@ -393,7 +390,7 @@ class Lifecycle:
         return engine
 
     async def _start_remote_api(self, address: str, context: ssl.SSLContext) -> None:
-        """Answer users elsewhere; a cluster does without, if it cannot."""
+        """Start the remote API; a failure to listen is only a warning."""
         assert self._remote is not None, "`start` comes first"
         host, port = split_address(address)
         try:
@@ -403,7 +400,7 @@ class Lifecycle:
             self._log(Note(name="no-remote", level=Level.WARNING, text=text))
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
-        """Have every member keep a secret; return whom it missed."""
+        """Store a secret on every member; return those that missed it."""
         assert self.engine is not None, "only called inside a cluster"
         write_secret(self._paths.secrets, name, value)
         payload = encode(
@@ -415,14 +412,14 @@ class Lifecycle:
         )
 
     async def rotate_ca(self) -> str:
-        """Give the cluster a new authority; return its fingerprint."""
+        """Rotate the cluster CA and return its fingerprint."""
         async with self._busy:
             assert self.engine is not None, "only called inside a cluster"
             assert self._certificates is not None, "created with the engine"
             return await self._certificates.rotate_ca(self.engine)
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        """Return how every member is doing; without a cluster, how this machine is."""
+        """Collect health data from all members, or only this node if it has none."""
         return await collect_vitals(self.engine, self._paths)
 
     def _require_no_cluster(self) -> None:
@@ -453,7 +450,7 @@ class Lifecycle:
 
 
 async def _wait_until_online(engine: Engine) -> None:
-    """Return when the founder leads its cluster of one: now it can admit others."""
+    """Wait until the first member is online and can therefore admit others."""
     member = engine.local_member()
     while member is None or member.state is not MemberState.ONLINE:
         await engine.runtime.changed(engine.state().index)

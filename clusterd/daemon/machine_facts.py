@@ -1,4 +1,4 @@
-"""Asks every machine of the cluster what it says of itself, for `clusterctl report`."""
+"""Collect system information from every member for `clusterctl report`."""
 
 import asyncio
 import json
@@ -13,17 +13,17 @@ from clusterd.net.errors import PeerUnreachableError
 
 PREFIX = b"report"
 PEER_TIMEOUT = 8.0
-"""Seconds a machine has for its answer; its programs are stopped before."""
+"""Seconds allowed for a peer's response; its own commands time out earlier."""
 RESPONSE_BYTES = 3_000_000
-"""Of one machine, compressed: what the wire between members carries at once."""
+"""Limit on one node's compressed response, which must fit in one peer message."""
 _COMMAND = (sys.executable, "-m", "clusterd.host.machine_facts")
 
 Facts = dict[str, str]
-"""Texts by the name of a file."""
+"""File contents by file name."""
 
 
 async def collect_facts(engine: Engine) -> dict[str, Facts]:
-    """Return the facts of all machines; why there are none, where there are none."""
+    """Return each node's system information, or an `error.txt` if it has none."""
     own = engine.identity.name
     others = [
         each.name
@@ -42,7 +42,7 @@ async def collect_facts(engine: Engine) -> dict[str, Facts]:
 
 
 async def serve(_: Engine, __: bytes) -> bytes:
-    """Return the facts of this machine as they travel."""
+    """Return this machine's system information as compressed JSON."""
     done = await asyncio.to_thread(
         subprocess.run,
         _COMMAND,

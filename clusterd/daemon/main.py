@@ -1,4 +1,4 @@
-"""`clusterd`: arguments, start, end."""
+"""The `clusterd` command: option parsing, startup and shutdown."""
 
 import argparse
 import asyncio
@@ -34,19 +34,22 @@ from clusterd.node.effects import Stop
 
 
 class NotAWitnessError(Exception):
-    """`clusterd witness` on a machine that is another kind of member."""
+    """`clusterd witness` was started on a full member."""
 
 
 CANNOT_RUN = 78
-"""Exit status for what a restart will not mend (EX_CONFIG of sysexits.h)."""
+"""Exit status for errors that a restart cannot fix (EX_CONFIG in sysexits.h)."""
 MUST_RESTART = 1
 GC_THRESHOLD = 20_000
-"""New objects between two looks for garbage. With Python's 700 a plan of a thousand
-resources is read in 160 ms instead of 80, and all the time no heartbeat leaves."""
+"""Allocations between garbage collections.
+
+With Python's default of 700, reading a plan for a thousand resources takes 160 ms
+instead of 80, during which no heartbeat is sent.
+"""
 
 
 def main() -> None:
-    """Run the daemon until it is told to stop."""
+    """Run the daemon until it is stopped."""
     if not __debug__:
         sys.exit("clusterd requires assertions: do not run it with python -O")
     options = _parse_arguments(sys.argv[1:])
@@ -70,10 +73,10 @@ def main() -> None:
         NotAWitnessError,
     ) as error:
         if isinstance(error, OSError) and error.errno == errno.ENOSPC:
-            error = to_storage_error(paths.data, error)  # Else nobody knows which disk.
+            error = to_storage_error(paths.data, error)  # Name the full disk.
         journal.log(Note(name="cannot-run", level=Level.ERROR, text=str(error)))
         sys.exit(CANNOT_RUN)
-    except RequestRefusedError as refusal:  # A witness finds nobody who lets it in.
+    except RequestRefusedError as refusal:  # A witness failed to join.
         journal.log(Note(name="not-joined", level=Level.ERROR, text=str(refusal)))
         sys.exit(MUST_RESTART)
 
@@ -81,7 +84,7 @@ def main() -> None:
 async def _serve(
     paths: Paths, options: argparse.Namespace, listening: socket.socket | None
 ) -> int:
-    gc.freeze()  # What was imported stays for ever.
+    gc.freeze()  # Exempt imported objects from garbage collection.
     gc.set_threshold(GC_THRESHOLD)
     missing = enable_realtime()
     for each in missing:
@@ -123,7 +126,7 @@ async def _serve(
 
 
 async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> None:
-    """Join at the first start; later there is nothing to do. Raises NotAWitness."""
+    """Join as a witness on the first start. Raises NotAWitnessError."""
     engine = lifecycle.engine
     if engine is None and options.token:
         await lifecycle.join(
@@ -149,7 +152,7 @@ def _token_text(given: str) -> str:
 
 
 def _cgroup(given: str | None) -> Path | None:
-    """Return where resources get cgroups; without, they are found by other means."""
+    """Create and return the parent cgroup of resources, or None to use none."""
     if given is None:
         return None
     try:

@@ -1,4 +1,4 @@
-"""Resolve the members' cluster addresses and publish them as reserved."""
+"""Resolve the members' cluster addresses and reserve them against use by resources."""
 
 import asyncio
 import socket

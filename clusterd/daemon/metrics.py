@@ -1,7 +1,7 @@
-"""What the daemon knows, as Prometheus wants it: the words of `clusterctl status`.
+"""Export the cluster status and daemon statistics as Prometheus metrics.
 
-A state is one series for each word, 0 or 1, so that no series disappears when
-something goes wrong. Outside a cluster there is no quorum, and that is said too.
+A state metric has one 0-or-1 series per possible state, so that no series disappears
+during a failure. Outside a cluster, `clusterd_quorum` is 0.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -27,28 +27,24 @@ StatusSource = Callable[[], StatusDocument | None]
 
 
 class Metrics:
-    """Everything in one text. `look` returns the status, None outside a cluster."""
+    """The metrics registry. `get_status` returns None outside a cluster."""
 
     def __init__(
         self, get_status: StatusSource, engine: Callable[[], Engine | None]
     ) -> None:
-        """Begin; nothing is kept between two scrapes."""
         self._registry = CollectorRegistry()
         self._scrape = _ClusterCollector(get_status, engine)
         self._registry.register(self._scrape)
         ProcessCollector(registry=self._registry)
 
     def text(self, usage: Sequence[Usage] = ()) -> bytes:
-        """Return the exposition format, version 0.0.4.
-
-        `usage`: what resources use here, measured just now.
-        """
+        """Return all metrics in exposition format 0.0.4, including `usage`."""
         self._scrape.usage = usage
         return generate_latest(self._registry)
 
 
 class _ClusterCollector(Collector):
-    """Looks at the moment of the scrape."""
+    """Computes the metrics at scrape time; nothing is cached."""
 
     def __init__(
         self, get_status: StatusSource, engine: Callable[[], Engine | None]
@@ -58,11 +54,11 @@ class _ClusterCollector(Collector):
         self.usage: Sequence[Usage] = ()
 
     def describe(self) -> Iterable[Metric]:
-        """Name nothing beforehand: the registry would have to scrape for it."""
+        """Return nothing, so that the registry does not scrape on registration."""
         return ()
 
     def collect(self) -> Iterable[Metric]:
-        """Yield every family."""
+        """Yield all metric families."""
         yield _labelled(
             "build_info", "Version of clusterd; always 1.", {"version": __version__}, 1
         )
@@ -78,7 +74,7 @@ class _ClusterCollector(Collector):
 
 
 def cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
-    """Yield what the status says: the same on every node that sees a majority."""
+    """Yield the cluster-wide metrics, which agree on all nodes with quorum."""
     health = status["health"]
     yield _states(
         "health",
@@ -231,7 +227,7 @@ def _states(
     states: Iterable[str],
     found: Iterable[tuple[dict[str, str], str]],
 ) -> Metric:
-    """Return a series for each thing and word: 1 for the word it is in, else 0."""
+    """Return one series per item and state: 1 for the current state, otherwise 0."""
     known = tuple(states)
     items = list(found)
     keys = [*(items[0][0] if items else {}), "state"]

@@ -1,4 +1,4 @@
-"""Where the daemon keeps what is its own."""
+"""Locations of the daemon's files and sockets."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -9,22 +9,22 @@ from clusterd.host.secret_files import SECRETS_DIRECTORY
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Paths:
-    """`data` survives a reboot, `run` must not (a tmpfs)."""
+    """The daemon's directories. `data` is persistent; `run` must be on a tmpfs."""
 
     data: Path = Path("/var/lib/clusterd")
     run: Path = Path("/run/clusterd")
     agents: tuple[Path, ...] = DEFAULT_AGENT_DIRECTORIES
     cgroup: Path | None = None
-    """The cgroup in which each resource gets one of its own; None: they get none."""
+    """The parent of the per-resource cgroups, or None to use none."""
     watchdog: Path | None = None
-    """The device that resets this machine when its guard stands still."""
+    """The watchdog device that resets this machine if the guard stalls."""
 
     secrets: Path = SECRETS_DIRECTORY
-    """What parameters `secret:NAME` stand for."""
+    """The directory with the values of `secret:NAME` parameters."""
 
     @property
     def identity(self) -> Path:
-        """Who this node is, in which cluster."""
+        """The identity file."""
         return self.data / "node.json"
 
     @property
@@ -39,7 +39,7 @@ class Paths:
 
     @property
     def transitions(self) -> Path:
-        """The inputs of the last transitions decided here."""
+        """The saved scheduler inputs of recent transitions."""
         return self.data / "transitions"
 
     @property
@@ -59,9 +59,9 @@ class Paths:
 
     @property
     def tools(self) -> Path:
-        """The folder of the helper commands that agents call.
+        """The directory of the `crm_*` commands that agents call.
 
-        Not below `run`: Debian lets nothing be executed there.
+        It is not under `run`, which Debian mounts `noexec`.
         """
         return self.data / "tools"
 

@@ -1,4 +1,4 @@
-"""What a person wants of one member at once, past the log: to lead, to end an agent."""
+"""Send commands directly to members, bypassing the log: lead, cancel, set a secret."""
 
 import asyncio
 import contextlib
@@ -10,28 +10,31 @@ from clusterd.net.errors import PeerUnreachableError
 
 CAMPAIGN = b"lead"
 CANCEL = b"end "
-"""Followed by the id of an operation."""
+"""Kill an agent. Followed by the operation ID."""
 LEGACY_DESTROY = b"forget"
 """Destroy the cluster (before log format 2). A space and the author may follow."""
 SECRET = b"secret "
-"""Followed by a `Secret`: keep it."""
+"""Store a secret. Followed by an encoded `Secret`."""
 DONE = b"done"
 PEER_TIMEOUT = 0.5
 SECRET_TIMEOUT = 0.8
-"""Seconds: a node that has just joined has to catch up first. Below the API's default
-timeout, so that a silent member is reported instead of failing the request."""
+"""Seconds; long enough for a node that has just joined to catch up.
+
+It is below the API's default timeout, so that an unresponsive member is reported
+instead of failing the request.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Secret:
-    """A secret for every member; None: they shall forget it."""
+    """A secret to store; a value of None deletes it."""
 
     name: str
     value: str | None
 
 
 async def send(engine: Engine, node: NodeName, request: bytes) -> None:
-    """Have a member obey. The log tells what came of it; who wants it asks again."""
+    """Send a command to one member. Best effort: the caller watches the state."""
     if node == engine.identity.name:
         execute(engine, request)
         return
@@ -42,7 +45,7 @@ async def send(engine: Engine, node: NodeName, request: bytes) -> None:
 async def broadcast(
     engine: Engine, request: bytes, peer_timeout: float = PEER_TIMEOUT
 ) -> tuple[NodeName, ...]:
-    """Have all others obey; return those that did not answer."""
+    """Send a command to all other members; return those that did not confirm."""
     others = [m.name for m in engine.state().members if m.name != engine.identity.name]
 
     async def is_missed(node: NodeName) -> bool:
@@ -56,13 +59,13 @@ async def broadcast(
 
 
 async def serve(engine: Engine, request: bytes) -> bytes:
-    """Obey another member."""
+    """Execute a peer's CAMPAIGN or CANCEL command."""
     execute(engine, request)
     return DONE
 
 
 def execute(engine: Engine, request: bytes) -> None:
-    """Do here what was asked for."""
+    """Execute a CAMPAIGN or CANCEL command on this node."""
     if request == CAMPAIGN:
         engine.request_leadership()
     elif request.startswith(CANCEL):

@@ -43,18 +43,18 @@ _SERVED_WITHOUT_LEADER = (
 )
 _UNKNOWN_REQUEST = b"{}"
 _LEADER_WAIT = 0.4
-"""Seconds; shorter than any sender waits for its answer."""
+"""Seconds; shorter than the timeout of any sender."""
 _POLL_INTERVAL = 0.02
 
 
 class PeerRpcDispatcher:
-    """Answers the requests of other members."""
+    """Routes the requests of other members to their handlers."""
 
     def __init__(
         self,
         engine: Engine,
         paths: Paths,
-        own: CertificateManager,
+        certificate_manager: CertificateManager,
         destroy_protocol: DestroyProtocol,
         log: Callable[[Note], None],
     ) -> None:
@@ -72,11 +72,11 @@ class PeerRpcDispatcher:
             peer_commands.SECRET: self._store_secret,
             peer_commands.LEGACY_DESTROY: destroy_protocol.serve_legacy_destroy,
             destroy.APPLIED: lambda sender, _: destroy_protocol.serve_applied(sender),
-            certificates.PREFIX: own.serve,
+            certificates.PREFIX: certificate_manager.serve,
         }
 
     async def serve(self, sender: NodeName, request: bytes) -> bytes:
-        """Answer a member; `{}` for a request that only newer versions know."""
+        """Serve a request; return `{}` for one that only newer versions know."""
         prefix = next((e for e in self._handlers if request.startswith(e)), None)
         if prefix is None:
             return _UNKNOWN_REQUEST

@@ -1,4 +1,4 @@
-"""The daemon's end of the planner process."""
+"""Supervise the planner process and send it scheduling and parsing requests."""
 
 import asyncio
 import contextlib
@@ -25,22 +25,19 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
 
 RESTART_AFTER = 0.5
-"""Seconds before a planner that died is started again."""
+"""Seconds before a dead planner is restarted."""
 _LAYOUT = layout_trailer(Transition, Loaded)
 
 
 class PlannerError(Exception):
-    """The planner could not answer; the text says why."""
+    """The planner failed on a request or exited."""
 
 
 class PlannerClient:
-    """Keeps one planner process; requests are answered in order."""
+    """Runs one planner process, which handles requests in order."""
 
     def __init__(self, directory: Path | None = None) -> None:
-        """Begin without a process; `start` makes one.
-
-        `folder`: where it saves the inputs of transitions; None: nowhere.
-        """
+        """`directory`, unless None, is where transition inputs are saved."""
         self._directory = directory
         self._numbers = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[object]] = {}
@@ -55,7 +52,7 @@ class PlannerClient:
         await self._ready.wait()
 
     async def stop(self) -> None:
-        """End the process."""
+        """Kill the process."""
         if self._supervisor is not None:
             self._supervisor.cancel()
             with contextlib.suppress(asyncio.CancelledError):
@@ -63,9 +60,9 @@ class PlannerClient:
         self._kill()
 
     async def plan(self, state: ClusterState, transition: str = "") -> Transition:
-        """Plan `state`. Raises PlannerFault if the planner fails or dies.
+        """Compute the transition for `state`. Raises PlannerError.
 
-        `transition`: the id under which the input is to be saved; empty: it is not.
+        If `transition` is not empty, the input is saved under that ID.
         """
         number = next(self._numbers)
         request = PlanRequest(number=number, state=state, transition=transition)
@@ -81,9 +78,9 @@ class PlannerClient:
         installed: Iterable[str] = (),
         unusable: Mapping[str, str] | None = None,
     ) -> Loaded:
-        """Read a configuration, as `config.loader.load` does. Raises PlannerFault.
+        """Run `config.loader.load` in the planner. Raises PlannerError.
 
-        Also that takes longer than a heartbeat can wait.
+        Parsing a large configuration in the daemon would delay its heartbeats.
         """
         request = LoadRequest(
             number=next(self._numbers),
@@ -109,7 +106,7 @@ class PlannerClient:
     async def _supervise(self) -> None:
         while True:
             try:
-                with contextlib.suppress(OSError):  # No process or memory left: later.
+                with contextlib.suppress(OSError):  # Out of PIDs or memory: retry.
                     await self._run_once()
             finally:
                 self._kill()
@@ -121,12 +118,13 @@ class PlannerClient:
             arguments = [str(theirs.fileno())]
             if self._directory is not None:
                 arguments.append(str(self._directory))
-            self._process = subprocess.Popen(  # noqa: ASYNC220, S603  # Once, own code.
+            # Our own program.
+            self._process = subprocess.Popen(  # noqa: ASYNC220, S603
                 [sys.executable, "-m", "clusterd.planner", *arguments],
                 pass_fds=(theirs.fileno(),),
                 stdin=subprocess.DEVNULL,
             )
-        ours.setblocking(False)  # noqa: FBT003  # The socket module's own words.
+        ours.setblocking(False)  # noqa: FBT003
         reader, self._writer = await asyncio.open_connection(sock=ours)
         self._ready.set()
         with contextlib.suppress(asyncio.IncompleteReadError):

@@ -1,4 +1,4 @@
-"""The log on disk as the node machine wants it: its values in, its values out."""
+"""Store the node machine's Raft log, hard state and snapshots in the log store."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -6,7 +6,7 @@ from pathlib import Path
 
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.log_writer import LogWriter
-from clusterd.host.storage_errors import CorruptedLogError, StorageError
+from clusterd.host.storage_errors import CorruptedLogError
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, HardState, Snapshot
 from clusterd.raft.machine import Restored
@@ -18,16 +18,17 @@ FIRST_TERM = 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenLog:
-    """The store, and what was in it."""
+    """An open log store and the contents loaded from it."""
 
     store: LogStore
     restored: Restored
 
 
 def create_log(path: Path, state: bytes | None) -> None:
-    """Make a new log: a founder's, whose first snapshot is `state`, or an empty one.
+    """Create a log, deleting any earlier one. Raises StorageError.
 
-    What an earlier membership left there is removed first. Raises StorageFault.
+    For a bootstrap, `state` is the first snapshot. For a join it is None and the log is
+    empty.
     """
     for old in path.parent.glob(path.name + "*"):
         old.unlink()
@@ -47,12 +48,12 @@ def create_log(path: Path, state: bytes | None) -> None:
 
 
 def open_log(path: Path) -> OpenLog:
-    """Open the log and read all of it. Raises StorageFault."""
+    """Open the log and load all of it. Raises StorageError."""
     store = LogStore(path, create=False)
     stored = store.load()
     if stored.truncated is not None:
-        # What was cut may have been acknowledged: voting without it could undo
-        # a commit. Whoever lost entries comes back as a new member.
+        # The unreadable entries may have been acknowledged, and voting without them
+        # could undo a commit. The node must rejoin as a new member.
         place = f"entries {stored.truncated.first} to {stored.truncated.last}"
         raise CorruptedLogError(path, place, "they cannot be read")
     snapshot = stored.snapshot
@@ -73,7 +74,7 @@ def open_log(path: Path) -> OpenLog:
 
 
 class RaftStorage:
-    """Fulfils `perform.Disk`. Make it inside the running loop."""
+    """Implements `effect_dispatch.Disk`. Create it inside the running event loop."""
 
     def __init__(
         self,
@@ -81,14 +82,14 @@ class RaftStorage:
         on_saved: Callable[[int], None],
         on_error: Callable[[str], None],
     ) -> None:
-        """Take over the store; its thread writes from here on."""
+        """Take ownership of the store; from now on its thread does the writing."""
         self._on_saved = on_saved
         self._writer = LogWriter(
-            log.store, self._saved, lambda error: on_error(_words(error))
+            log.store, self._saved, lambda error: on_error(str(error))
         )
 
     def save(self, persist: Persist) -> None:
-        """Queue this for one durable transaction; never blocks."""
+        """Queue one durable transaction without blocking."""
         self._writer.save(
             persist.correlation_id,
             _save(
@@ -103,11 +104,11 @@ class RaftStorage:
         )
 
     async def close(self) -> None:
-        """Write what is queued and close the file."""
+        """Flush the queue and close the store."""
         await self._writer.close()
 
     def _saved(self, tickets: tuple[int, ...]) -> None:
-        self._on_saved(max(tickets))  # It stands for all before it.
+        self._on_saved(max(tickets))  # Implies all earlier saves.
 
 
 def _save(
@@ -126,10 +127,6 @@ def _save(
         ),
         entries=entries,
         compact_to=compact_to,
-        # Our own snapshots say what may be dropped; a leader's stands for all.
+        # A local snapshot only compacts the log; a leader's replaces it.
         replaces_log=snapshot is not None and compact_to is None,
     )
-
-
-def _words(error: StorageError) -> str:
-    return str(error)

@@ -1,9 +1,8 @@
-"""Yes or no, so that load balancers can follow the cluster. Pure.
+"""Readiness checks for load balancers, over HTTP and as HAProxy agent checks.
 
-Over HTTP: `/ready`: this node belongs to the majority and may run things. `/lb/NAME`:
-besides, the resource NAME serves here; of a promotable one the promoted copy does.
-To HAProxy's agent checks: whether a node is there at all, which it would find out only
-by waiting for answers.
+`/ready` succeeds if this node has quorum and a valid lease. `/lb/NAME` also requires
+resource NAME to be running here, and promoted if it is promotable. Agent checks report
+lost nodes, which HAProxy would otherwise detect only by timeout.
 """
 
 from collections.abc import Iterator
@@ -23,7 +22,7 @@ _SERVES = "/lb/"
 def check_readiness(
     path: str, status: StatusDocument | None
 ) -> tuple[bool, str] | None:
-    """Return yes or no with the reason; None: there is no such page."""
+    """Return whether the check at `path` passes and why, or None for another path."""
     if path != _READY and not path.startswith(_SERVES):
         return None
     if status is None:
@@ -39,9 +38,9 @@ def check_readiness(
 
 
 def agent_check_response(line: str, state: Replicated) -> str | None:
-    """Return the answer to `node NAME`; None: that is no question of an agent check.
+    """Return the response to the agent check `node NAME`, or None for other input.
 
-    Nothing is said of nodes nobody knows: then HAProxy's own checks decide alone.
+    An unknown node gets an empty response, which leaves it to HAProxy's own checks.
     """
     if not line.startswith(_AGENT):
         return None
@@ -69,7 +68,7 @@ def _check_resource(name: str, node: str, status: StatusDocument) -> tuple[bool,
 def _find_resources(
     name: str, resources: list[ResourceDocument]
 ) -> Iterator[ResourceDocument]:
-    """Yield what has this name; copies such as `db:1` have that of their original."""
+    """Yield the resources called `name`, including instances such as `name:1`."""
     for each in resources:
         if name in (each["name"], each["name"].partition(":")[0]):
             yield each

@@ -1,8 +1,8 @@
-"""A new process takes the place of this one: of another version, say; nothing moves.
+"""Replace the running daemon with a new process on SIGHUP, without moving resources.
 
-The successor is started beside the daemon, loads everything, says so, and waits. Only
-then does the old one stop. What lies between is 0.1 s, where a restart takes longer
-than the lease. A successor that cannot start changes nothing.
+The successor starts beside the daemon, finishes its imports, reports that it is ready
+and waits. Only then does the old daemon stop. The gap is 0.1 s, whereas a restart
+outlasts the lease. If the successor fails to start, the old daemon continues.
 """
 
 import asyncio
@@ -16,23 +16,26 @@ from clusterd.daemon.systemd import notify
 from clusterd.model.note import Level, Note
 
 RELOAD_VARIABLE = "CLUSTERD_SUCCEEDS"
-"""Environment: what a successor inherits, as numbers of descriptors: the way to its
-predecessor, and the socket of the local door, on which nobody is refused meanwhile."""
+"""Environment variable with the two file descriptors that a successor inherits.
+
+They are the channel to its predecessor and the API socket, which stays open so that no
+client is refused during the reload.
+"""
 START_TIMEOUT = 60.0
-"""Seconds a successor may take to load; until then the old daemon does its work."""
+"""Seconds allowed for the successor to load, while the old daemon keeps working."""
 _ID_MAX = 32
 _GO = b"!"
 
 
 class ReloadError(Exception):
-    """The new process could not begin; the old one goes on."""
+    """The successor failed to start; the old daemon continues."""
 
 
 class Reloader:
-    """At most one successor, from the wish for it until it takes over.
+    """Starts at most one successor process and hands over to it.
 
-    `door` returns the listening socket that it inherits. `end` is told when it is
-    ready: now the daemon shall stop.
+    `get_socket_fd` returns the API socket to pass on. `on_ready` is called when the
+    successor is ready and the daemon should stop.
     """
 
     def __init__(
@@ -49,16 +52,16 @@ class Reloader:
 
     @property
     def is_ready(self) -> bool:
-        """Whether somebody waits for the end of this process."""
+        """Whether a successor is waiting for this process to stop."""
         return self._successor is not None
 
     def begin(self) -> None:
-        """Look for a successor, unless that is under way."""
+        """Start a successor, unless one is already starting."""
         if self._task is None or self._task.done():
             self._task = asyncio.create_task(self._prepare_successor())
 
     def cancel(self) -> None:
-        """Let nobody take over: this daemon stops for good."""
+        """Abort a reload in progress, because the daemon is shutting down."""
         if self._task is not None:
             self._task.cancel()
         if self._successor is not None:
@@ -66,7 +69,7 @@ class Reloader:
             self._successor = None
 
     def hand_over(self) -> None:
-        """Let it go on. What it needs (files, ports) must have been given up."""
+        """Let the successor proceed. Files and ports must be released first."""
         if self._successor is not None:
             channel, process = self._successor
             notify(f"MAINPID={process}")
@@ -83,10 +86,10 @@ class Reloader:
 
 
 def wait_for_predecessor() -> socket.socket | None:
-    """Return at once, or as a successor when the predecessor has given up all.
+    """In a successor, wait for the handover and return the inherited API socket.
 
-    Then it returns the socket of the local door. Ends the process if the predecessor
-    was told to stop for good, or was killed.
+    In a normal start, return None immediately. Exit if the predecessor was stopped or
+    killed instead of handing over.
     """
     descriptors = os.environ.pop(RELOAD_VARIABLE, None)
     if descriptors is None:
@@ -102,12 +105,12 @@ def wait_for_predecessor() -> socket.socket | None:
 
 
 async def _start(api_socket: int) -> tuple[socket.socket, int]:
-    """Start this program anew, as it was called; return how to reach it, and its pid.
+    """Start a successor with our command line; return its channel and its PID.
 
-    Raises NoSuccessor.
+    Raises ReloadError.
     """
     ours, theirs = socket.socketpair()
-    ours.setblocking(False)  # noqa: FBT003  # The socket module's own words.
+    ours.setblocking(False)  # noqa: FBT003
     try:
         with theirs:
             _launch(theirs.fileno(), api_socket)
@@ -115,7 +118,7 @@ async def _start(api_socket: int) -> tuple[socket.socket, int]:
             pid = await asyncio.get_running_loop().sock_recv(ours, _ID_MAX)
         if pid:
             return ours, int(pid)
-    except OSError as error:  # Also TimeoutError, which says nothing.
+    except OSError as error:  # Includes TimeoutError, which has no message.
         ours.close()
         why = str(error) or "timed out"
         raise ReloadError(
@@ -126,16 +129,16 @@ async def _start(api_socket: int) -> tuple[socket.socket, int]:
 
 
 def _launch(*inherited: int) -> None:
-    """Start the successor as a child of process 1, which then looks after it.
+    """Spawn the successor detached, so that it is reparented to PID 1.
 
-    With ordinary priority: what it loads must not hold up the daemon.
+    It gets normal priority, so that its imports cannot delay the running daemon.
     """
     command = ["setsid", "--fork", sys.executable, *sys.orig_argv[1:]]
     intermediate = os.posix_spawnp(
         command[0],
         command,
         {**os.environ, RELOAD_VARIABLE: " ".join(map(str, inherited))},
-        # Onto itself: then an exec does not close it.
+        # dup2 onto the same descriptor clears close-on-exec.
         file_actions=[(os.POSIX_SPAWN_DUP2, each, each) for each in inherited],
         setsigmask=(),
         setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),

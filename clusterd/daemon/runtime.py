@@ -1,7 +1,7 @@
-"""The loop: feed the NodeMachine, perform its effects, wake it when it asks.
+"""Drive the NodeMachine from asyncio: feed inputs, perform effects, run its timer.
 
-Everything happens in one asyncio loop; an input that arises while effects are
-performed waits its turn, so the machine is never entered twice.
+An input that arises while effects are being performed is queued, so the machine is
+never re-entered.
 """
 
 import asyncio
@@ -16,11 +16,11 @@ from clusterd.node.inputs import Batch, Input, Tick
 from clusterd.node.machine import NodeMachine
 
 STALL = 0.5
-"""Seconds by which the loop may be late before it is worth a line."""
+"""Seconds by which the timer may be late before a warning is logged."""
 
 
 class Runtime:
-    """Runs one NodeMachine. `perform` must not block; `tell` writes a note."""
+    """Runs one NodeMachine. `perform` must not block."""
 
     def __init__(
         self,
@@ -29,10 +29,10 @@ class Runtime:
         log: Callable[[Note], None],
         on_bug: Callable[[str], None],
     ) -> None:
-        """Begin; nothing happens before `start`.
+        """`on_bug` receives the traceback of any exception, and must stop the daemon.
 
-        `on_bug`: an invariant is broken. Going on could break a promise, so the
-        process must end: its lease ends with it.
+        Continuing with a broken invariant could be unsafe; exiting lets the lease
+        expire.
         """
         self._on_bug = on_bug
         self.machine = machine
@@ -40,7 +40,7 @@ class Runtime:
         self._log = log
         self._queue: deque[Input] = deque()
         self._batch: list[Input] = []
-        self._busy = True  # Until `start`: what comes earlier waits in the queue.
+        self._busy = True  # Inputs are queued until `start`.
         self._stopped = False
         self._timer: asyncio.TimerHandle | None = None
         self._due = 0.0
@@ -54,13 +54,13 @@ class Runtime:
         self.feed(Tick())
 
     def stop(self) -> None:
-        """Feed nothing any more."""
+        """Stop the timer and process no further inputs."""
         self._stopped = True
         if self._timer is not None:
             self._timer.cancel()
 
     def feed(self, event: Input) -> None:
-        """Take in one input, and perform what it leads to."""
+        """Process one input and perform its effects."""
         self._queue.append(event)
         if self._busy or self._stopped:
             return
@@ -69,16 +69,16 @@ class Runtime:
             while self._queue and not self._stopped:
                 self._handle(self._queue.popleft())
             self._arm_timer()
-        except Exception:  # noqa: BLE001  # Whatever it is, it is a bug.
+        except Exception:  # noqa: BLE001  # Any exception here is a bug.
             self.stop()
             self._on_bug(traceback.format_exc())
         finally:
             self._busy = False
 
     def feed_batched(self, event: Input) -> None:
-        """Take this in together with all that is gathered in this round of the loop.
+        """Feed an input together with all others from this event loop iteration.
 
-        What many ask for at once is one save and one message.
+        Concurrent proposals then share one disk write and one Raft message.
         """
         self._batch.append(event)
         if len(self._batch) == 1:

@@ -1,4 +1,4 @@
-"""Telling systemd how we are (sd_notify(3)); nothing happens elsewhere."""
+"""Send state notifications to systemd (sd_notify(3))."""
 
 import contextlib
 import os

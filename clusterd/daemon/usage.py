@@ -1,4 +1,4 @@
-"""What resources use, on this node and on the others."""
+"""Collect the CPU, memory and process usage of resources from all nodes."""
 
 import asyncio
 
@@ -12,13 +12,13 @@ from clusterd.wire.errors import DecodingError
 
 PREFIX = b"usage"
 PEER_TIMEOUT = 0.5
-"""Seconds another node has to answer: whoever asked waits no longer than one."""
+"""Seconds allowed for a peer's response; below the API's default timeout."""
 
 _RESPONSE = Codec[tuple[Usage, ...]](tuple[Usage, ...])
 
 
 async def collect_usage(engine: Engine) -> tuple[Usage, ...]:
-    """Return what resources use on every node that answers."""
+    """Return the resource usage on every node that responds."""
     others = [
         each.name
         for each in engine.state().members
@@ -31,7 +31,7 @@ async def collect_usage(engine: Engine) -> tuple[Usage, ...]:
 
 
 async def serve(engine: Engine, _: bytes) -> bytes:
-    """Answer another member."""
+    """Return this node's resource usage to a peer."""
     return _RESPONSE.encode(await engine.usage())
 
 
@@ -40,5 +40,5 @@ async def _query_peer(engine: Engine, node: NodeName) -> tuple[Usage, ...]:
         return _RESPONSE.decode(
             await engine.network.request(node, PREFIX, PEER_TIMEOUT)
         )
-    except (PeerUnreachableError, DecodingError):  # The latter: its version is older.
+    except (PeerUnreachableError, DecodingError):  # An older version cannot be decoded.
         return ()

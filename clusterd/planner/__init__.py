@@ -1,1 +1,1 @@
-"""Its own process: plans states, so that the daemon never computes for long."""
+"""The planner process, which runs the scheduler outside the daemon's event loop."""

@@ -1,6 +1,6 @@
-"""`python -m clusterd.planner FD [FOLDER]`: answer requests on an inherited socket.
+"""`python -m clusterd.planner FD [DIRECTORY]`: serve requests on an inherited socket.
 
-Inputs of transitions are saved in FOLDER.
+Transition inputs are saved in DIRECTORY.
 """
 
 import sys

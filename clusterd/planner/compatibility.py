@@ -3,9 +3,9 @@
 Between installing a new version and reloading the daemon, a planner that is restarted
 runs the new code. Slots dataclasses are pickled as lists of field values, so an older
 daemon's objects lack their newest fields. That daemon also stops planning for good if
-an answer names a class or an enum member that it does not have.
+a response names a class or an enum member that it does not have.
 
-Requests therefore get defaults for missing fields, and answers are reduced to the
+Requests therefore get defaults for missing fields, and responses are reduced to the
 daemon's layout. With equal layouts, plain `pickle` is used.
 """
 
@@ -39,7 +39,7 @@ LAYOUT_TRAILER = layout_trailer(Transition, Loaded)
 
 
 class UnsupportedByDaemonError(Exception):
-    """An answer contains something that the daemon's version cannot represent."""
+    """A response contains something that the daemon's version cannot represent."""
 
 
 @functools.cache

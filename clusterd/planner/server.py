@@ -1,8 +1,7 @@
-"""Read a state, plan it, write the transition, until the daemon is gone.
+"""The planner's main loop: serve scheduling and parsing requests from the daemon.
 
-The input of a transition is saved once it is answered: nobody waits for the disk.
-
-The frames are those of `host.planner_frames`.
+Requests are framed as in `host.planner_frames`. A transition's input is saved after the
+response is sent, so that the disk does not delay it.
 """
 
 import contextlib
@@ -28,13 +27,13 @@ from clusterd.policy.live.incremental import Planned, plan_incrementally
 
 NICENESS = 5
 SUMMARY_MAX = 8
-"""Lines kept beside a saved input, so that people find the one they look for."""
+"""Summary lines stored with a saved input, to help users identify it."""
 
 
 def serve(descriptor: int, directory: Path | None = None) -> None:
-    """Answer requests on this socket until the other end closes it.
+    """Serve requests on a socket until the daemon closes it.
 
-    `folder`: where the inputs of transitions are saved; None: nowhere.
+    Transition inputs are saved in `directory`, unless it is None.
     """
     # The daemon may run with real-time priority; planning must not.
     with contextlib.suppress(OSError):
@@ -52,19 +51,19 @@ def serve(descriptor: int, directory: Path | None = None) -> None:
             channel.sendall(answer_frame(request, response, layout))
             if store is not None and isinstance(response.result, Transition):
                 _save(store, request, response.result)
-            # A decision leaves much behind that refers to itself; nobody waits now.
+            # Scheduling leaves reference cycles; collect them while idle.
             gc.collect()
 
 
 def _handle_request(
     request: Request, before: Planned | None
 ) -> tuple[PlanAnswer, Planned | None]:
-    """Plan, with the last plan at hand; after a fault the next is made from nothing."""
+    """Handle a request, reusing the previous plan; an error discards that plan."""
     try:
         if isinstance(request, LoadRequest):
             return PlanAnswer(number=request.number, result=_load(request)), before
         planned = plan_incrementally(request.state, before)
-    except Exception:  # noqa: BLE001  # A bug in a rule must not end the planner.
+    except Exception:  # noqa: BLE001  # A scheduler bug must not kill the planner.
         error = traceback.format_exc()
         return PlanAnswer(number=request.number, result=None, fault=error), None
     response = PlanAnswer(number=request.number, result=planned.transition)
@@ -82,7 +81,7 @@ def _load(request: LoadRequest) -> Loaded:
 
 
 def _save(store: TransitionStore, request: Request, transition: Transition) -> None:
-    """Save what led to a transition that does something. A full disk is no reason."""
+    """Save the input of a transition that has actions; only log a failure."""
     assert isinstance(request, PlanRequest), "only plans yield a transition"
     if not request.transition or not transition.actions:
         return

@@ -72,7 +72,7 @@ async def list_attributes(context: RequestContext) -> Json:
 def _attribute_documents(
     context: RequestContext, state: Replicated
 ) -> list[AttributeDocument]:
-    """Return what is set, and the options of the cluster as attributes of its own."""
+    """Return all attributes, plus the cluster properties as cluster attributes."""
     live = context.backend.live()
     view = state.view(has_quorum=live.has_majority, now_wall=context.backend.now_wall())
     found = attribute_documents(state, live.dampened)
@@ -96,7 +96,7 @@ async def set_attribute(context: RequestContext) -> Json:
 
 
 def _build_change(context: RequestContext) -> Change:
-    """Return what a request to change an attribute comes to. Raises RequestRefused."""
+    """Build the change for `attribute-set`. Raises RequestRefusedError."""
     state, arguments, live = context.state(), context.arguments, context.backend.live()
     _reject_cluster_property(context, state)
     _check_need(arguments, state)
@@ -131,15 +131,15 @@ def _build_change(context: RequestContext) -> Change:
 def _build_standby_change(
     change: AttributeChange, request: Request, state: Replicated, now_wall: float
 ) -> Change:
-    """Put a node in standby, or end that.
+    """Translate the `standby` attribute into a standby hold, or its removal.
 
-    It is a hold however it is asked for: `status` shows it, and how to undo it.
+    As a hold it appears in `status`, together with the command that ends it.
     """
     if (change.value or "").lower() in _TRUE:
         args: dict[str, Json] = {
             "nodes": [change.node],
             "until_reboot": change.kind is AttributeKind.TRANSIENT,
-            "override": ["last-home"],  # In the field nobody asks.
+            "override": ["last-home"],  # Pacemaker's tools have no such check.
         }
         return standby(replace(request, args=args), state, now_wall)
     clear = ClearHold(
@@ -149,7 +149,7 @@ def _build_standby_change(
 
 
 def _reject_cluster_property(context: RequestContext, state: Replicated) -> None:
-    """Refuse what only the configuration says. Raises RequestRefused."""
+    """Refuse to set a cluster property; only the configuration may do that."""
     if _parse_kind(context.arguments) is not AttributeKind.CLUSTER:
         return
     name = _parse_name(context.arguments)
@@ -161,7 +161,7 @@ def _reject_cluster_property(context: RequestContext, state: Replicated) -> None
 
 
 def _check_need(arguments: Arguments, state: Replicated) -> None:
-    """Refuse needs of what is no resource, or unknown to members. Raises the same."""
+    """Refuse a `need` attribute for an unknown resource, or before log format 1."""
     if _parse_kind(arguments) is not AttributeKind.NEED:
         return
     known_resource(_parse_name(arguments).partition("/")[0], state)
@@ -176,7 +176,7 @@ def _check_need(arguments: Arguments, state: Replicated) -> None:
 def _current_values(
     change: AttributeChange, state: Replicated, live: LocalView
 ) -> tuple[str | None, ...]:
-    """Return the value in a row of its own; an empty row if there is none or more."""
+    """Return the stored value as a 1-tuple; empty if unset or being dampened."""
     key = (change.node, change.name, change.kind)
     if any((each.node, each.name, each.kind) == key for each in live.dampened):
         return ()

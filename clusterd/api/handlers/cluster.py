@@ -136,7 +136,7 @@ async def recover(context: RequestContext) -> Json:
     """
     state, live = context.state(), context.backend.live()
     others = [each.name for each in state.members if each.name != live.node]
-    if live.removal:  # The cluster goes on, so everything would run twice.
+    if live.removal:  # The cluster still exists: resources would run twice.
         raise no_quorum(live)
     if live.has_quorum:
         text = "the cluster has quorum and needs no recovery"
@@ -228,7 +228,7 @@ async def hand_over(context: RequestContext) -> Json:
 
 
 def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
-    """Return who shall coordinate. Raises RequestRefused."""
+    """Return the requested or best new coordinator. Raises RequestRefusedError."""
     wanted = arguments.node("node", state)
     eligible = [each.name for each in state.hosts if each.state is MemberState.ONLINE]
     if wanted is None:
@@ -290,7 +290,7 @@ async def finalize_upgrade(context: RequestContext) -> Json:
 
 
 async def _member_versions(context: RequestContext) -> dict[str, str]:
-    """Ask every member what it runs; empty: it does not answer."""
+    """Return each member's version, or "" if it does not respond."""
     context.state()
     found = await context.await_read(
         context.backend.collect_vitals(), "the nodes did not respond"

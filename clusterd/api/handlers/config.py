@@ -153,9 +153,7 @@ async def apply_config(context: RequestContext) -> Json:
         return {**_comparison(state, loaded, ok=True), **previous}
     command = _configure_command(context, new)
     if command.base is not None:
-        simulate_commands(
-            state, [command]
-        )  # A conflict is told before anything is planned.
+        simulate_commands(state, [command])  # Report a conflict before planning.
     text = arguments.text("text")
     if (
         new == state.configuration
@@ -177,7 +175,7 @@ async def apply_config(context: RequestContext) -> Json:
 
 
 async def reload_agent_metadata(context: RequestContext) -> None:
-    """Store what the agents declare and an earlier log format could not hold."""
+    """Store the agent metadata that an earlier log format could not hold."""
     state = context.state()
     if not state.versions:
         return
@@ -199,7 +197,7 @@ async def reload_agent_metadata(context: RequestContext) -> None:
 
 
 def _declarations(configuration: Configuration) -> list[tuple[str, tuple[str, ...]]]:
-    """Return the agent metadata that configurations are not compared by."""
+    """Return the agent metadata that configuration equality ignores."""
     return [(e.declared_release, e.private) for e in configuration.primitives()]
 
 
@@ -251,7 +249,7 @@ async def _preview(
     try:
         plan: list[str] | None = plan_lines(await context.plan(simulated))
     except RequestRefusedError:
-        plan = None  # The changes are known even if the scheduler does not answer.
+        plan = None  # The diff is useful even without a plan.
     pair = (state.configuration, planned)
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
     response = _comparison(state, loaded, ok=True, changes=changes, plan=plan)

@@ -23,7 +23,7 @@ from clusterd.state.views.status import history_document, status_document
 methods = MethodGroup("Events")
 
 POLL_INTERVAL = 0.5
-"""Seconds: quorum and heartbeats change without a new entry in the log."""
+"""Seconds between checks: quorum and heartbeats change without a log entry."""
 Condition: TypeAlias = Callable[[Replicated, StatusDocument], Awaitable[bool]]
 
 
@@ -54,7 +54,7 @@ async def stream_events(context: RequestContext, emit: Emit) -> Json:
 
 
 def _check_filter_names(state: Replicated, arguments: Arguments) -> None:
-    """Raise RequestRefused for a name nobody ever had: it would wait for ever."""
+    """Refuse a filter name that is in neither the cluster nor its history."""
     names = {each.resource.partition(":")[0] for each in state.history}
     if arguments.optional_text("resource") not in names:
         arguments.resource("resource", state)
@@ -146,7 +146,7 @@ def _parse_condition(context: RequestContext, state: Replicated) -> Condition:
 
 
 def _converged(context: RequestContext) -> Condition:
-    """Return the goal "nothing is under way, and the policy wants no more"."""
+    """Return the condition that nothing is in progress and nothing is planned."""
 
     async def reached(state: Replicated, document: StatusDocument) -> bool:
         if document["activity"] != "stable" or not document["quorum"]["has"]:

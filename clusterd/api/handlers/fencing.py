@@ -95,7 +95,7 @@ async def test_devices(context: RequestContext) -> Json:
     results: dict[str, Answer] = {}
 
     async def ask(device: ResourceName) -> None:
-        for call in calls:  # A device is asked by one node at a time.
+        for call in calls:  # Only one node uses a device at a time.
             if call.device == device:
                 results[call.run] = await context.backend.call_fence_agent(call)
 
@@ -152,7 +152,7 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
 
 
 def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) -> str:
-    """Return why a fencing could not succeed; empty: it may."""
+    """Return why fencing cannot succeed, or "" if it may."""
     nodes = frozenset(each.name for each in state.members)
     setup = read_fencing_config(state.configuration, {}, nodes=nodes).configure
     view = preview_target(DeviceRegistry(setup), node, action)
@@ -215,7 +215,7 @@ async def confirm_off(context: RequestContext) -> Json:
 
 
 def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> Change:
-    """Vouch that a lost node is powered off: its resources may start on other nodes."""
+    """Build the change for `confirm-off` in a cluster that has quorum."""
     arguments = Arguments(request.args)
     node = known_node(arguments.text("node"), state)
     member = state.member(node)
@@ -290,7 +290,7 @@ def _target_document(view: TargetView, state: Replicated) -> TargetDocument:
 def _backoff_reason(
     fencing: Fencing, state: Replicated, settings: Settings, now: float
 ) -> str:
-    """Return why one that is wanted is not under way; empty: it is."""
+    """Return why a pending fencing is delayed, or "" if it is not."""
     if not fencing.is_pending or fencing.by_operator or not fencing.stops_resources:
         return ""
     backoff = Backoff()

@@ -102,9 +102,9 @@ def standby(request: Request, state: Replicated, now_wall: float) -> Change:
 def _shutdown_lock_holds(
     nodes: Collection[NodeName], state: Replicated, author: str, now_wall: float
 ) -> Iterator[SetHold]:
-    """Yield a hold for all that runs on these nodes alone.
+    """Yield a shutdown lock for each resource that runs on just one of `nodes`.
 
-    Copies of clones do not wait: theirs are bound to their nodes anyway.
+    Clones need none, because their instances do not move to other nodes.
     """
     if state.format < FORMAT_1:
         return
@@ -278,7 +278,6 @@ async def change_links(context: RequestContext) -> Json:
 
 
 def _build_link_change(request: Request, state: Replicated, now_wall: float) -> Change:
-    """Return what a request comes to. Raises RequestRefused."""
     arguments = Arguments(request.args)
     node = arguments.node("node", state)
     member = state.member(node) if node is not None else None

@@ -38,7 +38,7 @@ _CLEARED_KINDS = {
     HoldKind.BAN: {HoldKind.BAN},
     HoldKind.PIN: {HoldKind.PIN, HoldKind.WAIT},
 }
-"""What each lets go: to wait for a node is to be pinned to it while it is away."""
+"""The holds that `unban` and `unpin` clear; a shutdown lock (WAIT) is a kind of pin."""
 
 
 @methods.request(
@@ -156,7 +156,6 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
 def _move_promoted_role(
     request: Request, clone: Clone, state: Replicated, now_wall: float
 ) -> Change:
-    """Begin a move of the promoted role of a clone."""
     arguments = Arguments(request.args)
     promoted, target = promoted_nodes(clone, state), arguments.node("node", state)
     if target in promoted:
@@ -249,6 +248,7 @@ def unpin(request: Request, state: Replicated, now_wall: float) -> Change:
 def _set_hold(
     kind: HoldKind, request: Request, state: Replicated, now_wall: float
 ) -> Change:
+    """Build a ban or a pin."""
     arguments = Arguments(request.args)
     node = known_node(arguments.text("node"), state)
     resource = known_resource(arguments.text("resource"), state)
@@ -270,7 +270,7 @@ def _set_hold(
             )
     if kind is HoldKind.BAN:
         return Change(commands=(SetHold(hold=wanted),), summary=(summary,))
-    ended = [  # It cannot be kept on two nodes.
+    ended = [  # A resource has only one pin.
         each
         for each in state.status.holds
         if (each.kind, each.resource) == (kind, resource) and each.node != node
@@ -300,6 +300,7 @@ def _clear_commands(
 def _clear_holds(
     kind: HoldKind, request: Request, state: Replicated, now_wall: float
 ) -> Change:
+    """Build the removal of bans or pins, on one node or on all."""
     arguments = Arguments(request.args)
     node = arguments.node("node", state)
     resource = known_resource(arguments.text("resource"), state)
@@ -361,7 +362,7 @@ def _restart_or_reload(request: Request, state: Replicated, now_wall: float) -> 
 
 
 def _require_reloadable(resource: ResourceName, state: Replicated) -> None:
-    """Raise RequestRefused if no agent of the resource can reload it."""
+    """Raise RequestRefusedError if no agent of the resource supports reload."""
     names = parts_of(resource, state)
     known = state.status.history.values()
     if any(history_name(e.instance) in names and can_reload(e) for e in known):
@@ -408,7 +409,7 @@ async def cancel_operations(context: RequestContext) -> Json:
 
 
 def _pending_operations(context: RequestContext, state: Replicated) -> list[Operation]:
-    """Return what is being done with the resource, on one node or on all."""
+    """Return the resource's operations in progress, on one node or on all."""
     context.arguments.text("resource")
     resource = context.arguments.resource("resource", state)
     assert resource is not None, "`text` found it"

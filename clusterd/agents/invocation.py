@@ -75,5 +75,5 @@ def interpret_exit(operation: Operation, returncode: int, stderr: str) -> AgentR
 def _last_line(text: str) -> str:
     """Return the last meaningful line, without its timestamp."""
     lines = [_STAMP.sub("", each.strip()) for each in text.splitlines()]
-    told = [each for each in lines if each not in _NOISE]
-    return told[-1][: ocf.REASON_MAX] if told else ""
+    useful = [each for each in lines if each not in _NOISE]
+    return useful[-1][: ocf.REASON_MAX] if useful else ""

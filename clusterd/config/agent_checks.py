@@ -174,8 +174,8 @@ def _expected_type(parameter: Parameter, value: str) -> str | None:
         return None if value.lower() in _FLAG_WORDS else "true or false"
     if parameter.kind not in _PATTERNS:
         return None
-    pattern, wanted = _PATTERNS[parameter.kind]
-    return None if re.fullmatch(pattern, value.strip()) else wanted
+    pattern, expected = _PATTERNS[parameter.kind]
+    return None if re.fullmatch(pattern, value.strip()) else expected
 
 
 def _check_operations(

@@ -134,7 +134,7 @@ def _last_span(
 
 
 def _check_locations(configuration: Configuration, report: Report) -> None:
-    wanted: dict[tuple[str, str], Location] = {}
+    mandatory: dict[tuple[str, str], Location] = {}
     banned: dict[ResourceName, set[str]] = {}
     for each in configuration.constraints:
         if not isinstance(each, Location) or abs(each.score) < INFINITY:
@@ -142,7 +142,7 @@ def _check_locations(configuration: Configuration, report: Report) -> None:
         key = (each.resource, each.node)
         if each.score < 0:
             banned.setdefault(each.resource, set()).add(each.node)
-        other = wanted.setdefault(key, each)
+        other = mandatory.setdefault(key, each)
         if other.score != each.score:
             _contradiction(
                 f"`{each.resource}` is both required on and banned from `{each.node}`",

@@ -74,9 +74,9 @@ def load(
     if isinstance(data, str):
         text = data
     else:
-        text, refused = decode(data, file)
-        if refused is not None:
-            return Loaded(configuration=None, diagnostics=refused.diagnostics())
+        text, decode_report = decode(data, file)
+        if decode_report is not None:
+            return Loaded(configuration=None, diagnostics=decode_report.diagnostics())
     text = text.removeprefix("\ufeff")
     report = Report(file, split_lines(text))
     node = read(text, report)

@@ -315,10 +315,10 @@ class MappingReader:
             return None
         return node.text
 
-    def _mismatch(self, key: str, node: Node, wanted: str, hint: str | None) -> None:
+    def _mismatch(self, key: str, node: Node, expected: str, hint: str | None) -> None:
         self.report.error(
             Code.BAD_VALUE,
-            f"`{key}` must be {wanted}, not {kind_of(node)}",
+            f"`{key}` must be {expected}, not {kind_of(node)}",
             node.span,
             hint,
         )

@@ -57,7 +57,7 @@ class Report:
 
     @property
     def is_full(self) -> bool:
-        """Tell whether further diagnostics would only be counted."""
+        """Return whether further diagnostics would only be counted."""
         return len(self._found) >= SHOWN_MAX
 
     def error(

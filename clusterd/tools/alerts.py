@@ -93,8 +93,8 @@ class EventFollower:
         """Resume at the stored position, unless this process is already further."""
         status = cast("Mapping[str, object]", self._client.request("status"))
         self.cluster = str(status["cluster"])
-        asked = {"name": self._name, "kind": "cluster"}
-        answer = self._client.request("attributes", asked)
+        query = {"name": self._name, "kind": "cluster"}
+        answer = self._client.request("attributes", query)
         found = cast("Mapping[str, list[Mapping[str, str]]]", answer)["attributes"]
         if found:
             index, _, delivered = found[0]["value"].partition(":")
@@ -106,8 +106,8 @@ class EventFollower:
         """Save the position in memory and, if there is quorum, in the cluster."""
         self._position = place
         value = f"{place[0]}:{place[1]}"
-        said = {"name": self._name, "value": value, "kind": "cluster"}
-        self._client.request("attribute-set", {**said, "agent": self._name})
+        attribute = {"name": self._name, "value": value, "kind": "cluster"}
+        self._client.request("attribute-set", {**attribute, "agent": self._name})
 
 
 def _back_off(seconds: float) -> bool:
@@ -120,14 +120,14 @@ def _deliver(
 ) -> bool:
     """Deliver an event; record a failure in a file that the agent's monitor reads."""
     body = json.dumps(event).encode()
-    ways: dict[str, Callable[[], None]] = {
+    targets: dict[str, Callable[[], None]] = {
         "--url": lambda: _post(options["--url"], body),
         "--command": lambda: _run(options["--command"], body, event),
     }
     try:
-        for option, tell in ways.items():
+        for option, send in targets.items():
             if options.get(option):
-                tell()
+                send()
     except (OSError, subprocess.SubprocessError) as error:
         _log_error(str(error))
         error_file.write_text(str(error))

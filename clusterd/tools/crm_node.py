@@ -60,13 +60,13 @@ def crm_node(call: Call) -> None:
         call.write_line(VERSION)
         return
     here = call.node(None)
-    asked = [each for each in options if each not in ("quiet", "verbose")]
-    wanted = asked[-1] if asked else "name"  # The last option wins.
-    if wanted == "name" and here is not None:
+    queries = [each for each in options if each not in ("quiet", "verbose")]
+    query = queries[-1] if queries else "name"  # The last option wins.
+    if query == "name" and here is not None:
         call.write_line(here)  # Known from the agent's environment.
         return
     cluster = partition(call)
-    match wanted:
+    match query:
         case "of_number":
             _print_name(call, cluster, options["of_number"])
         case "partition":

@@ -33,8 +33,8 @@ def crm_resource(call: Call) -> None:
         name = options.get("resource", "").partition(":")[0]
         _list_operations(call, name, options.get("node", ""))
     elif "cleanup" in options:
-        wanted = options.get("resource")
-        call.api.request("cleanup", resource=wanted, node=options.get("node"))
+        selected = options.get("resource")
+        call.api.request("cleanup", resource=selected, node=options.get("node"))
     else:
         _handle(call, _named(options), options)
 

@@ -148,25 +148,25 @@ class ConstraintConverter:
         )
 
     def _at_node(
-        self, found: CibConstraint, wanted: RuledLocation
+        self, found: CibConstraint, location: RuledLocation
     ) -> Location | RuledLocation:
-        node = wanted.node or NodeName("")
+        node = location.node or NodeName("")
         try:
             read_name(node)
         except InvalidValueError:
             raise _InvalidConstraintError(
                 f"`{node}` is not a valid node name"
             ) from None
-        resource = wanted.resource
+        resource = location.resource
         if resource is None or resource not in self.references.targets:
-            return wanted
+            return location
         return Location(
-            name=wanted.name,
+            name=location.name,
             resource=resource,
             node=node,
-            score=wanted.score or 0,
-            role=wanted.role,
-            discovery=wanted.discovery,
+            score=location.score or 0,
+            role=location.role,
+            discovery=location.discovery,
         )
 
     def _discovery(self, found: CibConstraint) -> Discovery | None:

@@ -80,7 +80,7 @@ def loose_score(text: str | None) -> int:
 
 
 def is_colour(text: str | None) -> bool:
-    """Tell whether a score is one of the colours of node health (INP-61)."""
+    """Return whether a score is one of the colours of node health (INP-61)."""
     return text is not None and text.lower() in _COLOURS
 
 

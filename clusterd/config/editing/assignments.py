@@ -44,7 +44,7 @@ Edit: TypeAlias = Put | Add | Drop
 
 
 def apply_edits(text: str, edits: Iterable[Edit]) -> str:
-    """Return `text` after all edits. Raises CannotEdit."""
+    """Return `text` after all edits. Raises EditError."""
     for each in edits:
         match each:
             case Put(path=path, tree=tree):

@@ -27,7 +27,7 @@ class ConstraintEntry:
 
 
 def list_constraints(text: str) -> tuple[ConstraintEntry, ...]:
-    """Return the constraints of a text, in file order. Raises CannotEdit."""
+    """Return the constraints of a text, in file order. Raises EditError."""
     loaded = load(text, file="configuration", metadata=None)
     if loaded.configuration is None:
         raise EditError(

@@ -50,7 +50,7 @@ class Node:
 
     @property
     def is_empty(self) -> bool:
-        """Tell whether it is null or an empty mapping or list."""
+        """Return whether it is null or an empty mapping or list."""
         is_scalar = self.form in (Form.SCALAR, Form.ALIAS)
         return self.is_null if is_scalar else not self.entries
 

@@ -30,7 +30,7 @@ _KEEP_WHEN_EMPTY = "nodes"
 
 
 def put(text: str, path: Path, tree: Tree) -> str:
-    """Return `text` with the value at `path` set. Raises CannotEdit."""
+    """Return `text` with the value at `path` set. Raises EditError."""
     document = YamlDocument.of(text)
     depth = _existing_depth(document, path)
     for key in reversed(path[depth + 1 :]):

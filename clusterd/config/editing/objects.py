@@ -65,12 +65,12 @@ def match_resources(text: str, pattern: str) -> tuple[str, ...]:
     return tuple(each for each in found if each not in inner)
 
 
-def exists_unchanged(text: str, path: Path, wanted: Plain) -> bool:
+def exists_unchanged(text: str, path: Path, expected: Plain) -> bool:
     """Return whether the object exists. Raises ObjectExistsError if it differs."""
     node = YamlDocument.of(text).find(path)
     if node is None:
         return False
-    if node.plain() != wanted:
+    if node.plain() != expected:
         raise ObjectExistsError(str(path[0]).removesuffix("s"), str(path[-1]))
     return True
 
@@ -139,8 +139,8 @@ def _plain(text: str) -> Plain:
 def inner_names(text: str, name: str) -> tuple[str, ...]:
     """Return the names of the resources that a group, clone or bundle consists of."""
     node = YamlDocument.of(text).find(path_of(text, name))
-    thing = _table(node.plain() if node is not None else None)
-    members, child = thing.get("members"), thing.get("resource")
+    entry = _table(node.plain() if node is not None else None)
+    members, child = entry.get("members"), entry.get("resource")
     names = [each for each in members if isinstance(each, str)] if members else []
     return tuple([*names, child] if isinstance(child, str) else names)
 

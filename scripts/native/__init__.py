@@ -1,1 +1,1 @@
-"""The simulator and all it runs, compiled to C for long hunts."""
+"""Compile the simulator and the code it runs with mypyc, for long runs."""

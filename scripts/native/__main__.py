@@ -1,6 +1,6 @@
-"""`python -m scripts.native FOLDER`: make, or bring up to date, the compiled copy.
+"""`python -m scripts.native DIRECTORY`: build or update the compiled copy.
 
-In FOLDER, `python -m clusterd.sim` then plays the same stories as here, but sooner.
+There, `python -m clusterd.sim` produces the same runs, but faster.
 """
 
 import os
@@ -16,20 +16,25 @@ from scripts.native.plain import rewrite
 
 ROOT = Path(__file__).parents[2]
 SAMPLE = "0:6"
-"""Seeds that are played both ways after each build."""
+"""Seeds that are compared between both versions after each build."""
 AS_THEY_ARE = ("__init__.py", "__main__.py", "wire/reflect.py")
-"""What runs once; `reflect` has fields that are called like their types."""
-INTERPRETED = ("clusterd/host/", "clusterd/runner/", "clusterd/guard/")
+"""Not compiled: code that runs once, and `reflect`, whose fields shadow types."""
+INTERPRETED = (
+    "clusterd/host/",
+    "clusterd/runner/",
+    "clusterd/guard/",
+    "clusterd/netlink/",
+)
 """Packages with I/O. The simulator spends no time there, except in `DECISION_LOGIC`."""
 DECISION_LOGIC = (
-    "guard/switch.py",
+    "guard/enforcer.py",
     "guard/release.py",
-    "guard/feeding.py",
-    "guard/memory.py",
+    "guard/watchdog.py",
+    "guard/state_file.py",
     "host/guard_protocol.py",
 )
 NO_MUTANTS = "from clusterd.sim.run import Product\nMUTANTS: dict[str, Product] = {}\n"
-"""Deliberate bugs replace methods, which compiled classes do not let them."""
+"""Mutants replace methods, which compiled classes do not allow."""
 MYPY_INI = """\
 [mypy]
 [mypy-clusterd.host.guard_protocol]
@@ -39,9 +44,9 @@ disable_error_code = arg-type
 SETUP = """\
 from mypyc.build import mypycify
 from setuptools import setup
-rooms = {rooms!r}
-paths = [path for room, _ in rooms for path in room]
-modules = mypycify(paths, separate=rooms)
+packages = {packages!r}
+paths = [path for package, _ in packages for path in package]
+modules = mypycify(paths, separate=packages)
 for each in modules:
     each.extra_compile_args = ["-O1", "-g0", "-w", "-fno-semantic-interposition"]
     each.extra_compile_args += ["-Wno-misleading-indentation", "-ffp-contract=off"]
@@ -49,55 +54,57 @@ setup(name="native", packages=[], ext_modules=modules)
 """
 
 
-def main(folder: Path) -> str | None:
-    """Compile what has changed and try it; return what went wrong."""
-    _copy(folder)
-    sys.stderr.write(f"sim: compiling into {folder} (the first time takes minutes)\n")
-    # mypyc trips over its own cache. C that comes out the same is not compiled again.
-    shutil.rmtree(folder / ".mypy_cache", ignore_errors=True)
+def main(directory: Path) -> str | None:
+    """Compile what has changed and verify it; return an error message or None."""
+    _copy(directory)
+    sys.stderr.write(
+        f"sim: compiling into {directory} (the first time takes minutes)\n"
+    )
+    # mypyc fails with its own cache. Unchanged C files are not recompiled.
+    shutil.rmtree(directory / ".mypy_cache", ignore_errors=True)
     jobs = f"-j{os.cpu_count()}"
-    built = _python(folder, "setup.py", "--quiet", "build_ext", "--inplace", jobs)
+    built = _python(directory, "setup.py", "--quiet", "build_ext", "--inplace", jobs)
     if built.returncode:
         return f"{built.stdout}{built.stderr}sim: the copy does not compile"
-    told = _fingerprints(folder)
-    if not told or told != _fingerprints(ROOT):
-        return f"sim: compiled, the seeds {SAMPLE} are other stories than interpreted"
+    compiled = _fingerprints(directory)
+    if not compiled or compiled != _fingerprints(ROOT):
+        return f"sim: the compiled seeds {SAMPLE} differ from the interpreted runs"
     return None
 
 
-def _copy(folder: Path) -> None:
-    rooms = {"records": ["clusterd/_records.py"]}
+def _copy(directory: Path) -> None:
+    packages = {"records": ["clusterd/_records.py"]}
     for path in _needed():
         source = (ROOT / path).read_text(encoding="utf-8")
         is_io = path.startswith(INTERPRETED) and not path.endswith(DECISION_LOGIC)
         if not is_io and not path.endswith(AS_THEY_ARE):
             source = rewrite(source)
-            rooms.setdefault(Path(path).parts[1], []).append(path)
-        _write(folder / path, source)
+            packages.setdefault(Path(path).parts[1], []).append(path)
+        _write(directory / path, source)
     records = Path(__file__).with_name("records.py").read_text(encoding="utf-8")
-    _write(folder / "clusterd/_records.py", records)
-    _write(folder / "clusterd/sim/mutants.py", NO_MUTANTS)
-    _write(folder / "mypy.ini", MYPY_INI)
-    # A library a room: a change compiles only that one again.
-    libraries = [(paths, room) for room, paths in rooms.items()]
+    _write(directory / "clusterd/_records.py", records)
+    _write(directory / "clusterd/sim/mutants.py", NO_MUTANTS)
+    _write(directory / "mypy.ini", MYPY_INI)
+    # One library per package, so that a change recompiles only that one.
+    libraries = [(paths, package) for package, paths in packages.items()]
     libraries.sort(key=lambda each: -len(each[0]))  # The longest job begins first.
-    _write(folder / "setup.py", SETUP.format(rooms=libraries))
+    _write(directory / "setup.py", SETUP.format(packages=libraries))
 
 
-def _python(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(  # noqa: S603  # Our own words.
-        [sys.executable, *words],
-        cwd=folder,
+def _python(directory: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(  # noqa: S603  # Fixed arguments.
+        [sys.executable, *arguments],
+        cwd=directory,
         capture_output=True,
         text=True,
         check=False,
     )
 
 
-def _fingerprints(folder: Path) -> list[str]:
-    played = _python(folder, "-m", "clusterd.sim", "--seeds", SAMPLE, "--verbose")
-    sys.stderr.write(played.stderr)
-    return re.findall(r"^seed .* (\w+)\]$", played.stdout, re.MULTILINE)
+def _fingerprints(directory: Path) -> list[str]:
+    result = _python(directory, "-m", "clusterd.sim", "--seeds", SAMPLE, "--verbose")
+    sys.stderr.write(result.stderr)
+    return re.findall(r"^seed .* (\w+)\]$", result.stdout, re.MULTILINE)
 
 
 def _needed() -> Iterator[str]:
@@ -109,7 +116,7 @@ def _needed() -> Iterator[str]:
 
 
 def _write(path: Path, text: str) -> None:
-    """Leave alone what is the same: by its age the compiler knows what is done."""
+    """Write a file only if it differs, because the compiler goes by its age."""
     if not path.exists() or path.read_text(encoding="utf-8") != text:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")

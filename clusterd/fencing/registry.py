@@ -127,8 +127,8 @@ class DeviceRegistry:
         if levels := self.topology.levels_of(target):
             named = ", ".join(f"{e.index} ({', '.join(e.devices)})" for e in levels)
             return (
-                f"no fencing level of {target} can perform `{request.action.value}`: level "
-                f"{named}; check the host lists of these devices"
+                f"no fencing level of {target} can perform `{request.action.value}`: "
+                f"level {named}; check the host lists of these devices"
             )
         return (
             f"no fence device ({', '.join(sorted(self._devices))}) can perform "

@@ -35,7 +35,7 @@ def standing_of(
 ) -> Standing:
     """Return the standing of the peer `name`; `raft_id` is 0 if it is not known.
 
-    `electorate` has the voters and learners of the current Raft configuration.
+    `raft_members` has the voters and learners of the current Raft configuration.
     """
     if not 0 < raft_id < next_raft_id:
         return Standing.UNKNOWN

@@ -1,7 +1,7 @@
 """Pass the operations scheduled for this node from the log to the executor.
 
 Operations travel through the log, so every future coordinator knows of an operation
-before it starts. See `docs/decisions/node-log-carries-orders.md`.
+before it starts. See `docs/decisions/node-operations-in-the-log.md`.
 """
 
 from dataclasses import replace

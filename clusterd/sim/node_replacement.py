@@ -233,7 +233,7 @@ class NodeReplacement:
         computer = self._computers[node]
 
         def follow() -> None:
-            # `mend` may have been quicker.
+            # `rejoin_missing` may have been quicker.
             if self._computers[node] is computer and node not in self._busy:
                 self._removed(node)
 

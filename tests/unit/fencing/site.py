@@ -49,7 +49,7 @@ def switch(
     check: HostCheck = HostCheck.NONE,
     **more: object,
 ) -> Device:
-    """Return a device that fences everybody and answers everything."""
+    """Return a device that can fence every node and supports all actions."""
     build: Callable[..., Device] = Device
     return build(
         name=ResourceName(name),
@@ -105,7 +105,7 @@ class Site:
     rng: RandomSource = field(default=_lowest)
 
     def __post_init__(self) -> None:
-        """Configure the fencer and let it know who is there."""
+        """Configure the fencer and its peers."""
         self.now = 100.0
         self.fencer = Fencer("7", self.rng)
         self.calls: list[CallAgent] = []

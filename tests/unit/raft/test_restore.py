@@ -55,7 +55,7 @@ def test_inconsistent_saved_log_is_refused(restored: Restored, why: str) -> None
 
 def test_applied_conf_changes_are_restored_but_not_redelivered() -> None:
     add = change_entry(2, Change(kind=ChangeKind.ADD_NODE, node=4))
-    refused = change_entry(3)  # The end of a joint electorate, but there is none.
+    refused = change_entry(3)  # Leaves a joint configuration, but there is none.
     restored = Restored(
         snapshot=BORN,
         entries=(add, refused, entry(4)),

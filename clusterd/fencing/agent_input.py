@@ -72,9 +72,9 @@ def build_instruction(
     if target is not None:
         options.append(Option("nodename", target))
         options += _host_option(device, target)
-    told = {each.name for each in options}
+    names = {each.name for each in options}
     for name, value in device.params.items():
-        if name not in told and not _is_for_cluster(name):
+        if name not in names and not _is_for_cluster(name):
             options.append(Option(name, value))
     return Instruction(agent=device.agent, action=action, options=tuple(options))
 

@@ -50,11 +50,11 @@ def describe_failure(answer: Answer) -> str:
     """Describe a failed call in one line."""
     if answer.error:
         return answer.error
-    words = " ".join((answer.stderr or answer.stdout).split())[-_MAX_OUTPUT_CHARS:]
+    output = " ".join((answer.stderr or answer.stdout).split())[-_MAX_OUTPUT_CHARS:]
     if answer.timed_out:
         text = f"timed out after {answer.duration:.0f} s and was killed"
     elif answer.status is None:
         text = "killed"
     else:
         text = f"exit code {answer.status}"
-    return f"{text}: {words}" if words else text
+    return f"{text}: {output}" if output else text

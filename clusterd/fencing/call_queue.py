@@ -72,17 +72,17 @@ class CallQueues:
         self._queues: dict[ResourceName, _DeviceQueue] = {}
 
     def add_call(
-        self, action_request: Call, owner: int, target: NodeName, not_after: float
+        self, call: Call, owner: int, target: NodeName, not_after: float
     ) -> None:
         """Queue a call that belongs to a fencing."""
         job = Job(
             run=self._next_run(),
             owner=owner,
-            device=action_request.device,
-            action=action_request.action,
+            device=call.device,
+            action=call.action,
             target=target,
-            timeout=action_request.timeout,
-            attempt=action_request.attempt,
+            timeout=call.timeout,
+            attempt=call.attempt,
             not_after=not_after,
         )
         self._add(job)
@@ -120,15 +120,15 @@ class CallQueues:
 
         Unless the caller marks the job as running, the device's next job follows.
         """
-        for lane in tuple(self._queues.values()):
-            while lane.running is None and lane.waiting:
-                yield lane.waiting.popleft()
+        for queue in tuple(self._queues.values()):
+            while queue.running is None and queue.waiting:
+                yield queue.waiting.popleft()
 
     def mark_running(self, running: RunningCall) -> None:
         """Mark the device as busy with this call."""
-        lane = self._queues[running.job.device.name]
-        assert lane.running is None, "one call at a time per device"
-        lane.running = running
+        queue = self._queues[running.job.device.name]
+        assert queue.running is None, "one call at a time per device"
+        queue.running = running
 
     def running_calls(self) -> tuple[RunningCall, ...]:
         """Return all calls in progress."""
@@ -137,40 +137,40 @@ class CallQueues:
 
     def finish(self, run: str) -> RunningCall | None:
         """Free the device of this call; return None if it was already abandoned."""
-        for lane in self._queues.values():
-            if lane.running is not None and lane.running.job.run == run:
-                running, lane.running = lane.running, None
+        for queue in self._queues.values():
+            if queue.running is not None and queue.running.job.run == run:
+                running, queue.running = queue.running, None
                 return running
         return None
 
     def abandon(self, owner: int) -> list[KillAgent]:
         """Drop a fencing's queued jobs and return effects that kill its calls."""
         kills = []
-        for lane in self._queues.values():
-            lane.waiting = deque(e for e in lane.waiting if e.owner != owner)
-            if lane.running is not None and lane.running.job.owner == owner:
+        for queue in self._queues.values():
+            queue.waiting = deque(e for e in queue.waiting if e.owner != owner)
+            if queue.running is not None and queue.running.job.owner == owner:
                 kills.append(
-                    KillAgent(run=lane.running.job.run, node=lane.running.node)
+                    KillAgent(run=queue.running.job.run, node=queue.running.node)
                 )
-                lane.running = None
+                queue.running = None
         return kills
 
     def pop_expired(self, now: float) -> list[Job]:
         """Remove and return the jobs that have waited too long."""
         found = []
-        for lane in self._queues.values():
-            found += [each for each in lane.waiting if each.not_after <= now]
-            lane.waiting = deque(e for e in lane.waiting if e.not_after > now)
+        for queue in self._queues.values():
+            found += [each for each in queue.waiting if each.not_after <= now]
+            queue.waiting = deque(e for e in queue.waiting if e.not_after > now)
         return found
 
     def has_query(
         self, device: ResourceName, action: FenceAction, target: str | None
     ) -> bool:
         """Return whether the same query is already queued or running."""
-        lane = self._queues.get(device)
-        if lane is None:
+        queue = self._queues.get(device)
+        if queue is None:
             return False
-        jobs = [*lane.waiting, *([lane.running.job] if lane.running else [])]
+        jobs = [*queue.waiting, *([queue.running.job] if queue.running else [])]
         return any(
             each.owner is None and each.action is action and each.target == target
             for each in jobs
@@ -186,7 +186,7 @@ class CallQueues:
     def deadline(self) -> float | None:
         """Return when the next call becomes overdue or the next job expires."""
         times = [each.overdue_at for each in self.running_calls()]
-        times += [e.not_after for lane in self._queues.values() for e in lane.waiting]
+        times += [e.not_after for queue in self._queues.values() for e in queue.waiting]
         return min(times, default=None)
 
 

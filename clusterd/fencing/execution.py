@@ -96,9 +96,9 @@ class Execution:
     def steps(self) -> Steps:
         """Try the levels in order until all devices of one have succeeded."""
         errors: list[str] = []
-        for place, tier in enumerate(self._chain.tiers):
+        for position, tier in enumerate(self._chain.tiers):
             self._delegates = []
-            error = yield from self._run_level(tier, 0.0 if place else self._delay)
+            error = yield from self._run_level(tier, 0.0 if position else self._delay)
             if not error:
                 yield from self._request(Fenced(", ".join(self._delegates)))
                 yield from self._power_on(tier)
@@ -171,8 +171,8 @@ class Execution:
             if error:
                 self.power_on_errors.append(error)
 
-    def _request(self, action_request: Action) -> Generator[Action, Reply, Reply]:
-        reply = yield action_request
+    def _request(self, action: Action) -> Generator[Action, Reply, Reply]:
+        reply = yield action
         self._now = reply.now
         return reply
 

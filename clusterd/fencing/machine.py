@@ -203,9 +203,9 @@ class Fencer:
     # One fencing.
 
     def _begin(self, operation: Operation, now: float) -> None:
-        hindrance = self._registry.check_request(operation.request)
-        if hindrance is not None:
-            self._fail(operation, hindrance, now)
+        problem = self._registry.check_request(operation.request)
+        if problem is not None:
+            self._fail(operation, problem, now)
             return
         operation.phase = Phase.BACKING_OFF
         self._apply_backoff(operation, now)
@@ -243,7 +243,7 @@ class Fencer:
             return
         if chain.overrun is not None:
             self._log("fencing-chain", Level.WARNING, chain.overrun)
-        walk = Execution(
+        execution = Execution(
             chain,
             self._registry.settings,
             self._rng,
@@ -251,41 +251,41 @@ class Fencer:
             now=now,
         )
         operation.phase = Phase.EXECUTING
-        operation.execution, operation.steps = walk, walk.steps()
+        operation.execution, operation.steps = execution, execution.steps()
         self._advance(operation, None, now)
 
     def _advance(self, operation: Operation, reply: Reply | None, now: float) -> None:
         """Resume the execution with a reply and perform its next action."""
         assert operation.steps is not None
         try:
-            action_request = (
+            requested = (
                 next(operation.steps) if reply is None else operation.steps.send(reply)
             )
         except StopIteration as end:
             self._end_execution(operation, str(end.value), now)
             return
-        match action_request:
+        match requested:
             case Wait(until=until):
                 operation.resume_at = until
             case Call():
-                patience = self._registry.settings.timeout
+                timeout = self._registry.settings.timeout
                 self._calls.add_call(
-                    action_request, operation.number, operation.target, now + patience
+                    requested, operation.number, operation.target, now + timeout
                 )
             case Fenced(delegate=delegate):
                 operation.phase = Phase.POWERING_ON
                 self._report(operation, FencingState.SUCCEEDED, delegate, now)
                 self._advance(operation, Reply(now=now), now)
             case _:
-                assert_never(action_request)
+                assert_never(requested)
 
     def _end_execution(self, operation: Operation, error: str, now: float) -> None:
         if operation.phase is not Phase.POWERING_ON:
             self._fail(operation, error, now)
             return
         assert operation.execution is not None
-        for leftover in operation.execution.power_on_errors:
-            text = f"{operation.target} stays off: {leftover}"
+        for power_on_error in operation.execution.power_on_errors:
+            text = f"{operation.target} stays off: {power_on_error}"
             self._log("not-switched-on", Level.WARNING, text)
         self._remove(operation)
 

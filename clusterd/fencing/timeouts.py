@@ -138,8 +138,8 @@ def derive_chain(
     chains: list[TierChain] = []
     links = list(_query_items(found, settings))
     total = max((each.seconds for each in links), default=0.0)
-    for place, tier in enumerate(found):
-        chain = _tier_chain(target, action, tier, settings, 0.0 if place else delay)
+    for position, tier in enumerate(found):
+        chain = _tier_chain(target, action, tier, settings, 0.0 if position else delay)
         chains.append(chain)
         links += chain.links
         total += chain.total
@@ -185,28 +185,30 @@ def _tier_chain(
     target: NodeName, action: FenceAction, tier: Tier, settings: Settings, delay: float
 ) -> TierChain:
     steps = steps_of(tier, action)
-    deciding = [each for each in steps if each.is_required]
-    delays = [longest_delay(each.device, each.action, target) for each in deciding]
+    required = [each for each in steps if each.is_required]
+    delays = [longest_delay(each.device, each.action, target) for each in required]
     checks = [_verify_timeout(each, settings) for each in steps]
     fixed = delay + sum(delays) + sum(checks)
-    fixed += sum(each.device.timeout_of(each.action) or 0.0 for each in deciding)
-    open_ones = sum(each.device.timeout_of(each.action) is None for each in deciding)
-    share = (settings.timeout - fixed) / open_ones if open_ones else 0.0
+    fixed += sum(each.device.timeout_of(each.action) or 0.0 for each in required)
+    without_timeout = sum(
+        each.device.timeout_of(each.action) is None for each in required
+    )
+    share = (settings.timeout - fixed) / without_timeout if without_timeout else 0.0
     granted = max(share, settings.shortest)
     limits = []
     links = []
     if delay:
         links.append(_item(tier, None, "delay of the request", delay, "request"))
-    for place, step in enumerate(steps):
-        wait = delays[place] if step.is_required else 0.0
+    for position, step in enumerate(steps):
+        wait = delays[position] if step.is_required else 0.0
         own = step.device.timeout_of(step.action)
         limit = own if own is not None else granted
         if not step.is_required and own is None:
             limit = settings.timeout
         limits.append(
-            StepTimeouts(step=step, delay=wait, timeout=limit, status=checks[place])
+            StepTimeouts(step=step, delay=wait, timeout=limit, status=checks[position])
         )
-        links += _step_items(tier, step, wait, limit, checks[place])
+        links += _step_items(tier, step, wait, limit, checks[position])
     total = sum(each.seconds for each in links if each.counts)
     return TierChain(
         tier=tier,

@@ -71,9 +71,11 @@ def configuration_errors(configure: Configure, action: FenceAction) -> tuple[str
         if overrun is not None:
             kind = overrun.replace(view.target, "")
             alike.setdefault(kind, []).append(overrun)
-    for misfits in alike.values():
-        more = f" ({len(misfits) - 1} more nodes affected)" if len(misfits) > 1 else ""
-        found.append(misfits[0] + more)
+    for overruns in alike.values():
+        more = (
+            f" ({len(overruns) - 1} more nodes affected)" if len(overruns) > 1 else ""
+        )
+        found.append(overruns[0] + more)
     return tuple(dict.fromkeys(found))
 
 

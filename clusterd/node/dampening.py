@@ -48,11 +48,12 @@ class Dampening:
         commands: dict[tuple[str, str], SetAttributes] = {}
         for key in ready:
             _, change, command = self._waiting.pop(key)
-            whose = (command.agent, command.author)
-            found.setdefault(whose, []).append(change)
-            commands[whose] = command
+            source = (command.agent, command.author)
+            found.setdefault(source, []).append(change)
+            commands[source] = command
         return [
-            _with_changes(commands[whose], changes) for whose, changes in found.items()
+            _with_changes(commands[source], changes)
+            for source, changes in found.items()
         ]
 
     def deadline(self) -> float | None:
@@ -73,10 +74,10 @@ class Dampening:
         value = None if change.value is None else expand_increment(before, change.value)
         if value == before:
             return
-        told = AttributeChange(
+        delayed = AttributeChange(
             node=change.node, name=change.name, kind=change.kind, value=value
         )
-        self._waiting[key] = (until, told, command)
+        self._waiting[key] = (until, delayed, command)
 
 
 def _committed(state: Replicated, key: Key) -> str | None:

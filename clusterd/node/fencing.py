@@ -65,7 +65,7 @@ class FencingDriver:
         self._peers: inputs.Peers | None = None
         self._submitted: dict[int, Fencing] = {}
         """The pending fencings that were submitted to the fencer."""
-        self._ended: set[int] = set()
+        self._ending: set[int] = set()
         """The fencings whose `EndFencing` is proposed but not yet applied."""
         self._proposed: dict[tuple[str, NodeName], float] = {}
         self._lost: dict[tuple[NodeName, int], float] = {}
@@ -107,7 +107,7 @@ class FencingDriver:
         self._term = term
         self._configuration, self._peers = None, None
         self._submitted, self._proposed, self._lost = {}, {}, {}
-        self._ended = set()
+        self._ending = set()
         self._fencer.handle(
             inputs.Adopt(past=situation.state.fencings, wall=situation.wall),
             situation.now,
@@ -142,8 +142,8 @@ class FencingDriver:
                 yield from self._withdraw_if_unneeded(fencing, situation)
                 continue
             del self._submitted[number]
-            if number in self._ended:
-                self._ended.discard(number)
+            if number in self._ending:
+                self._ending.discard(number)
             elif fencing is not None:
                 by = fencing.delegate.removeprefix("a human: ")
                 yield from self._feed_fencer(
@@ -159,9 +159,9 @@ class FencingDriver:
         """Submit a fencing to the fencer; an online target is evicted first."""
         member = situation.state.member(fencing.target)
         if fencing.stops_resources and member is not None and _is_online(member):
-            why = self._reason_not_to_fence(fencing, situation.state)
-            if why:
-                yield from self._fail(fencing, why, situation)
+            reason = self._reason_not_to_fence(fencing, situation.state)
+            if reason:
+                yield from self._fail(fencing, reason, situation)
             elif member.name != situation.node and self._may_propose(
                 "evict", member.name, situation.now
             ):
@@ -199,7 +199,7 @@ class FencingDriver:
         return ""
 
     def _fail(
-        self, fencing: Fencing, why: str, situation: Context
+        self, fencing: Fencing, reason: str, situation: Context
     ) -> Iterator[FencingOutput]:
         if self._may_propose("give-up", fencing.target, situation.now):
             yield EndFencing(
@@ -207,7 +207,7 @@ class FencingDriver:
                 target=fencing.target,
                 session=fencing.session,
                 state=FencingState.FAILED,
-                detail=why,
+                detail=reason,
                 wall=situation.wall,
             )
 
@@ -219,17 +219,17 @@ class FencingDriver:
         if (
             fencing.by_operator
             or not fencing.stops_resources
-            or fencing.number in self._ended
+            or fencing.number in self._ending
         ):
             return
         if member is None or member.state is MemberState.OFFLINE:
-            why = "the node has released all its resources"
+            reason = "the node has released all its resources"
         elif member.evicted_at < fencing.number and _is_back(member, situation):
-            why = "the node is back with its resources intact"
+            reason = "the node is back with its resources intact"
         else:
             return
         yield from self._feed_fencer(
-            inputs.Withdraw(target=fencing.target, why=why), situation
+            inputs.Withdraw(target=fencing.target, why=reason), situation
         )
 
     def _fence_lost_nodes(self, situation: Context) -> Iterator[FencingOutput]:
@@ -360,7 +360,7 @@ class FencingDriver:
             fencing = self._submitted.get(number)
             if fencing is None:
                 continue  # Already ended in the log.
-            self._ended.add(number)
+            self._ending.add(number)
             yield EndFencing(
                 number=number,
                 target=fencing.target,

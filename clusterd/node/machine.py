@@ -114,10 +114,10 @@ class NodeMachine:
         """Restore the node from its saved log; call `start` before anything else."""
         timing = settings.timing
         self.settings = settings
-        begun = Replicated()
+        initial = Replicated()
         if restored.snapshot is not None and restored.snapshot.data:
-            begun = codec.state_from_bytes(restored.snapshot.data)
-        self._state_machine = StateMachine(codec, begun)
+            initial = codec.state_from_bytes(restored.snapshot.data)
+        self._state_machine = StateMachine(codec, initial)
         self._state_machine.append(restored.entries)
         config = RaftConfig(
             id=settings.raft_id,
@@ -277,8 +277,8 @@ class NodeMachine:
                 return []
             case LinkReceived(sender=sender, message=message):
                 out = self._membership.receive(sender, message, self._now)
-                told = isinstance(message, RenewAck)
-                return [*link_effects(out), *(self._renew_lease() if told else ())]
+                is_ack = isinstance(message, RenewAck)
+                return [*link_effects(out), *(self._renew_lease() if is_ack else ())]
             case Persisted(correlation_id=correlation_id):
                 self._write_timer.end(correlation_id)
                 return self._process_raft_output(self._driver.persisted(correlation_id))
@@ -307,8 +307,8 @@ class NodeMachine:
                 # another node takes over.
                 self._lease.forfeit(self._membership.session)
                 return self._renew_lease()
-            case GuardReleased(session=session, asked=asked):
-                self._lease.on_guard_released(session, asked)
+            case GuardReleased(session=session, asked=client_request):
+                self._lease.on_guard_released(session, client_request)
                 return self._renew_lease()
             case Planned(correlation_id=correlation_id, transition=transition):
                 at = self._situation()
@@ -321,10 +321,10 @@ class NodeMachine:
                 )
             case FenceAgentAnswered(run=run, answer=answer):
                 at = self._situation()
-                asker = self._takeover if self._takeover.is_active else self._fencing
+                caller = self._takeover if self._takeover.is_active else self._fencing
                 return [
                     *self._route_fencing_effects(
-                        asker.on_agent_result(run, answer, at)
+                        caller.on_agent_result(run, answer, at)
                     ),
                     *self._run_two_node_takeover(),
                 ]
@@ -361,13 +361,13 @@ class NodeMachine:
             effects.extend(self._run_fencing())
         else:
             effects.extend(self._run_two_node_takeover())
-        for rested in self._dampening.pop_due(self._now):
-            self._proposer.submit_report(rested, self._now)
+        for stable in self._dampening.pop_due(self._now):
+            self._proposer.submit_report(stable, self._now)
         return effects
 
-    def _handle_client_request(self, asked: ClientRequest) -> list[Effect]:
+    def _handle_client_request(self, client_request: ClientRequest) -> list[Effect]:
         """Validate and propose a client's command; dampened attributes are delayed."""
-        command, correlation_id = asked.command, asked.correlation_id
+        command, correlation_id = client_request.command, client_request.correlation_id
         if refused := check_quorum_after(command, self._situation()):
             return [Respond(correlation_id=correlation_id, reply=refused)]
         if isinstance(command, SetAttributes):
@@ -381,34 +381,36 @@ class NodeMachine:
                 ]
             command = at_once
         if isinstance(command, Release) and not self._driver.leader:
-            word = self._takeover.confirm_off(command)
+            confirmation = self._takeover.confirm_off(command)
             return [
                 *self._run_two_node_takeover(),
-                Respond(correlation_id=correlation_id, reply=word),
+                Respond(correlation_id=correlation_id, reply=confirmation),
             ]
-        return self._proposer.submit_request(replace(asked, command=command), self._now)
+        return self._proposer.submit_request(
+            replace(client_request, command=command), self._now
+        )
 
     def _check_slow_disk(self) -> list[Effect]:
         """Log a slow write, and transfer leadership to a node that is further ahead."""
-        takes = self._write_timer.poll_slow_write(self._now)
-        if takes is None:
+        elapsed = self._write_timer.poll_slow_write(self._now)
+        if elapsed is None:
             return []
-        text = f"Raft log write pending for {takes:.1f} s"
+        text = f"Raft log write pending for {elapsed:.1f} s"
         if self._driver.transfer_leadership(beyond=self._driver.saved_to):
             text += "; transferring leadership"
         return [LogNote(note=Note(name="disk-slow", level=Level.WARNING, text=text))]
 
-    def _process_raft_output(self, step: RaftOutput) -> list[Effect]:
+    def _process_raft_output(self, output: RaftOutput) -> list[Effect]:
         """React to applied commands and leadership changes."""
         self._membership.refuse(self._state_machine.evicted(), self._driver.saved_to)
-        effects = list(step.effects)
+        effects = list(output.effects)
         if self.state is not self._seen_state:  # By entries, or by a snapshot.
             effects.extend(self._on_state_changed())
-        if step.has_restored:
+        if output.has_restored:
             self._operations.resync()
-        for applied in step.applied:
-            is_news = applied.after.index > self._replay_to
-            effects.extend(self._proposer.on_applied(applied, is_news=is_news))
+        for applied in output.applied:
+            is_live = applied.after.index > self._replay_to
+            effects.extend(self._proposer.on_applied(applied, is_live=is_live))
             if applied.is_duplicate:
                 continue
             self._operations.on_command(applied.command)
@@ -418,7 +420,7 @@ class NodeMachine:
             wanted = self._coordinator.applied(applied.command, self._situation())
             effects.extend(self._route_coordinator_effects(wanted))
         effects.extend(self._track_leadership())
-        if step.applied:
+        if output.applied:
             effects.extend(self._run_fencing())
         if self.state.index >= self._replay_to:
             effects.extend(self._dispatch_operations())
@@ -577,8 +579,8 @@ class NodeMachine:
         """Advance the pending fencings if this node is the coordinator."""
         if not self._coordinator.is_in_charge:
             return []
-        doomed = [m.name for m in self.state.members if self.state.fencing_of(m.name)]
-        if doomed == [self.settings.name]:
+        targets = [m.name for m in self.state.members if self.state.fencing_of(m.name)]
+        if targets == [self.settings.name]:
             self._driver.transfer_leadership()  # Let another node fence this one.
         return self._route_fencing_effects(
             self._fencing.reconcile(self._situation(), self._leader_term)
@@ -596,14 +598,17 @@ class NodeMachine:
             )
         return effects
 
-    def _recover_alone(self, asked: RecoveryRequested) -> list[Effect]:
+    def _recover_alone(self, client_request: RecoveryRequested) -> list[Effect]:
         """Become a single-node cluster, based on this node's whole log."""
         if self._driver.leader:
-            return [Respond(correlation_id=asked.correlation_id, reply=HAS_QUORUM)]
+            return [
+                Respond(correlation_id=client_request.correlation_id, reply=HAS_QUORUM)
+            ]
         newest, name = self._driver.preview_log(), self.settings.name
-        state = without_others(newest, name, asked.author, self._wall)
+        state = without_others(newest, name, client_request.author, self._wall)
         answer = Respond(
-            correlation_id=asked.correlation_id, reply=Accepted(index=state.index)
+            correlation_id=client_request.correlation_id,
+            reply=Accepted(index=state.index),
         )
         return [
             *self._process_raft_output(self._driver.force_single_voter(state)),

@@ -115,10 +115,12 @@ class PendingProposals:
 
     def pop_expired(self, now: float) -> list[PendingProposal]:
         """Remove and return the proposals that have timed out."""
-        late = [p for p in self._proposals.values() if now - p.since > PROPOSAL_TIMEOUT]
-        for each in late:
+        expired = [
+            p for p in self._proposals.values() if now - p.since > PROPOSAL_TIMEOUT
+        ]
+        for each in expired:
             del self._proposals[each.request]
-        return late
+        return expired
 
     def deadline(self) -> float | None:
         """Return when the next proposal is due."""
@@ -242,22 +244,24 @@ class Proposer:
             return record
         return proposal if record is None else min(proposal, record)
 
-    def submit_request(self, asked: ClientRequest, now: float) -> list[Effect]:
+    def submit_request(self, client_request: ClientRequest, now: float) -> list[Effect]:
         """Queue a client's command, or refuse it at once."""
-        correlation_id, request = asked.correlation_id, asked.request
+        correlation_id, request = client_request.correlation_id, client_request.request
         if self._pending.is_pending(request):
             return _refuse(
                 correlation_id, f"request {request} is still in progress", Refusal.BUSY
             )
-        if defect := _dry_run(self._state_machine, asked.command):
+        if error := _dry_run(self._state_machine, client_request.command):
             text = (
                 "internal error while validating the change;"
-                f" nothing was committed ({defect})"
+                f" nothing was committed ({error})"
             )
             note = Note(name="defect", level=Level.ERROR, text=text)
             return [LogNote(note=note), *_refuse(correlation_id, text, Refusal.DEFECT)]
         if (
-            self._pending.add(asked.command, correlation_id, now, request=request)
+            self._pending.add(
+                client_request.command, correlation_id, now, request=request
+            )
             is None
         ):
             return _refuse(
@@ -294,10 +298,10 @@ class Proposer:
         """Send the proposals that are due and fail those that have timed out."""
         self._results.flush(now)
         effects: list[Effect] = []
-        for late in self._pending.pop_expired(now):
+        for expired in self._pending.pop_expired(now):
             effects.extend(
                 _refuse(
-                    late.correlation_id,
+                    expired.correlation_id,
                     "timed out waiting for a quorum to commit the change",
                 )
             )
@@ -323,7 +327,7 @@ class Proposer:
             self._driver.propose(*wanted)
         return effects
 
-    def on_applied(self, applied: Applied, *, is_news: bool) -> list[Effect]:
+    def on_applied(self, applied: Applied, *, is_live: bool) -> list[Effect]:
         """Reply to the waiting client and log the command's history entries.
 
         `is_news` is false during replay at startup: those entries were logged before
@@ -338,7 +342,7 @@ class Proposer:
         effects.extend(
             LogNote(note=_history_note(entry))
             for entry in applied.after.history[-MAX_HISTORY_PER_COMMAND:]
-            if is_news and entry.index == applied.after.index
+            if is_live and entry.index == applied.after.index
         )
         return effects
 

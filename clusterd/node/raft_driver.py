@@ -150,15 +150,15 @@ class RaftDriver:
     def __init__(
         self,
         settings: NodeSettings,
-        begin: RaftFactory,
+        create_raft: RaftFactory,
         restored: Restored,
         state_machine: StateMachine,
         address_book: AddressBook,
     ) -> None:
         self._address_book = address_book
         self._settings = settings
-        self._create_raft = begin
-        self._raft = begin(restored)
+        self._create_raft = create_raft
+        self._raft = create_raft(restored)
         self._state_machine = state_machine
         self._last_write_id = 0
         self._pending_writes: deque[PendingWrite] = deque()
@@ -219,7 +219,7 @@ class RaftDriver:
     def saved_to(self) -> float:
         """The last index known to be durable; infinite if no entry is pending."""
         unsaved = [
-            save.entries[0].index for save in self._pending_writes if save.entries
+            write.entries[0].index for write in self._pending_writes if write.entries
         ]
         return min(unsaved) - 1 if unsaved else float("inf")
 
@@ -235,10 +235,10 @@ class RaftDriver:
         because they would transfer leadership straight back.
         """
         hosts = {each.raft_id for each in self._state_machine.state.hosts}
-        heir = self._raft.status().best_transferee(hosts, beyond)
-        if heir is not None:
-            self._raft.transfer(heir)
-        return heir is not None
+        transferee = self._raft.status().best_transferee(hosts, beyond)
+        if transferee is not None:
+            self._raft.transfer(transferee)
+        return transferee is not None
 
     def request_leadership(self) -> None:
         """Ask the leader to transfer leadership to this node; it may not happen."""
@@ -278,10 +278,10 @@ class RaftDriver:
         """
         first = self._state_machine.state.index + 1
         entries = self._raft.entries(first, self._raft.status().last_index)
-        is_whole = self._has_been_in_sync and not any(
+        is_complete = self._has_been_in_sync and not any(
             s.snapshot for s in self._pending_writes
         )
-        if not is_whole or any(e.kind is not EntryKind.NORMAL for e in entries):
+        if not is_complete or any(e.kind is not EntryKind.NORMAL for e in entries):
             return None
         return self._state_machine.preview(entries)
 
@@ -332,13 +332,13 @@ class RaftDriver:
             self._pending_writes
             and self._pending_writes[0].correlation_id <= correlation_id
         ):
-            save = self._pending_writes.popleft()
-            self.saved = save.advance(self.saved)
-            if save.snapshot is not None:
-                self._state_machine.restore(save.snapshot.data)
-                self._snapshot_at = save.snapshot.index
+            write = self._pending_writes.popleft()
+            self.saved = write.advance(self.saved)
+            if write.snapshot is not None:
+                self._state_machine.restore(write.snapshot.data)
+                self._snapshot_at = write.snapshot.index
                 has_restored = True
-            effects.extend(self._deliver(save.responses))
+            effects.extend(self._deliver(write.responses))
         more = self.drain()
         return RaftOutput(
             effects=[*effects, *more.effects],
@@ -383,14 +383,14 @@ class RaftDriver:
             return []
         self._unsaved_commit = None
         self._last_write_id += 1
-        save = PendingWrite(
+        write = PendingWrite(
             correlation_id=self._last_write_id,
             hard_state=hard_state,
             entries=ready.entries,
             snapshot=ready.snapshot,
             responses=responses,
         )
-        self._pending_writes.append(save)
+        self._pending_writes.append(write)
         persist = Persist(
             correlation_id=self._last_write_id,
             hard_state=hard_state,
@@ -460,10 +460,10 @@ class RaftDriver:
         forever.
         """
         waiting = self._raft.awaiting_snapshot
-        patience = max(SNAPSHOT_TIMEOUT, 2 * self._settings.timing.loss)
+        timeout = max(SNAPSHOT_TIMEOUT, 2 * self._settings.timing.loss)
         for peer in waiting:
             since = self._snapshots.setdefault(peer, now)
-            if now - since > patience:
+            if now - since > timeout:
                 self._snapshots[peer] = now
                 self._raft.report_snapshot(peer, ok=False)
         for peer in self._snapshots.keys() - set(waiting):

@@ -41,12 +41,12 @@ def verify_log(
         return [_UNKNOWN_MEMBER_STOP]
     if driver.is_log_verified:
         return []
-    content = [driver.saved.raft_id]
-    for witness, remembered in membership.rollback_reports.items():
+    confirmed = [driver.saved.raft_id]
+    for peer, remembered in membership.rollback_reports.items():
         if remembered is not None:
-            return [_rollback_stop(driver.saved, remembered, witness)]
-        content.append(membership.raft_id(witness))
-    driver.is_log_verified = has_majority(driver.voters, content)
+            return [_rollback_stop(driver.saved, remembered, peer)]
+        confirmed.append(membership.raft_id(peer))
+    driver.is_log_verified = has_majority(driver.voters, confirmed)
     return []
 
 
@@ -70,15 +70,15 @@ def step_unless_rolled_back(
     return []
 
 
-def _is_unassigned_id(number: int, driver: RaftDriver, state: Replicated) -> bool:
+def _is_unassigned_id(raft_id: int, driver: RaftDriver, state: Replicated) -> bool:
     """Return whether this node is the only member and never assigned that ID."""
-    return number >= state.next_raft_id > 1 and not driver.has_peers
+    return raft_id >= state.next_raft_id > 1 and not driver.has_peers
 
 
-def _rollback_stop(saved: Saved, remembered: Saved, witness: str) -> Stop:
+def _rollback_stop(saved: Saved, remembered: Saved, peer: str) -> Stop:
     text = (
         f"the Raft log ends at entry {saved.last_index} of term {saved.term},"
-        f" but {witness} saw it at entry {remembered.last_index}"
+        f" but {peer} saw it at entry {remembered.last_index}"
         f" of term {remembered.term}: was it restored from a backup?"
         " This node has lost acknowledged votes or entries and must not vote;"
         f" {_REJOIN_HINT}"

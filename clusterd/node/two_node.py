@@ -185,8 +185,8 @@ class TwoNodeTakeover:
         alone = (frozenset({own.raft_id} if own is not None else ()),)
         return replace(situation, state=state, voters=alone)
 
-    def _route(self, wishes: Iterator[FencingOutput]) -> Iterator[TakeoverOutput]:
-        for each in wishes:
+    def _route(self, outputs: Iterator[FencingOutput]) -> Iterator[TakeoverOutput]:
+        for each in outputs:
             match each:
                 case CallAgent() | KillAgent() | Note():
                     yield each

@@ -163,10 +163,10 @@ class Log:
         entries = self.between(self.applying + 1, last + 1)
         if max_bytes is None:
             return tuple(entries)
-        room = max_bytes - self.applying_bytes
-        if self.applying_bytes and entries[0].size_bytes > room:
+        budget = max_bytes - self.applying_bytes
+        if self.applying_bytes and entries[0].size_bytes > budget:
             return ()
-        return limit_size(entries, room)
+        return limit_size(entries, budget)
 
     def accept_unstable(self) -> None:
         """Mark the unstable entries and snapshot as being written."""

@@ -53,10 +53,10 @@ class Outbox:
         if replica.config.async_storage_writes:
             messages = (*replica.messages, *storage.requests(replica, ready))
         else:
-            answers = storage.responses(replica, ready)
-            others = (each for each in answers if each.to != replica.id)
+            responses = storage.responses(replica, ready)
+            others = (each for each in responses if each.to != replica.id)
             messages = (*replica.messages, *others)
-            self._local_responses = tuple(m for m in answers if m.to == replica.id)
+            self._local_responses = tuple(m for m in responses if m.to == replica.id)
         self._accept_ready(replica, ready)
         ready = replace(ready, messages=messages)
         if not replica.config.async_storage_writes:
@@ -92,9 +92,9 @@ class Outbox:
 
     def take_local_responses(self) -> tuple[Message, ...]:
         """Finish the pending Ready and return the responses addressed to this node."""
-        answers, self._local_responses = self._local_responses, ()
+        responses, self._local_responses = self._local_responses, ()
         self.pending = None
-        return answers
+        return responses
 
 
 def _soft_state(replica: Replica) -> SoftState:

@@ -41,7 +41,7 @@ class _Draft:
         self.progress = {
             node: copy.copy(progress) for node, progress in config.progress.items()
         }
-        self._newcomer = new_progress
+        self._new_progress = new_progress
 
     def apply(self, changes: Iterable[Change]) -> None:
         for change in changes:
@@ -63,7 +63,7 @@ class _Draft:
 
     def _make_voter(self, node: int) -> None:
         if node not in self.progress:
-            self.progress[node] = self._newcomer(False)  # noqa: FBT003  # Callable
+            self.progress[node] = self._new_progress(False)  # noqa: FBT003  # Callable
         self.progress[node].is_learner = False
         self.learners.discard(node)
         self.learners_next.discard(node)
@@ -72,7 +72,7 @@ class _Draft:
     def _make_learner(self, node: int) -> None:
         progress = self.progress.get(node)
         if progress is None:
-            self.progress[node] = self._newcomer(True)  # noqa: FBT003  # Callable
+            self.progress[node] = self._new_progress(True)  # noqa: FBT003  # Callable
             self.learners.add(node)
             return
         if progress.is_learner:

@@ -31,9 +31,9 @@ LINES_SHOWN = 120
 """Trace lines printed for a failure; `--story` and `--keep` give the whole trace."""
 
 
-def main(words: list[str] | None = None) -> int:
+def main(arguments: list[str] | None = None) -> int:
     """Run the simulator with these arguments and return the exit code."""
-    options = _parser().parse_args(words)
+    options = _parser().parse_args(arguments)
     if options.mutants:
         return _try_mutants(options)
     if options.shrink is not None:
@@ -79,11 +79,11 @@ def _try_seeds(options: argparse.Namespace) -> int:
         _print(f"\nend of the trace of seed {first.seed}:")
         _print("\n".join(first.lines[-LINES_SHOWN:]))
     invariants = Counter(each.violation.invariant for each in failed if each.violation)
-    told = ", ".join(
+    counts = ", ".join(
         f"{invariant} {count}" for invariant, count in sorted(invariants.items())
     )
     _print(
-        f"{done:.0f} seeds, {len(failed)} failed{f' ({told})' if told else ''};"
+        f"{done:.0f} seeds, {len(failed)} failed{f' ({counts})' if counts else ''};"
         f" {60 * done / took:.0f} seeds/min, {simulated / took:.0f} simulated hours per"
         f" hour; per core: {60 * done / worked:.0f} seeds/min,"
         f" {simulated / worked / HISTORY * 60:.0f} histories of {HISTORY / 60:.0f}"

@@ -17,7 +17,7 @@ def address(node: NodeName) -> str:
 
 def initial_state(scenario: Scenario) -> Replicated:
     """Return the state of the initial snapshot at index 1; no member is online."""
-    first, *others = scenario.nodes[: scenario.founders]
+    first, *others = scenario.nodes[: scenario.initial_members]
     command = Found(
         cluster="sim",
         node=first,
@@ -33,7 +33,7 @@ def initial_state(scenario: Scenario) -> Replicated:
     return state
 
 
-def founder_settings(scenario: Scenario, member: Member) -> NodeSettings:
+def initial_member_settings(scenario: Scenario, member: Member) -> NodeSettings:
     """Return the settings of an initial member."""
     return _settings(scenario, member.name, member.raft_id, {})
 

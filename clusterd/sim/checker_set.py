@@ -34,59 +34,61 @@ class CheckerSet:
         self,
         truth: GroundTruth,
         exclusive: Mapping[ResourceName, Release],
-        writers: Mapping[ResourceName, Release],
+        promoted_roles: Mapping[ResourceName, Release],
         codec: SharedCodec,
-        losses: EvictionChecker,
+        evictions: EvictionChecker,
     ) -> None:
         self._codec = codec
-        self._evictions = losses
+        self._evictions = evictions
         self._leaders = OneLeader()
-        self._exemptions = Exemptions(truth, {**exclusive, **writers})
+        self._exemptions = Exemptions(truth, {**exclusive, **promoted_roles})
         self._maintenance = SurvivesMaintenance(truth)
         self.evictions = 0
         """The number of committed evictions."""
         self.log = CommittedStays()
         self._proof = ProofBeforeStart(exclusive, self._exemptions)
-        self._at_most_one = AtMostOne(truth, {**exclusive, **writers}, self._exemptions)
+        self._at_most_one = AtMostOne(
+            truth, {**exclusive, **promoted_roles}, self._exemptions
+        )
         self.acknowledged = Acknowledged(self.log)
         self._seen: dict[NodeName, tuple[NodeMachine, int]] = {}
         truth.watch(self._appeared)
 
     def stepped(
-        self, place: NodeView, machine: NodeMachine, effects: list[Effect]
+        self, node: NodeView, machine: NodeMachine, effects: list[Effect]
     ) -> None:
         """Check one step of a node. Raises InvariantError."""
         unsaved = 0
         for effect in effects:
             match effect:
                 case SendLink(to=to, message=message):
-                    self._evictions.sent(place.name, to, message)
+                    self._evictions.sent(node.name, to, message)
                 case SendRaft():
-                    self._leaders.sent(place.name, effect)
+                    self._leaders.sent(node.name, effect)
                 case Persist(snapshot=Snapshot(data=data), compact_to=None):
                     # A two-node takeover records its proof in a snapshot only.
                     state = self._codec.state_from_bytes(data)
                     self._proof.saved_state(state)
                     unsaved = state.index
                 case Persist(entries=entries):
-                    self._saved(place, machine, entries)
+                    self._saved(node, machine, entries)
                 case _:
                     pass
-        known, index = self._seen.get(place.name, (None, 0))
+        known, index = self._seen.get(node.name, (None, 0))
         if known is not machine:
             # The daemon restarted: check the entries it replays again.
-            index = place.disk.snapshot_index
-            self._seen[place.name] = (machine, index)
+            index = node.disk.snapshot_index
+            self._seen[node.name] = (machine, index)
         if machine.state.index != index:
-            self._applied(place, machine, index)
+            self._applied(node, machine, index)
             if machine.state.index != unsaved:  # A crash may still undo it.
-                self.log.reached(place.name, machine.state)
+                self.log.reached(node.name, machine.state)
 
-    def planner_failed(self, place: NodeView, error: Exception) -> None:
+    def planner_failed(self, node: NodeView, error: Exception) -> None:
         """Report a planner exception as a violation."""
         where = traceback.extract_tb(error.__traceback__)[-1]
         text = f"{type(error).__name__}: {error} ({where.name}, line {where.lineno})"
-        raise InvariantError("planner", f"on {place.name}: {text}")
+        raise InvariantError("planner", f"on {node.name}: {text}")
 
     def begin_exemption(self, node: NodeName, release: Release) -> None:
         """Allow a frozen node to release this class late."""
@@ -114,25 +116,25 @@ class CheckerSet:
         self.acknowledged.answered(node, command, reply)
 
     def _saved(
-        self, place: NodeView, machine: NodeMachine, entries: tuple[Entry, ...]
+        self, node: NodeView, machine: NodeMachine, entries: tuple[Entry, ...]
     ) -> None:
         """Check entries that are appended to a node's log."""
         for entry in entries:
             if entry.kind is EntryKind.NORMAL and entry.data:
                 proposal = self._codec.proposal_from_bytes(entry.data)
                 self._evictions.proposed(
-                    place.name, proposal, machine.state, machine.voters
+                    node.name, proposal, machine.state, machine.voters
                 )
 
-    def _applied(self, place: NodeView, machine: NodeMachine, since: int) -> None:
+    def _applied(self, node: NodeView, machine: NodeMachine, since: int) -> None:
         state = machine.state
-        self._seen[place.name] = (machine, state.index)
+        self._seen[node.name] = (machine, state.index)
         if state.index < since:
-            text = f"{place.name} went back from entry {since} to {state.index}"
+            text = f"{node.name} went back from entry {since} to {state.index}"
             raise InvariantError("committed-stays", text)
         for index in range(since + 1, state.index + 1):
-            entry = place.disk.entry(index)
-            if entry is not None and self.log.applied(place.name, entry):
+            entry = node.disk.entry(index)
+            if entry is not None and self.log.applied(node.name, entry):
                 self._committed(entry, state)
 
     def _committed(self, entry: Entry, state: Replicated) -> None:

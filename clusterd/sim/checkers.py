@@ -219,12 +219,12 @@ class Acknowledged:
 
     def __init__(self, log: CommittedStays) -> None:
         self._log = log
-        self._answers: list[tuple[Command, int]] = []
+        self._replies: list[tuple[Command, int]] = []
 
     @property
     def count(self) -> int:
         """How many changes were acknowledged."""
-        return len(self._answers)
+        return len(self._replies)
 
     def answered(self, node: NodeName, command: Command, reply: Reply) -> None:
         """Check a reply to a client."""
@@ -233,11 +233,11 @@ class Acknowledged:
         if self._log.entry(reply.index) is None:
             text = f"{node} acknowledged entry {reply.index}, which no node has applied"
             raise InvariantError("acknowledged", text)
-        self._answers.append((command, reply.index))
+        self._replies.append((command, reply.index))
 
     def answers(self) -> list[tuple[Command, int]]:
         """Return the acknowledged commands with their reported indexes."""
-        return list(self._answers)
+        return list(self._replies)
 
 
 def _reports_stopped(result: OperationResult) -> bool:

@@ -60,14 +60,14 @@ PLAN_FAILURE_DELAY = 1.0
 
 
 def _run_planner(
-    request: RequestPlan, place: NodeView, observer: Observer, rng: SeededRandom
+    request: RequestPlan, node: NodeView, observer: Observer, rng: SeededRandom
 ) -> tuple[float, Input]:
     """Run the scheduler; return the simulated delay and the resulting input."""
     delay = rng.between(0.002, MAX_PLAN_TIME)
     try:
         transition = plan(request.state)
     except Exception as error:  # noqa: BLE001  # Reported as a violation.
-        observer.planner_failed(place, error)
+        observer.planner_failed(node, error)
         answer = PlanFailed(correlation_id=request.correlation_id, error=str(error))
         return delay + PLAN_FAILURE_DELAY, answer
     return delay, Planned(correlation_id=request.correlation_id, transition=transition)

@@ -66,8 +66,8 @@ class Disk:
 
     def begin(self, state: bytes, voters: tuple[int, ...]) -> None:
         """Write the initial snapshot of a bootstrap member."""
-        electorate = ConfState(voters=voters)
-        self._snapshot = Snapshot(index=1, term=1, conf_state=electorate, data=state)
+        conf_state = ConfState(voters=voters)
+        self._snapshot = Snapshot(index=1, term=1, conf_state=conf_state, data=state)
         self._hard_state = HardState(term=1, vote=0, commit=1)
 
     def save(self, persist: Persist) -> None:

@@ -80,10 +80,10 @@ class LeaderFaults:
             if machine.facts(0.0).is_leader:
                 self._victim = name
                 falls_at_once = self._rng.chance(0.5)
-                reign = (
+                lifetime = (
                     0.0 if falls_at_once else self._rng.between(0.0, MAX_LEADER_TRIPS)
                 )
-                self._loop.after(reign * self._trip, self._fail_leader)
+                self._loop.after(lifetime * self._trip, self._fail_leader)
                 break
         self._loop.after(POLL_INTERVAL * self._loss, self._poll_leader)
 
@@ -93,16 +93,16 @@ class LeaderFaults:
         self._heal_victim()  # Bring back the previous leader.
         victim = self._computers[self._victim]
         others = [each for each in self._computers if each != victim.name]
-        ways_to_fall = (self._cut, self._kill, self._delay)
-        self._heal_victim = self._rng.pick(ways_to_fall)(victim, others)
+        failures = (self._cut, self._kill, self._delay)
+        self._heal_victim = self._rng.pick(failures)(victim, others)
 
     def _kill(self, victim: Computer, others: list[NodeName]) -> Heal:
         """Kill the daemon and drop its messages in flight."""
-        mend = self._cut(victim, others)
+        reconnect = self._cut(victim, others)
         victim.kill_daemon()
 
         def heal() -> None:
-            mend()
+            reconnect()
             victim.start_daemon()
 
         return heal
@@ -122,9 +122,11 @@ def restart(
     victim: Computer, computers: Mapping[NodeName, Computer], rng: SeededRandom
 ) -> Fault:
     """Restart a daemon gracefully, requesting a leadership transfer first."""
-    heirs = [each for each in computers.values() if each is not victim and each.is_on]
-    if heirs and not victim.settings.is_witness:
-        rng.pick(heirs).feed(LeadershipRequested())
+    successors = [
+        each for each in computers.values() if each is not victim and each.is_on
+    ]
+    if successors and not victim.settings.is_witness:
+        rng.pick(successors).feed(LeadershipRequested())
 
     def stop() -> None:
         victim.kill_daemon()

@@ -56,12 +56,12 @@ class Observer(Protocol):
     """Observes each step of a machine before its effects are performed."""
 
     def stepped(
-        self, place: NodeView, machine: NodeMachine, effects: list[Effect]
+        self, node: NodeView, machine: NodeMachine, effects: list[Effect]
     ) -> None:
         """Check one step. Raises InvariantError."""
         ...
 
-    def planner_failed(self, place: NodeView, error: Exception) -> None:
+    def planner_failed(self, node: NodeView, error: Exception) -> None:
         """Report a planner exception. Raises InvariantError."""
         ...
 

@@ -53,13 +53,13 @@ class EvictionChecker:
             self._forfeited[message.raft_id] = max(before, message.forfeited)
             return
         now = self._loop.now
-        ear = self._contacts.get((node, to))
-        if ear is None:
+        contact = self._contacts.get((node, to))
+        if contact is None:
             self._contacts[node, to] = _Contact(heard_at=now, silent_until=now)
             return
-        if now - ear.heard_at > self._loss:
-            ear.silent_until = now
-        ear.heard_at = now
+        if now - contact.heard_at > self._loss:
+            contact.silent_until = now
+        contact.heard_at = now
 
     def proposed(
         self,
@@ -102,11 +102,11 @@ class EvictionChecker:
             if member is not None and result.operation == "stop" and result.is_failure:
                 self._stuck.add((member.name, member.session))
 
-    def _may_be_silent(self, witness: NodeName, target: NodeName) -> bool:
+    def _may_be_silent(self, observer: NodeName, target: NodeName) -> bool:
         """Return whether `witness` may have missed `target` recently."""
-        ear = self._contacts.get((witness, target))
-        if ear is None:
-            return witness != target
+        contact = self._contacts.get((observer, target))
+        if contact is None:
+            return observer != target
         now = self._loop.now
-        is_silent = now - ear.heard_at > self._loss
-        return is_silent or now - ear.silent_until < self._report_delay
+        is_silent = now - contact.heard_at > self._loss
+        return is_silent or now - contact.silent_until < self._report_delay

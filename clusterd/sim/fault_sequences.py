@@ -87,19 +87,19 @@ class FaultSequences:
         """
         left = rng.sample(list(self._computers), len(self._computers))
         pause = 4.0 * self._timing.loss + TAKEOVER_TIME
-        dark: list[Computer] = []
+        powered_off: list[Computer] = []
 
         def fail() -> None:
             if left:
                 computer = self._computers[left.pop(0)]
                 computer.has_mains = False
                 computer.power_off()
-                dark.append(computer)
+                powered_off.append(computer)
                 self._loop.after(pause, go_on)
 
         def go_on() -> None:
-            while dark:
-                computer = dark.pop()
+            while powered_off:
+                computer = powered_off.pop()
                 computer.has_mains = True
                 computer.boot()
             self._loop.after(rng.between(0.0, 0.4) * self._timing.loss, fail)

@@ -46,8 +46,8 @@ def freeze_machine(computer: Computer) -> Heal:
     exemptions = [computer.exempt_guard()]
     if not computer.has_filter:
         exemptions.append(computer.exempt(Release.KERNEL))
-    still = (host.kernel, guard.process, runner.process)
-    for each in still:
+    processes = (host.kernel, guard.process, runner.process)
+    for each in processes:
         each.freeze()
     cause = object()
     computer.truth.pause_node(name, cause)
@@ -55,7 +55,7 @@ def freeze_machine(computer: Computer) -> Heal:
         daemon.pause()
 
     def thaw() -> None:
-        for each in still:
+        for each in processes:
             each.thaw()
         computer.truth.resume_node(name, cause)
         if daemon is not None and daemon is computer.daemon:

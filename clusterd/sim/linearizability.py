@@ -37,9 +37,9 @@ def is_linearizable(
     """Return whether some sequential order explains all results."""
     operations = sorted(history, key=lambda each: (each.called, each.returned))
     answered = 0
-    for place, each in enumerate(operations):
+    for position, each in enumerate(operations):
         if each.returned < UNANSWERED:
-            answered |= 1 << place
+            answered |= 1 << position
     seen: set[tuple[int, State]] = set()
     todo: list[tuple[int, State]] = [(0, begin)]
     while todo:
@@ -47,10 +47,10 @@ def is_linearizable(
         if done & answered == answered:
             return True
         # The last one pushed is tried first, so answered operations come first.
-        for place in reversed(_next(operations, done)):
-            after = step(state, operations[place].what)
+        for position in reversed(_next(operations, done)):
+            after = step(state, operations[position].what)
             if after is not None:
-                found = (done | 1 << place, after)
+                found = (done | 1 << position, after)
                 if found not in seen:
                     seen.add(found)
                     todo.append(found)
@@ -59,17 +59,17 @@ def is_linearizable(
 
 def _next(operations: Sequence[Operation[What]], done: int) -> list[int]:
     """Return the operations called before any remaining one returned."""
-    left = [place for place in range(len(operations)) if not done >> place & 1]
-    limit = min(operations[place].returned for place in left)
+    left = [position for position in range(len(operations)) if not done >> position & 1]
+    limit = min(operations[position].returned for position in left)
     known: list[int] = []
     unknown: dict[What, int] = {}
-    for place in left:
-        each = operations[place]
+    for position in left:
+        each = operations[position]
         if each.called > limit:
             break
         if each.returned < UNANSWERED:
-            known.append(place)
+            known.append(position)
         else:
             # Among equal operations, the earliest can replace any later one.
-            unknown.setdefault(each.what, place)
+            unknown.setdefault(each.what, position)
     return [*known, *unknown.values()]

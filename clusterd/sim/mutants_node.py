@@ -266,12 +266,12 @@ class FencesTheWrongNode(NodeMachine):
     def _route_fencing_effects(self, wanted: Iterator[FencingOutput]) -> list[Effect]:
         return super()._route_fencing_effects(map(self._mistaken, wanted))
 
-    def _mistaken(self, wish: FencingOutput) -> FencingOutput:
-        if isinstance(wish, StartFencing):
+    def _mistaken(self, output: FencingOutput) -> FencingOutput:
+        if isinstance(output, StartFencing):
             for each in self.state.members:
-                if each.name not in (wish.target, self.settings.name):
-                    return replace(wish, target=each.name)
-        return wish
+                if each.name not in (output.target, self.settings.name):
+                    return replace(output, target=each.name)
+        return output
 
 
 class GivesUpAtItsStart(NodeMachine):

@@ -76,12 +76,12 @@ class SpeaksBeforeItSaves(NodeMachine):
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Complete every write immediately."""
         effects = super().handle(event, now, wall)
-        tickets = [
+        write_ids = [
             e.correlation_id
             for e in effects
             if isinstance(e, Persist) and e.correlation_id
         ]
-        for correlation_id in tickets:
+        for correlation_id in write_ids:
             effects.extend(
                 self.handle(Persisted(correlation_id=correlation_id), now, wall)
             )

@@ -117,10 +117,10 @@ class Nemesis:
     def _focused(self, focus: Focus) -> Fault:
         targets, scenario = self._targets, self._scenario
         if focus is Focus.STUCK_DISK:
-            series = FaultSequences(
+            sequences = FaultSequences(
                 targets.loop, targets.network, targets.computers, scenario.timing
             )
-            return series.stuck_disk(*self._holder_and_others(), self._rng)
+            return sequences.stuck_disk(*self._holder_and_others(), self._rng)
         computers = list(targets.computers.values())
         where = computers[0].truth.where(self._rng.pick(scenario.apps))
         victim = targets.computers[where[0]] if where else self._victim()
@@ -240,20 +240,20 @@ class Nemesis:
 
     def _silence(self) -> Fault:
         network, rng = self._targets.network, self._rng
-        silences = PartitionFaults(
+        partitions = PartitionFaults(
             self._targets.loop, network, self._scenario.timing.lease
         )
-        kind = rng.pick((silences.delay_then_cut, silences.cut_gradually))
+        kind = rng.pick((partitions.delay_then_cut, partitions.cut_gradually))
         return kind(*self._holder_and_others(), rng)
 
     def _series(self) -> Fault:
         targets, rng = self._targets, self._rng
-        series = FaultSequences(
+        sequences = FaultSequences(
             targets.loop, targets.network, targets.computers, self._scenario.timing
         )
         if rng.chance(0.6 if len(targets.computers) == 2 else 0.1):
-            return series.rolling_power_loss(rng)
-        kind = rng.pick((series.stuck_disk, series.stuck_guard))
+            return sequences.rolling_power_loss(rng)
+        kind = rng.pick((sequences.stuck_disk, sequences.stuck_guard))
         return kind(*self._holder_and_others(), rng)
 
     def _bad_teardown(self) -> Fault:

@@ -121,13 +121,15 @@ class Network:
         """Return whether `to` has already heard a newer daemon of the sender."""
         if not isinstance(event, LinkReceived) or isinstance(event.message, RenewAck):
             return False
-        life = event.message.instance
-        if self._instances.get((sender, to)) == life:
+        instance = event.message.instance
+        if self._instances.get((sender, to)) == instance:
             return False
-        lives = [*map(int, life.split("."))]
-        if lives < [*map(int, self._instances.get((sender, to), "0").split("."))]:
+        instance_order = [*map(int, instance.split("."))]
+        if instance_order < [
+            *map(int, self._instances.get((sender, to), "0").split("."))
+        ]:
             return True
-        self._instances[sender, to] = life
+        self._instances[sender, to] = instance
         return False
 
 

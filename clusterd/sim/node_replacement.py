@@ -84,8 +84,10 @@ class NodeReplacement:
             last = self.lose_all_but_one()
             return f"only {last} is left" if last else "no node is lost"
         if rng.chance(0.2):
-            is_spoilt = self.corrupt_log(node, rng)
-            return f"the log of {node} is damaged" if is_spoilt else "no log is damaged"
+            is_corrupt = self.corrupt_log(node, rng)
+            return (
+                f"the log of {node} is damaged" if is_corrupt else "no log is damaged"
+            )
         backup = self._backups.get(self._computers[node])
         if backup is not None and rng.chance(0.5):
             is_old = self.restore_backup(node, backup)
@@ -120,8 +122,8 @@ class NodeReplacement:
             computer.decommission()
             self._remove(node, raft_id)
 
-        patience = rng.between(0.0, MAX_OPERATOR_DELAY) * computer.settings.timing.loss
-        self._loop.after(patience, replace)
+        delay = rng.between(0.0, MAX_OPERATOR_DELAY) * computer.settings.timing.loss
+        self._loop.after(delay, replace)
         return True
 
     def lose_all_but_one(self) -> NodeName | None:
@@ -133,16 +135,16 @@ class NodeReplacement:
         if not self.can_spare:
             return None
         newest = max(self._newest().index, self.applied())
-        heirs = [
+        survivors = [
             name
             for name, each in self._computers.items()
             if each.machine is not None
             and each.machine.state.index == newest
             and not each.settings.is_witness
         ]
-        if not heirs:  # No host has applied the newest entry.
+        if not survivors:  # No host has applied the newest entry.
             return None
-        last = heirs[0]
+        last = survivors[0]
         lost = [each for each in self._computers if each != last]
         for each in lost:
             self._busy.add(each)
@@ -188,8 +190,10 @@ class NodeReplacement:
         """Return whether all peers run and remember a later position of `node`."""
         others = [each for name, each in self._computers.items() if name != node]
         machines = [each.machine for each in others]
-        memories = [each.saved_position_of(node) if each else None for each in machines]
-        return all(each and then.is_older_than(each) for each in memories)
+        positions = [
+            each.saved_position_of(node) if each else None for each in machines
+        ]
+        return all(each and then.is_older_than(each) for each in positions)
 
     def _replace(self, node: NodeName, then: Saved) -> None:
         """Replace a restored machine once it stops or detection becomes impossible.

@@ -84,22 +84,22 @@ class PowerSwitch:
 
     def _call(self, call: CallFenceAgent, feed: Callable[[Input], None]) -> None:
         """Let the agent run on `call.node`."""
-        place = self._machines.get(call.node)
+        caller = self._machines.get(call.node)
 
         def answer(what: Answer) -> None:
             feed(FenceAgentAnswered(run=call.run, answer=what))
 
         def act() -> None:
-            if place is None or not place.is_on:
+            if caller is None or not caller.is_on:
                 answer(Answer(error=f"{call.node} does not answer"))
                 return
             behavior = self._draw_behavior(call.instruction.action)
-            said = self._switch(call, behavior)
+            result = self._switch(call, behavior)
             if behavior is SwitchBehavior.HANGING:
                 late = Answer(timed_out=True, duration=call.timeout)
                 self._loop.after(call.timeout, lambda: answer(late))
             else:
-                answer(said)
+                answer(result)
 
         self._loop.after(self._rng.between(0.01, 1.0), act)
 
@@ -108,12 +108,12 @@ class PowerSwitch:
             return SwitchBehavior.WORKING
         # A false success of `reboot` would be undetectable.
         lies = 1 if action is FenceAction.OFF else 0
-        moods = (
+        behaviors = (
             (6, SwitchBehavior.WORKING),
             (2, SwitchBehavior.FAILING),
             (1, SwitchBehavior.HANGING),
         )
-        return self._rng.weighted((*moods, (lies, SwitchBehavior.LYING)))
+        return self._rng.weighted((*behaviors, (lies, SwitchBehavior.LYING)))
 
     def _switch(self, call: CallFenceAgent, behavior: SwitchBehavior) -> Answer:
         action = call.instruction.action

@@ -12,7 +12,11 @@ from clusterd.node.inputs import Input
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.sim.agents import Agents
-from clusterd.sim.bootstrap import founder_settings, initial_state, joiner_settings
+from clusterd.sim.bootstrap import (
+    initial_member_settings,
+    initial_state,
+    joiner_settings,
+)
 from clusterd.sim.checker_set import CheckerSet
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.codec import SharedCodec
@@ -103,13 +107,13 @@ class Run:
         self._loop = EventLoop()
         self._truth = GroundTruth()
         self._codec = SharedCodec()
-        losses = EvictionChecker(self._loop, scenario.timing)
+        evictions = EvictionChecker(self._loop, scenario.timing)
         self._checkers = CheckerSet(
             self._truth,
             scenario.exclusive,
             scenario.promoted_roles,
             self._codec,
-            losses,
+            evictions,
         )
         self._computers: dict[NodeName, Computer] = {}
         self._network = Network(
@@ -219,11 +223,11 @@ class Run:
         data = self._codec.state_to_bytes(state)
         voters = tuple(member.raft_id for member in state.members)
         for member in state.members:
-            computer = self._new(founder_settings(scenario, member))
+            computer = self._new(initial_member_settings(scenario, member))
             computer.disk.begin(data, voters)
         for computer in list(self._computers.values()):
             computer.boot()
-        for place, node in enumerate(scenario.nodes[scenario.founders :]):
+        for place, node in enumerate(scenario.nodes[scenario.initial_members :]):
             begin = functools.partial(self._replacement.join, node)
             self._loop.after(2.0 + 3.0 * place, begin)
 
@@ -267,7 +271,7 @@ class Run:
     def _await_convergence(self) -> None:
         """Run until the cluster converges; raise InvariantError on timeout."""
         began = self._loop.now
-        next_tidy = began + CLEANUP_INTERVAL
+        next_cleanup = began + CLEANUP_INTERVAL
         while True:
             self._loop.run(self._loop.now + POLL_INTERVAL)
             computers = self._computers.items()
@@ -286,8 +290,8 @@ class Run:
                 return
             if took >= self._scenario.convergence_timeout:
                 raise InvariantError("comes-to-rest", "; ".join(found))
-            if self._loop.now >= next_tidy and not self._workload.unfinished():
-                next_tidy = self._loop.now + CLEANUP_INTERVAL
+            if self._loop.now >= next_cleanup and not self._workload.unfinished():
+                next_cleanup = self._loop.now + CLEANUP_INTERVAL
                 self._workload.end()
                 self._replacement.rejoin_missing(self._scenario.nodes)
 
@@ -308,7 +312,7 @@ def _describe(scenario: Scenario) -> str:
     return (
         f"{scenario.theme.value}, {len(scenario.nodes)} nodes"
         f"{', one a witness' if scenario.witness else ''}"
-        f" ({scenario.founders} initial members), timing {scenario.timing.name},"
+        f" ({scenario.initial_members} initial members), timing {scenario.timing.name},"
         f" {'with' if scenario.has_filter else 'no'} filter, {len(scenario.apps)} apps,"
         f" snapshot every {scenario.snapshot_every}, without quorum"
         f" {scenario.policy.value}, watchdog {scenario.watchdog} s,"

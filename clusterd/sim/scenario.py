@@ -115,7 +115,7 @@ class Scenario:
     seed: int
     theme: Theme
     nodes: tuple[NodeName, ...]
-    founders: int
+    initial_members: int
     """How many nodes are in the first snapshot; the others join."""
     timing: Timing
     has_filter: bool
@@ -208,7 +208,7 @@ def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
         seed=seed,
         theme=theme,
         nodes=names,
-        founders=1 if rng.chance(0.15) else nodes,
+        initial_members=1 if rng.chance(0.15) else nodes,
         timing=timing,
         has_filter=rng.chance(0.7),
         activity=_ACTIVITY[theme] * timing.loss,

@@ -31,8 +31,8 @@ def shrink_by(
         return best
     invariant = best.violation.invariant
     # Only faults and actions before the violation matter.
-    faults, wishes = range(1, best.faults + 1), range(1, best.user_actions + 1)
-    todo = [*(("fault", each) for each in faults), *(("action", w) for w in wishes)]
+    faults, actions = range(1, best.faults + 1), range(1, best.user_actions + 1)
+    todo = [*(("fault", each) for each in faults), *(("action", w) for w in actions)]
     size = max(1, len(todo) // 2)
     while todo and tries > 0:
         kept: list[tuple[str, int]] = []
@@ -55,10 +55,10 @@ def shrink_by(
 
 
 def _without(scenario: Scenario, chunk: list[tuple[str, int]]) -> Scenario:
-    cuts = scenario.omitted
+    before = scenario.omitted
     faults = {number for kind, number in chunk if kind == "fault"}
-    wishes = {number for kind, number in chunk if kind == "action"}
-    left_out = Omissions(
-        faults=cuts.faults | faults, user_actions=cuts.user_actions | wishes
+    actions = {number for kind, number in chunk if kind == "action"}
+    omitted = Omissions(
+        faults=before.faults | faults, user_actions=before.user_actions | actions
     )
-    return replace(scenario, omitted=left_out)
+    return replace(scenario, omitted=omitted)

@@ -155,13 +155,13 @@ class Workload:
 
         def heard(node: NodeName, asked: Command, reply: Reply) -> None:
             is_final = isinstance(reply, Refused) and reply.why in _FINAL
-            hears = on_refusal if is_final else on_reply
+            callback = on_refusal if is_final else on_reply
             if done[0] or (isinstance(reply, Refused) and not is_final):
                 return
             done[0] = True
             self._outstanding -= 1
-            if hears is not None:
-                hears(node, asked, reply)
+            if callback is not None:
+                callback(node, asked, reply)
 
         def ask_again() -> None:
             if not done[0] and not self._is_stopped:

@@ -61,7 +61,7 @@ class CheckingCodec:
     [
         (Theme.SERVICES, lambda each: each.has_database),
         (Theme.LEASES, lambda each: each.has_switch and each.watchdog),
-        (Theme.LOG, lambda each: each.founders == 1),
+        (Theme.LOG, lambda each: each.initial_members == 1),
     ],
     ids=["promotion", "fencing", "membership"],
 )

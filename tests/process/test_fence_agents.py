@@ -182,7 +182,7 @@ def test_line_break_in_a_parameter_is_rejected(tmp_path: Path) -> None:
 
     (answer,) = _run_calls(tmp_path, _fence_call(device, FenceAction.OFF))
 
-    assert "`mode` holds a line break" in answer.error
+    assert "`mode` contains a line break" in answer.error
     assert not (tmp_path / "log").exists()
 
 

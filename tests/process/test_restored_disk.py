@@ -32,5 +32,5 @@ def test_a_disk_from_before_the_others_joined_is_refused() -> None:
         alone.rename(first.data)
         status, said = first.refuses_to_start()
 
-        assert "one that joined later was heard" in said
+        assert "one that joined later is running" in said
         assert status == CANNOT_RUN

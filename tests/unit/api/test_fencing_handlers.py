@@ -62,7 +62,7 @@ def test_status_says_who_can_be_fenced_and_how_long_it_takes() -> None:
 
     problems = {each["node"]: each["problem"] for each in document["targets"]}
     assert problems["n1"] == problems["n2"] == ""
-    assert "none of ipmi can do `reboot` to n3" in problems["n3"]
+    assert "(ipmi) can perform `reboot` on n3" in problems["n3"]
     assert document["targets"][0]["total"] == 60.0
     assert document["devices"][0]["hosts"] == ["n1", "n2"]
 
@@ -106,7 +106,7 @@ def test_an_operator_may_leave_a_node_off() -> None:
 
 @pytest.mark.parametrize(
     ("text", "why"),
-    [("", "no fence device is configured"), (TEXT, "none of ipmi can do `reboot`")],
+    [("", "no fence device is configured"), (TEXT, "(ipmi) can perform `reboot`")],
 )
 def test_nobody_is_evicted_for_a_fencing_that_cannot_be(text: str, why: str) -> None:
     """A node without a device keeps what it runs."""

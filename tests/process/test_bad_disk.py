@@ -164,7 +164,7 @@ def test_a_foreign_certificate_is_refused(node: LocalDaemon) -> None:
     status, output = node.refuses_to_start()
 
     assert status == CANNOT_RUN, output
-    assert "authority" in output
+    assert "not issued by this cluster's CA" in output
 
 
 def test_a_key_that_others_may_read_is_refused(node: LocalDaemon) -> None:

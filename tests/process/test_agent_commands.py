@@ -216,7 +216,7 @@ def test_lint_finds_nothing_in_correct_agent(shop: Path) -> None:
         ("#!/bin/sh\n", "#!/bin/sh\r\n", "CR LF"),
         ("#!/bin/sh\n", "", "does not name an interpreter"),
         pytest.param(
-            "<version>1.1</version>", "", "no `<version>`", marks=pytest.mark.long
+            "<version>1.1</version>", "", "missing `<version>`", marks=pytest.mark.long
         ),
         ("rm -f", "rm", "`stop` returned 1"),
         pytest.param(

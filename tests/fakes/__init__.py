@@ -1,1 +1,1 @@
-"""Hand-written fakes that keep the contract of what they stand for."""
+"""Hand-written fakes that honour the contracts of the components they replace."""

@@ -1,4 +1,4 @@
-"""The fake daemon behind a real socket, in a thread of the test's process."""
+"""Serve a FakeBackend on a real Unix socket, from a thread of the test process."""
 
 import asyncio
 import os
@@ -14,7 +14,7 @@ T = TypeVar("T")
 
 
 class ApiServerThread:
-    """Serves a FakeDoor at `path`; what touches the door goes through `on_loop`."""
+    """Serves `backend` at `path`. Access the backend through `on_loop`."""
 
     def __init__(self, backend: FakeBackend, path: str) -> None:
         self.backend = backend
@@ -24,7 +24,7 @@ class ApiServerThread:
         self._thread = threading.Thread(target=self._loop.run_forever)
 
     def on_loop(self, work: Callable[[], T]) -> T:
-        """Run `work` between two steps of the service and return its result."""
+        """Run `work` in the server's event loop and return its result."""
 
         async def run() -> T:
             return work()

@@ -1,8 +1,7 @@
-"""A daemon for the service, without network, disk and agents.
+"""An in-memory API backend without network, disk or agents.
 
-State and planning are the real ones (`state.apply`, `policy.plan`); the world is
-a set of what runs where. A proposal is committed at once, then a coordinator made
-of one loop plans and carries out until nothing is left to do.
+It uses the real state machine and scheduler. Proposals commit immediately, and a simple
+loop then plans and executes transitions until the cluster has converged.
 """
 
 import asyncio
@@ -108,46 +107,46 @@ VIP = AgentMetadata(
 
 @dataclass
 class FakeBackend:
-    """Keeps the contract of `api.door.Door`; the fields steer it."""
+    """Implements `api.backend.Backend`; tests control it through its fields."""
 
     node: NodeName = FIRST
     has_quorum: bool = True
     is_electing: bool = False
-    """A majority is there, and nobody coordinates yet."""
+    """A majority is reachable, but there is no leader yet."""
     freshness: float | None = 0.0
     wall: float = START_WALL
     is_working: bool = True
-    """The coordinator carries out; False: it plans nothing by itself."""
+    """Whether transitions are executed automatically after each proposal."""
     is_committing: bool = True
-    """A majority answers; False: proposals are never confirmed."""
+    """If False, proposals are never confirmed."""
     is_planning: bool = True
-    """The planner answers; False: it hangs."""
+    """If False, the planner hangs."""
     failing: set[tuple[str, str, str]] = field(default_factory=set)
     """(node, primitive, operation) that fail."""
     running: set[tuple[str, str]] = field(default_factory=set)
-    """(node, primitive): the truth that agents find."""
+    """The (node, primitive) pairs that are actually running."""
     authority: CertificateAuthority = field(
         default_factory=lambda: create_ca("prod", wall_time())
     )
     remote: tuple[tuple[str, str], ...] = (("n1", "192.0.2.1:7702"),)
-    """Where users elsewhere are told to ask."""
+    """The remote API endpoints to put in access files."""
     unfit: dict[str, Vitals | None] = field(default_factory=dict)
-    """How nodes are doing that are not well; None: they do not answer."""
+    """Health data of unhealthy nodes; None means no response."""
     fence_calls: list[CallAgent] = field(default_factory=list)
-    """Calls of fence agents."""
+    """The fence agent calls made so far."""
     secrets: dict[str, str | None] = field(default_factory=dict)
-    """What every node was given to keep."""
+    """The secrets sent to the members."""
     drained: dict[str, str] = field(default_factory=dict)
-    """What load balancers were told of their servers."""
+    """The server states set on load balancers."""
     candidates: list[NodeName] = field(default_factory=list)
-    """Who was asked to coordinate."""
+    """The nodes that were asked to take over as leader."""
     replicated: Replicated = field(default_factory=Replicated)
     _changed: asyncio.Event = field(default_factory=asyncio.Event)
     _numbers: int = 0
 
     @classmethod
     def with_nodes(cls, *names: str, text: str = CONFIGURATION) -> "FakeBackend":
-        """Return the door of the first node of a settled cluster."""
+        """Return the backend of the first node of a converged cluster."""
         backend = cls(node=NodeName(names[0]))
         for command in _bootstrap_commands(*names):
             backend.commit(command)
@@ -165,7 +164,7 @@ class FakeBackend:
         return backend
 
     def lose(self, node: str) -> None:
-        """Evict a node, as the coordinator does after silence."""
+        """Evict a node, as the coordinator does after missed heartbeats."""
         member = self.replicated.member(NodeName(node))
         assert member is not None, node
         lost = Evict(
@@ -174,7 +173,7 @@ class FakeBackend:
         self.commit(lost)
 
     def come_back(self, node: str) -> None:
-        """Let a machine that was lost boot and be admitted, when it is released."""
+        """Reboot a lost node and readmit it."""
         self.settle()
         self.running = {each for each in self.running if each[0] != node}
         name, boot = NodeName(node), f"b{self.replicated.index}"
@@ -182,7 +181,7 @@ class FakeBackend:
         self.settle()
 
     def rate(self, resource: str, **scores: int) -> None:
-        """Let agents set the promotion scores of a resource, by node."""
+        """Set the promotion scores of a resource, by node."""
         rated = tuple(
             AttributeChange(
                 node=NodeName(node),
@@ -206,7 +205,7 @@ class FakeBackend:
         return reply
 
     def settle(self) -> None:
-        """Plan and carry out until nothing is left to do."""
+        """Plan and execute transitions until the cluster has converged."""
         for _ in range(ROUNDS_MAX):
             view = self.replicated.view(has_quorum=True, now_wall=self.wall)
             actions = plan(view).actions
@@ -218,14 +217,12 @@ class FakeBackend:
                 waits = numbers.intersection(action.after)
                 if waits <= done and self._do(action):
                     done.add(action.number)
-        raise AssertionError("the plan never comes to rest")
+        raise AssertionError("the cluster does not converge")
 
     def state(self) -> Replicated:
-        """See Door."""
         return self.replicated
 
     def live(self) -> LocalView:
-        """See Door."""
         members = self.replicated.members
         names = frozenset(each.name for each in members)
         others = names - {self.node} if self.has_quorum else frozenset[NodeName]()
@@ -241,16 +238,14 @@ class FakeBackend:
         )
 
     def now_wall(self) -> float:
-        """See Door."""
         return self.wall
 
     async def changed(self, since: int) -> None:
-        """See Door."""
         while self.replicated.index <= since:
             await self._changed.wait()
 
     async def propose(self, command: Command, request: str = "") -> Reply:
-        """See Door. Without quorum nothing is ever committed, but a person's word."""
+        """Commit at once; without quorum, only `confirm-off` ever commits."""
         if isinstance(command, Release) and not self.has_quorum:
             self.lose(command.node)
             self.has_quorum = True
@@ -262,30 +257,27 @@ class FakeBackend:
         return reply
 
     async def plan(self, state: ClusterState) -> Transition:
-        """See Door."""
         if not self.is_planning:
             await asyncio.Event().wait()
         return plan(state)
 
     async def load_configuration(self, text: str, file: str) -> Loaded:
-        """See Door; without metadata, so any agent will do."""
+        """Load without metadata, so that any agent is accepted."""
         loaded = load(text, file=file, metadata=None)
         if loaded.configuration is None:
             return loaded
         return replace(loaded, configuration=expand_bundles(loaded.configuration))
 
     async def agents(self) -> tuple[AgentMetadata, ...]:
-        """See Door."""
         return (VIP,)
 
     async def metrics(self) -> bytes:
-        """See Door."""
         return b"clusterd_quorum 1.0\n"
 
     async def balancers(
         self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
     ) -> tuple[Balancer, ...]:
-        """See Door; each HAProxy has one backend `api` with a server per node."""
+        """Simulate HAProxy with one backend, `api`, and a server per node."""
         if server:
             self.drained[server] = state
         return tuple(
@@ -315,22 +307,22 @@ class FakeBackend:
         return Balancer(node=node, resource=resource, servers=(front, *servers))
 
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
-        """See Door; no name resolves."""
+        """Resolve no names."""
         return {}
 
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
-        """See Door; every agent can what most can."""
+        """Assume the default capabilities for every agent."""
         return {}
 
     async def call_fence_agent(self, call: CallAgent) -> Answer:
-        """See Door; a switch that nobody can reach from `unfit` nodes."""
+        """Succeed, except when called from an `unfit` node."""
         self.fence_calls.append(call)
         if call.node in self.unfit:
             return Answer(status=1, stderr="connection timed out")
         return Answer(status=0)
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        """See Door; every member is well, except those in `unfit`."""
+        """Report every member as healthy, except those in `unfit`."""
         names = [each.name for each in self.replicated.members] or [self.node]
         return tuple(
             VitalsResponse(node=each, vitals=self.vitals(each), error="no answer")
@@ -338,7 +330,7 @@ class FakeBackend:
         )
 
     def vitals(self, node: NodeName) -> Vitals | None:
-        """Return how a node is doing."""
+        """Return a node's health data."""
         if node in self.unfit:
             return self.unfit[node]
         return Vitals(
@@ -346,7 +338,7 @@ class FakeBackend:
         )
 
     async def facts(self) -> dict[str, dict[str, str]]:
-        """See Door; a lost node does not answer."""
+        """Return one file for each online node."""
         return {
             each.name: {"uname-a.txt": f"Linux {each.name}\n"}
             for each in self.state().members
@@ -354,7 +346,7 @@ class FakeBackend:
         }
 
     async def usage(self) -> tuple[Usage, ...]:
-        """See Door; each running resource has one small process."""
+        """Report one small process for each running resource."""
         return tuple(
             Usage(
                 node=NodeName(node),
@@ -367,7 +359,6 @@ class FakeBackend:
         )
 
     async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
-        """See Door."""
         for command in _bootstrap_commands(
             options.node or self.node, name=options.cluster
         ):
@@ -375,8 +366,8 @@ class FakeBackend:
         return self._membership()
 
     async def cluster_join(self, options: JoinOptions) -> ClusterMembership:
-        """See Door; knows one token only."""
-        if options.token != "good-token":  # noqa: S105  # The fake's one.
+        """Accept only the token `good-token`."""
+        if options.token != "good-token":  # noqa: S105  # Not a secret.
             fault = Fault(code="E-TOKEN", text="unknown token", exit=Exit.REFUSED)
             raise RequestRefusedError(fault)
         for command in _bootstrap_commands("n9", options.node or self.node):
@@ -384,34 +375,32 @@ class FakeBackend:
         return self._membership()
 
     async def cluster_recover(self, author: str) -> Reply:
-        """See Door."""
         self.replicated = without_others(self.replicated, self.node, author, self.wall)
         self.has_quorum = True
         return Accepted(index=self.replicated.index)
 
     async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
-        """See Door; lost nodes are not reached."""
+        """Destroy the cluster; lost nodes do not confirm."""
         members = self.replicated.members
         self.commit(Destroy(node=self.node, author=author, wall=self.wall))
         self.replicated = Replicated()
         return tuple(m.name for m in members if m.state is MemberState.LOST)
 
     async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:
-        """See Door."""
         if is_alone:
             return Accepted(index=self.replicated.index)
         left = RemoveMember(node=self.node, author=author, wall=self.wall)
         return await self.propose(left)
 
     async def transfer_leadership(self, node: NodeName) -> None:
-        """See Door; the second time it works out."""
+        """Succeed on the second attempt."""
         self.candidates.append(node)
         if self.candidates[-2:] == [node, node]:
             term = self.replicated.term + 1
             self.commit(TakeOver(node=node, term=term, wall=self.wall))
 
     async def kill_agent(self, node: NodeName, operation: str) -> None:
-        """See Door; what ends so has failed."""
+        """Record the operation as failed."""
         for history in self.replicated.status.history.values():
             for each in history.pending:
                 if (each.node, each.operation_id) == (node, operation):
@@ -419,24 +408,22 @@ class FakeBackend:
                     self.commit(Record(results=(killed,)))
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
-        """See Door; lost nodes are not reached."""
+        """Store the secret; lost nodes do not confirm."""
         self.secrets[name] = value
         members = self.replicated.members
         return tuple(m.name for m in members if m.state is MemberState.LOST)
 
     async def rotate_ca(self) -> str:
-        """See Door."""
         self.authority = create_ca("prod", wall_time())
         return fingerprint(self.authority.certificate)
 
     async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
-        """See Door."""
         expires = self.wall + valid_for
         self.commit(IssueToken(digest="d", expires_wall=expires, author=author))
         return IssuedToken(text="good-token", expires_wall=expires)
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
-        """Make a real certificate of an authority of our own."""
+        """Issue a real certificate from the fake's own CA."""
         made = issue_user_credentials(self.authority, user, valid_for, wall_time())
         return UserCredentials(
             pem=(made.certificate + made.key + made.trusted_cas).decode(),
@@ -454,7 +441,7 @@ class FakeBackend:
         )
 
     def _do(self, action: Action) -> bool:
-        """Carry out one action and tell whether it went well."""
+        """Execute one action and return whether it succeeded."""
         if action.kind is ActionKind.FENCE:
             self._release(action.node)
         elif action.kind is ActionKind.FORGET:

@@ -1,7 +1,7 @@
-"""A real `clusterd` with folders of its own, used through a real `clusterctl`.
+"""Run a real `clusterd` in a temporary directory and control it with `clusterctl`.
 
-It needs no namespace as long as nothing it runs touches the network: it listens
-on a loopback address of its own. Guard and runner outlive their daemon by design, so
+Each daemon listens on its own loopback address, so it needs no namespace unless a
+resource changes the network. The guard and runner outlive their daemon by design, so
 teardown kills the processes whose command line names its directory.
 """
 
@@ -27,34 +27,33 @@ from tests.loopback import reserve_address
 
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT = 30.0
-"""Seconds before something that does not happen fails a test."""
+"""Seconds to wait for a condition before the test fails."""
 PERIOD = 0.1
 PORT = 17600
 UNREACHABLE = 8
-"""How `clusterctl` ends when nobody answers at the socket."""
+"""The exit status of `clusterctl` when the daemon is unreachable."""
 
 
 class LocalDaemon:
-    """One machine's daemon; `folder` holds its data, its sockets and its agents."""
+    """One node's daemon; `folder` holds its data, sockets and agents."""
 
-    def __init__(self, folder: Path, name: str) -> None:
-        """Begin; nothing runs yet."""
-        self.folder = folder
+    def __init__(self, directory: Path, name: str) -> None:
+        self.folder = directory
         self.name = NodeName(name)
         self.address = f"{reserve_address()}:{PORT}"
-        self.data = folder / "data"
-        self.agents = folder / "agents"
+        self.data = directory / "data"
+        self.agents = directory / "agents"
         self.agents.mkdir(parents=True, exist_ok=True)
         (self.agents / "clusterd").symlink_to(ROOT / "resource_agents")
         self._process: subprocess.Popen[bytes] | None = None
 
     @property
     def log(self) -> str:
-        """What all daemons of this machine wrote."""
+        """The output of every daemon process that this node has run."""
         return (self.folder / "log").read_text()
 
     def launch(self, *more: str, run: str = "run") -> subprocess.Popen[bytes]:
-        """Start `clusterd`; do not wait for anything."""
+        """Start `clusterd` without waiting."""
         command = [sys.executable, "-m", "clusterd", "--data", str(self.data)]
         places = ["--run", str(self.folder / run), "--agents", str(self.agents)]
         places += ["--secrets", str(self.folder / "secrets")]
@@ -68,18 +67,20 @@ class LocalDaemon:
             )
 
     def start(self, *more: str) -> None:
-        """Start `clusterd` and wait until it answers."""
+        """Start `clusterd` and wait until it responds."""
         self._process = self.launch(*more)
-        self.wait("an answer", lambda: self.ctl("status").returncode != UNREACHABLE)
+        self.wait(
+            "the API socket", lambda: self.ctl("status").returncode != UNREACHABLE
+        )
 
     def refuses_to_start(self, run: str = "run") -> tuple[int, str]:
-        """Start `clusterd` and wait for its end; return its status and its words."""
+        """Run `clusterd` until it exits; return its exit status and output."""
         before = len(self.log) if (self.folder / "log").exists() else 0
         status = self.launch(run=run).wait(TIMEOUT)
         return status, self.log[before:]
 
     def stop(self, number: int = signal.SIGTERM) -> int:
-        """Signal the daemon and return how it ended; its companions go on."""
+        """Signal the daemon and return its exit status; its helpers keep running."""
         assert self._process is not None, "it was started"
         self._process.send_signal(number)
         status = self._process.wait(TIMEOUT)
@@ -87,20 +88,20 @@ class LocalDaemon:
         return status
 
     def found(self) -> None:
-        """Found a cluster of one and wait until it coordinates itself."""
+        """Bootstrap a one-node cluster and wait for its coordinator."""
         words = ("--cluster", "demo", "--name", self.name, "--address", self.address)
         self.must("cluster", "init", *words)
         self.wait("a coordinator", lambda: self.status()["coordinator"] is not None)
 
     def join(self, token: str, name: str | None = None) -> CompletedProcess[str]:
-        """Ask to be let in."""
+        """Run `cluster join`."""
         words = ("--name", name or self.name, "--address", self.address)
         return self.ctl("cluster", "join", token, *words)
 
     def token(self, *more: str) -> str:
-        """Make a token."""
-        said = self.must("cluster", "token", "-o", "json", *more)
-        return str(json.loads(said.stdout)["token"])
+        """Create a join token."""
+        result = self.must("cluster", "token", "-o", "json", *more)
+        return str(json.loads(result.stdout)["token"])
 
     def ctl(self, *words: str) -> CompletedProcess[str]:
         """Call `clusterctl`."""
@@ -118,13 +119,13 @@ class LocalDaemon:
         )
 
     def must(self, *words: str) -> CompletedProcess[str]:
-        """Call `clusterctl` for something that has to succeed."""
+        """Call `clusterctl` and assert that it succeeds."""
         done = self.ctl(*words)
         assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
         return done
 
     def apply(self, text: str) -> CompletedProcess[str]:
-        """Apply this configuration; do not wait for what comes of it."""
+        """Apply a configuration without waiting for convergence."""
         file = self.folder / "cluster.yaml"
         file.write_text(text)
         return self.ctl("config", "apply", str(file), "--yes", "--no-wait")
@@ -135,7 +136,7 @@ class LocalDaemon:
         return cast("StatusDocument", json.loads(done.stdout))
 
     def resource(self, name: str) -> ResourceDocument:
-        """Return what the status says of a resource."""
+        """Return a resource's entry in the status document."""
         return next(r for r in self.status()["resources"] if r["name"] == name)
 
     def agent(self, name: str, text: str, *, mode: int = 0o755) -> Path:
@@ -146,13 +147,13 @@ class LocalDaemon:
         file.chmod(mode)
         return file
 
-    def wait(self, what: str, is_so: Callable[[], bool]) -> None:
+    def wait(self, what: str, condition: Callable[[], bool]) -> None:
         """Poll `is_so`; on timeout, show the logs of all daemons of the cluster."""
         logs = sorted(self.folder.parent.glob("*/log"))
-        wait_until(what, is_so, timeout=TIMEOUT, interval=PERIOD, logs=logs)
+        wait_until(what, condition, timeout=TIMEOUT, interval=PERIOD, logs=logs)
 
     def end(self) -> None:
-        """Kill the daemon and the companions it left behind."""
+        """Kill the daemon and its helper processes."""
         if self._process is not None:
             self.stop(signal.SIGKILL)
         for pid in self.processes():
@@ -160,7 +161,7 @@ class LocalDaemon:
                 os.kill(pid, signal.SIGKILL)
 
     def processes(self, word: str = "") -> list[int]:
-        """Return the processes that name this folder, and also `word`."""
+        """Return the PIDs whose command line contains this directory and `word`."""
         mine = str(self.folder).encode()
         return [
             pid
@@ -174,7 +175,7 @@ def machines(*names: str) -> Iterator[list[LocalDaemon]]:
     """Yield one daemon, started and without a cluster, for each name."""
     if os.geteuid() != 0:
         pytest.skip("the daemon's API socket admits only root")
-    # Not pytest's folder: the path of a Unix socket has at most 107 bytes.
+    # Not tmp_path: a Unix socket path is limited to 107 bytes.
     root = Path(tempfile.mkdtemp(prefix="clusterd-lone-"))
     built = [LocalDaemon(root / name, name) for name in names]
     try:
@@ -193,6 +194,6 @@ CLUSTERCTL = (
 
 
 def _command_lines() -> Iterator[tuple[int, bytes]]:
-    for folder in Path("/proc").glob("[0-9]*"):
+    for directory in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
-            yield int(folder.name), (folder / "cmdline").read_bytes()
+            yield int(directory.name), (directory / "cmdline").read_bytes()

@@ -1,4 +1,4 @@
-"""The agent `Alert` in a real cluster of one: each event is told, and told once."""
+"""The `Alert` agent in a real one-node cluster."""
 
 import json
 from pathlib import Path
@@ -26,8 +26,8 @@ echo "$CRM_alert_node|$(cat)" >>"$1"
 """
 
 
-def _told(file: Path) -> list[str]:
-    """Return the texts of the events that were told, in their order."""
+def _delivered(file: Path) -> list[str]:
+    """Return the texts of the delivered events, in order."""
     lines = file.read_text().splitlines() if file.exists() else []
     return [json.loads(each.partition("|")[2])["text"] for each in lines]
 
@@ -38,8 +38,7 @@ def _configure(machine: LocalDaemon, priority: int) -> None:
     assert machine.apply(text).returncode == 0
 
 
-def test_what_happens_is_told_once_also_over_a_restart() -> None:
-    """The log remembers how far it has come, wherever it goes on."""
+def test_each_event_is_delivered_once_across_a_restart() -> None:
     with machines("n1") as (node,):
         script, output = node.folder / "script", node.folder / "told"
         script.write_text(SCRIPT)
@@ -48,14 +47,16 @@ def test_what_happens_is_told_once_also_over_a_restart() -> None:
         _configure(node, 1)
         node.wait("it runs", lambda: node.resource("alert")["state"] == "started")
         names = ("node", "attr", "list", "--kind", "cluster", "-o", "json")
-        node.wait("it listens", lambda: '"alerts-alert"' in node.ctl(*names).stdout)
+        node.wait(
+            "its cursor attribute", lambda: '"alerts-alert"' in node.ctl(*names).stdout
+        )
 
         _configure(node, 2)
-        node.wait("the change is told", lambda: len(_told(output)) == 1)
+        node.wait("the first alert", lambda: len(_delivered(output)) == 1)
         node.must("cluster", "stop", "--yes")
-        node.wait("it rests", lambda: node.resource("alert")["state"] == "stopped")
+        node.wait("it is stopped", lambda: node.resource("alert")["state"] == "stopped")
         node.must("cluster", "start", "--yes")
-        node.wait("the rest is told", lambda: len(_told(output)) == 3)
+        node.wait("the remaining alerts", lambda: len(_delivered(output)) == 3)
 
-        texts = _told(output)
+        texts = _delivered(output)
         assert [each.split()[1] for each in texts] == ["v2", "v3", "v4"]

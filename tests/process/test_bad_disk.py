@@ -1,7 +1,7 @@
-"""A daemon whose data folder is not what it was: it says so and does not start.
+"""A daemon with a damaged data directory refuses to start.
 
-Exit 78 (EX_CONFIG): systemd is told not to try again, since nothing but a person
-can mend it. What is on the disk is left as it is.
+It exits with 78 (EX_CONFIG), so that systemd does not restart it, and leaves the files
+unchanged.
 """
 
 import shutil
@@ -20,12 +20,12 @@ pytestmark = pytest.mark.process
 CANNOT_RUN = 78
 YEAR = 365.0 * 86_400
 NOW = 1_790_000_000.0
-"""Wall time in the middle of nowhere: certificates of 20 years before are expired."""
+"""An arbitrary current time, from which certificate dates are offset."""
 
 
 @pytest.fixture(scope="module")
 def member() -> Iterator[LocalDaemon]:
-    """Make a cluster of one whose daemon has ended; at the end it must be well."""
+    """Yield a stopped one-node cluster, and check that it still works afterwards."""
     with machines("n1") as (lone,):
         lone.found()
         lone.stop()
@@ -37,7 +37,7 @@ def member() -> Iterator[LocalDaemon]:
 
 @pytest.fixture
 def node(member: LocalDaemon, tmp_path: Path) -> Iterator[LocalDaemon]:
-    """Lend the member; its data folder is put back afterwards."""
+    """Yield the member and restore its data directory afterwards."""
     kept = tmp_path / "kept"
     shutil.copytree(member.data, kept)
     yield member
@@ -46,7 +46,7 @@ def node(member: LocalDaemon, tmp_path: Path) -> Iterator[LocalDaemon]:
 
 
 def _damage(log: Path) -> None:
-    """Change a byte of a committed entry, and of nothing else."""
+    """Corrupt one committed entry."""
     with sqlite3.connect(log, isolation_level=None) as database:
         database.execute(
             "UPDATE entries SET data = x'00' WHERE id = (SELECT min(id) FROM entries)"
@@ -72,10 +72,9 @@ def _truncate(log: Path) -> None:
         pytest.param(Path.unlink, "log is missing", id="nothing"),
     ],
 )
-def test_a_corrupted_log_is_refused_with_place_and_cure(
+def test_corrupt_log_is_refused_and_left_unchanged(
     node: LocalDaemon, harm: object, words: str
 ) -> None:
-    """A voter that forgot something could undo a commit: it must not vote."""
     assert callable(harm)
     harm(node.data / "log.db")
     damaged = {p: p.read_bytes() for p in node.data.glob("log.db") if p.exists()}
@@ -87,11 +86,12 @@ def test_a_corrupted_log_is_refused_with_place_and_cure(
     assert f"{node.data / 'log.db'}: " in output
     assert words in output
     assert "Traceback" not in output
-    assert {p: p.read_bytes() for p in damaged} == damaged, "it is evidence"
+    assert {p: p.read_bytes() for p in damaged} == damaged, (
+        "the files must stay unchanged"
+    )
 
 
-def test_the_cure_of_a_corrupted_log_is_in_the_message(node: LocalDaemon) -> None:
-    """Word for word what to type, and it works: afterwards it is a new machine."""
+def test_corrupt_log_message_has_working_recovery_steps(node: LocalDaemon) -> None:
     _damage(node.data / "log.db")
 
     _, output = node.refuses_to_start()
@@ -105,8 +105,7 @@ def test_the_cure_of_a_corrupted_log_is_in_the_message(node: LocalDaemon) -> Non
     node.stop()
 
 
-def test_a_broken_identity_is_refused(node: LocalDaemon) -> None:
-    """Better no node than one that takes itself for another."""
+def test_corrupt_identity_file_is_refused(node: LocalDaemon) -> None:
     (node.data / "node.json").write_text('{"format": 1, "name":')
 
     status, output = node.refuses_to_start()
@@ -116,8 +115,7 @@ def test_a_broken_identity_is_refused(node: LocalDaemon) -> None:
     assert "join again" in output
 
 
-def test_the_log_of_another_node_is_refused(node: LocalDaemon) -> None:
-    """A restored backup that mixes two nodes would vote in a foreign name."""
+def test_identity_of_another_node_is_refused(node: LocalDaemon) -> None:
     identity = node.data / "node.json"
     identity.write_text(identity.read_text().replace('"n1"', '"n7"'))
 
@@ -134,13 +132,10 @@ def test_the_log_of_another_node_is_refused(node: LocalDaemon) -> None:
         pytest.param(40 * YEAR, "not valid before", id="clock before it"),
     ],
 )
-def test_an_authority_out_of_its_time_is_refused(
+def test_ca_outside_its_validity_period_is_refused(
     node: LocalDaemon, issued: float, words: str
 ) -> None:
-    """With its dates, and with the clock as the other suspect.
-
-    While it is good, it renews the node's own certificate at the start.
-    """
+    """With a valid CA, the daemon would renew its own certificate at startup."""
     authority = tls.create_ca("demo", NOW + issued)
     own = tls.issue_node_credentials(authority, node.name, [node.address], NOW + issued)
     save_ca(node.data / "tls", authority)
@@ -154,8 +149,7 @@ def test_an_authority_out_of_its_time_is_refused(
     assert "clock" in output
 
 
-def test_a_foreign_certificate_is_refused(node: LocalDaemon) -> None:
-    """Files of two clusters in one folder, after a careless restore."""
+def test_certificate_of_another_cluster_is_refused(node: LocalDaemon) -> None:
     foreign = tls.create_ca("other", NOW)
     theirs = tls.issue_node_credentials(foreign, node.name, [node.address], NOW)
     (node.data / "tls/node.crt").write_bytes(theirs.certificate)
@@ -167,8 +161,7 @@ def test_a_foreign_certificate_is_refused(node: LocalDaemon) -> None:
     assert "not issued by this cluster's CA" in output
 
 
-def test_a_key_that_others_may_read_is_refused(node: LocalDaemon) -> None:
-    """With the command that mends it."""
+def test_world_readable_key_is_refused_with_a_chmod_hint(node: LocalDaemon) -> None:
     key = node.data / "tls/node.key"
     key.chmod(0o644)
 
@@ -178,17 +171,16 @@ def test_a_key_that_others_may_read_is_refused(node: LocalDaemon) -> None:
     assert f"chmod 600 {key}" in output
 
 
-def test_two_daemons_on_one_folder_are_refused_and_the_first_goes_on(
+def test_second_daemon_on_one_directory_exits_and_the_first_continues(
     node: LocalDaemon,
 ) -> None:
-    """Started by hand while systemd runs it: the second one gives way."""
     node.start()
 
-    same_door = node.refuses_to_start()
-    other_door = node.refuses_to_start(run="other")
+    same_socket = node.refuses_to_start()
+    other_socket = node.refuses_to_start(run="other")
 
-    assert same_door[0] == other_door[0] == CANNOT_RUN
-    for _, output in (same_door, other_door):
+    assert same_socket[0] == other_socket[0] == CANNOT_RUN
+    for _, output in (same_socket, other_socket):
         assert "second clusterd" in output or "another daemon is listening" in output
     node.wait("online", lambda: node.status()["nodes"][0]["state"] == "online")
     assert node.stop() == 0

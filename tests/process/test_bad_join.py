@@ -1,7 +1,6 @@
-"""Joining with what does not fit: every refusal is a sentence, and spoils nothing.
+"""Failed joins, with three daemons on loopback.
 
-Three daemons on loopback. One that was refused is as it was: without a cluster,
-ready to be told again.
+Each failure must be explained and leave the joining node clean, ready to retry.
 """
 
 import time
@@ -19,7 +18,7 @@ REFUSED, USAGE, CONFLICT = 1, 64, 6
 
 @pytest.fixture(scope="module")
 def trio() -> Iterator[list[LocalDaemon]]:
-    """Run a cluster of n1 and n2, whose token was `used`, and a third machine."""
+    """Run a cluster on n1, and two more daemons without a cluster."""
     with machines("n1", "n2", "n3") as (first, second, third):
         first.found()
         yield [first, second, third]
@@ -27,7 +26,7 @@ def trio() -> Iterator[list[LocalDaemon]]:
 
 @pytest.fixture(scope="module")
 def used(trio: list[LocalDaemon]) -> str:
-    """Let the second machine in; return its token."""
+    """Join n2 and return the token it used."""
     first, second, _ = trio
     token = first.token()
     done = second.join(token)
@@ -44,7 +43,7 @@ def healthy(trio: list[LocalDaemon], used: str) -> None:
 
 
 def _online(node: LocalDaemon) -> list[str]:
-    """Return who is online, as of now: after a restart the log speaks of before."""
+    """Return the online nodes; none without a coordinator, when the data is stale."""
     status = node.status()
     if status["coordinator"] is None:
         return []
@@ -52,18 +51,19 @@ def _online(node: LocalDaemon) -> list[str]:
 
 
 def _members(node: LocalDaemon) -> list[str]:
-    """Return who belongs to the cluster, online or not."""
+    """Return the names of all members."""
     return sorted(each["name"] for each in node.status()["nodes"])
 
 
 def _is_outside(node: LocalDaemon) -> bool:
-    """Tell whether it belongs to no cluster, and nothing of one is left there."""
+    """Return whether the node has no cluster and no leftover files."""
     left = [each.name for each in node.data.rglob("*") if each.is_file()]
     return "belongs to no cluster" in node.ctl("status").stderr and not left
 
 
-def test_a_used_token_admits_nobody_else(trio: list[LocalDaemon], used: str) -> None:
-    """It says who used it: an honest second paste looks different from a thief."""
+def test_used_token_is_refused_and_names_its_user(
+    trio: list[LocalDaemon], used: str
+) -> None:
     first, _, third = trio
 
     done = third.join(used)
@@ -75,10 +75,9 @@ def test_a_used_token_admits_nobody_else(trio: list[LocalDaemon], used: str) -> 
     assert _members(first) == ["n1", "n2"]
 
 
-def test_a_name_that_is_taken_is_refused_and_the_token_stays_good(
+def test_duplicate_node_name_is_refused(
     trio: list[LocalDaemon],
 ) -> None:
-    """Two cloned machines have one host name."""
     first, _, third = trio
     token = first.token()
 
@@ -91,11 +90,10 @@ def test_a_name_that_is_taken_is_refused_and_the_token_stays_good(
     assert _members(first) == ["n1", "n2"]
 
 
-def test_an_expired_token_is_refused(trio: list[LocalDaemon]) -> None:
-    """With the way to a new one."""
+def test_expired_token_is_refused(trio: list[LocalDaemon]) -> None:
     first, _, third = trio
     token = first.token("--valid-for", "1s")
-    time.sleep(1.1)  # Its time is the thing.
+    time.sleep(1.1)  # Let the token expire.
 
     done = third.join(token)
 
@@ -105,10 +103,9 @@ def test_an_expired_token_is_refused(trio: list[LocalDaemon]) -> None:
     assert _is_outside(third)
 
 
-def test_half_a_token_is_refused_before_anybody_is_asked(
+def test_truncated_token_is_refused(
     trio: list[LocalDaemon],
 ) -> None:
-    """A paste that lost its end."""
     first, _, third = trio
     token = first.token()
 
@@ -120,10 +117,9 @@ def test_half_a_token_is_refused_before_anybody_is_asked(
     assert _is_outside(third)
 
 
-def test_a_cluster_that_does_not_answer_is_named_by_its_addresses(
+def test_unreachable_cluster_is_reported_per_address(
     trio: list[LocalDaemon],
 ) -> None:
-    """A firewall, or a cluster that is down: every address with its cause."""
     first, second, third = trio
     token = first.token()
     assert (first.stop(), second.stop()) == (0, 0)
@@ -141,8 +137,7 @@ def test_a_cluster_that_does_not_answer_is_named_by_its_addresses(
     first.wait("two nodes", lambda: len(_online(first)) == 2)
 
 
-def test_a_member_neither_joins_nor_founds_again(trio: list[LocalDaemon]) -> None:
-    """It would have to forget what it promised to the others."""
+def test_member_cannot_join_or_bootstrap_again(trio: list[LocalDaemon]) -> None:
     first, second, _ = trio
     token = first.token()
 
@@ -155,10 +150,9 @@ def test_a_member_neither_joins_nor_founds_again(trio: list[LocalDaemon]) -> Non
         assert "clusterctl cluster leave" in done.stderr
 
 
-def test_a_member_without_quorum_refuses_at_once_and_spoils_nothing(
+def test_join_without_quorum_is_refused_and_never_commits(
     trio: list[LocalDaemon],
 ) -> None:
-    """Or the cluster would let in later who has long given up."""
     first, second, third = trio
     token = first.token()
     assert first.stop() == 0
@@ -175,8 +169,7 @@ def test_a_member_without_quorum_refuses_at_once_and_spoils_nothing(
     assert _members(first) == ["n1", "n2"]
 
 
-def test_who_was_refused_joins_with_the_same_token(trio: list[LocalDaemon]) -> None:
-    """What was said of the token is so."""
+def test_token_remains_valid_after_a_refused_join(trio: list[LocalDaemon]) -> None:
     first, _, third = trio
     token = first.token()
     assert third.join(token, name="n1").returncode != 0

@@ -1,4 +1,4 @@
-"""`clusterctl lb` against a real HAProxy that a real cluster of two runs."""
+"""`clusterctl lb` against a real HAProxy in a two-node cluster."""
 
 import shutil
 
@@ -31,8 +31,7 @@ backend api
 RESOURCE = "resources: {{lb: {{agent: clusterd:HAProxy, params: {{config: {file}}}}}}}"
 
 
-def test_any_node_asks_the_balancer_wherever_it_runs() -> None:
-    """And a server that shall rest gets no client any more."""
+def test_server_can_be_drained_from_a_node_that_does_not_run_haproxy() -> None:
     with machines("n1", "n2") as (first, second):
         first.found()
         assert second.join(first.token()).returncode == 0

@@ -1,7 +1,4 @@
-"""Certificates of real daemons: renewed in time, and exchanged while all runs.
-
-And the secrets they keep for agents.
-"""
+"""Certificate renewal, CA rotation and secret distribution with real daemons."""
 
 import json
 
@@ -17,7 +14,7 @@ pytestmark = pytest.mark.process
 
 
 def _expire(machine: LocalDaemon) -> None:
-    """Give a node the certificate it had if nobody had ever renewed it."""
+    """Replace a node's certificate with an expired one."""
     keys = machine.data / "tls"
     then = wall_time() - NODE_CERTIFICATE_LIFETIME.total_seconds() - 3600
     old = renew_credentials(load_credentials(keys), load_ca(keys), [], then)
@@ -31,8 +28,7 @@ def _are_both_online(machine: LocalDaemon) -> bool:
     return states == ["online", "online"] and quorum["votes"] == 2 and quorum["has"]
 
 
-def test_old_certificates_do_not_end_a_cluster_nor_does_a_new_authority() -> None:
-    """Whoever has been off for years comes back; and all trust the new keys alone."""
+def test_cluster_survives_an_expired_certificate_and_a_ca_rotation() -> None:
     with machines("n1", "n2") as (first, second):
         first.found()
         assert second.join(first.token()).returncode == 0

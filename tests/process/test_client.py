@@ -1,4 +1,4 @@
-"""The Python client against a real socket; its page is the test."""
+"""The Python client over a real socket, including the examples in its guide."""
 
 import asyncio
 import os
@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.client import AnswerFault, AsyncCluster, Cluster
+from clusterd.client import AnswerFault, ApiError, AsyncCluster, Cluster
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 
@@ -22,7 +22,6 @@ EXAMPLES = re.findall(r"^```python\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[ApiServerThread]:
-    """Serve a settled cluster of three nodes."""
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as serving:
         yield serving
@@ -30,8 +29,7 @@ def server(tmp_path: Path) -> Iterator[ApiServerThread]:
 
 
 @pytest.mark.parametrize("number", range(len(EXAMPLES)))
-def test_the_examples_of_the_page_run(number: int, server: ApiServerThread) -> None:
-    """Copied from the page, they work as they stand."""
+def test_guide_example_runs(number: int, server: ApiServerThread) -> None:
     done = subprocess.run(
         [sys.executable, "-c", EXAMPLES[number]],
         env={**os.environ, "CLUSTERD_SOCKET": server.path},
@@ -45,8 +43,7 @@ def test_the_examples_of_the_page_run(number: int, server: ApiServerThread) -> N
     assert done.stdout or "apply" in EXAMPLES[number]
 
 
-def test_who_changed_it_stands_in_the_status(server: ApiServerThread) -> None:
-    """The author of a program is as good as that of a person."""
+def test_author_appears_in_status_and_incidents(server: ApiServerThread) -> None:
     cluster = Cluster(server.path, author="deploy")
 
     cluster.ban("vip", "n2", message="old kernel")
@@ -56,8 +53,9 @@ def test_who_changed_it_stands_in_the_status(server: ApiServerThread) -> None:
     assert cluster.incidents()[-1]["author"] == "deploy"
 
 
-def test_a_program_may_ask_again(server: ApiServerThread) -> None:
-    """It got no answer, so it cannot know; the second time nothing is done."""
+def test_retry_with_the_same_request_id_is_applied_once(
+    server: ApiServerThread,
+) -> None:
     cluster = Cluster(server.path)
 
     first = cluster.restart("vip", request_id="deploy-7")
@@ -67,8 +65,9 @@ def test_a_program_may_ask_again(server: ApiServerThread) -> None:
     assert again["index"] == first["index"]
 
 
-def test_events_end_when_nobody_listens_any_more(server: ApiServerThread) -> None:
-    """Leaving the loop closes the stream and its thread."""
+def test_closing_the_async_event_iterator_ends_the_stream(
+    server: ApiServerThread,
+) -> None:
 
     async def listen() -> list[str]:
         cluster = AsyncCluster(server.path)
@@ -80,7 +79,7 @@ def test_events_end_when_nobody_listens_any_more(server: ApiServerThread) -> Non
     assert asyncio.run(listen()) == ["founded", "coordinator"]
 
 
-def test_nobody_there_is_an_answer_fault(tmp_path: Path) -> None:
-    """One exception to catch, whatever is wrong."""
+def test_missing_daemon_raises_api_error_under_both_names(tmp_path: Path) -> None:
+    assert ApiError is AnswerFault
     with pytest.raises(AnswerFault, match="E-UNREACHABLE"):
         Cluster(str(tmp_path / "none.sock")).status()

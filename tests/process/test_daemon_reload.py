@@ -1,6 +1,6 @@
-"""SIGHUP: a new process takes the place of the daemon, or nothing happens at all.
+"""Reload on SIGHUP: a new process takes over, or the old one continues.
 
-Here a small program that does nothing else; `tests/lab/test_cluster.py` has the daemon.
+These tests use a minimal server; tests/lab covers the real daemon.
 """
 
 import os
@@ -14,7 +14,7 @@ import pytest
 
 pytestmark = [pytest.mark.process, pytest.mark.smoke]
 
-PATIENCE = 20.0
+TIMEOUT = 20.0
 SERVER = """\
 import asyncio
 import os
@@ -22,35 +22,35 @@ import signal
 import socket
 import sys
 
-from clusterd.daemon.reload import Succession, await_turn
+from clusterd.daemon.reload import Reloader, wait_for_predecessor
 
 {before}
 print("loaded", flush=True)
-door = await_turn()
-if door is None:
-    door = socket.socket(socket.AF_UNIX)
-    door.bind(sys.argv[1])
+api_socket = wait_for_predecessor()
+if api_socket is None:
+    api_socket = socket.socket(socket.AF_UNIX)
+    api_socket.bind(sys.argv[1])
 
 
-def tell(note):
+def log(note):
     print(note.name, flush=True)
 
 
-def stop(succession, ended):
-    succession.call_off()
+def stop(reloader, ended):
+    reloader.cancel()
     ended.set()
 
 
 async def main():
     ended = asyncio.Event()
-    succession = Succession(door.fileno, tell, ended.set)
+    reloader = Reloader(api_socket.fileno, log, ended.set)
     loop = asyncio.get_running_loop()
-    loop.add_signal_handler(signal.SIGHUP, succession.begin)
-    loop.add_signal_handler(signal.SIGTERM, stop, succession, ended)
-    print("serves", os.getpid(), door.getsockname(), flush=True)
+    loop.add_signal_handler(signal.SIGHUP, reloader.begin)
+    loop.add_signal_handler(signal.SIGTERM, stop, reloader, ended)
+    print("serves", os.getpid(), api_socket.getsockname(), flush=True)
     await ended.wait()
     print("gave up", flush=True)
-    succession.take_over()
+    reloader.hand_over()
 
 
 asyncio.run(main())
@@ -58,15 +58,14 @@ asyncio.run(main())
 
 
 class Server:
-    """The program, running; what it and its successors print."""
+    """The running test server, and the output of it and its successors."""
 
-    def __init__(self, folder: Path) -> None:
-        """Start the first."""
-        self.file = folder / "server.py"
-        self.door = folder / "door"
+    def __init__(self, directory: Path) -> None:
+        self.file = directory / "server.py"
+        self.api_socket = directory / "api.sock"
         self.install()
         self.first = subprocess.Popen(
-            [sys.executable, str(self.file), str(self.door)],
+            [sys.executable, str(self.file), str(self.api_socket)],
             stdout=subprocess.PIPE,
             text=True,
         )
@@ -74,11 +73,11 @@ class Server:
         self._lines = self.first.stdout
 
     def install(self, before: str = "") -> None:
-        """Write the version that starts next; `before` is what it does first."""
+        """Write the program for the next start; `before` runs first."""
         self.file.write_text(SERVER.format(before=before))
 
-    def says(self) -> str:
-        """Return the next line; empty when nobody is left who could say one."""
+    def read_line(self) -> str:
+        """Return the next output line, or "" once all processes have exited."""
         return self._lines.readline().strip()
 
 
@@ -86,54 +85,53 @@ class Server:
 def server(tmp_path: Path) -> Iterator[Server]:
     """Run the program until the end of the test."""
     made = Server(tmp_path)
-    assert made.says() == "loaded"
-    assert made.says() == f"serves {made.first.pid} {made.door}"
+    assert made.read_line() == "loaded"
+    assert made.read_line() == f"serves {made.first.pid} {made.api_socket}"
     yield made
     made.first.kill()
-    made.first.communicate(timeout=PATIENCE)
+    made.first.communicate(timeout=TIMEOUT)
 
 
-def test_a_successor_serves_when_all_was_given_up(server: Server) -> None:
-    """It has loaded before, and gets the door as it is: open."""
-    server.door.unlink()
+def test_successor_loads_first_and_inherits_the_open_socket(server: Server) -> None:
+    server.api_socket.unlink()
     server.first.send_signal(signal.SIGHUP)
 
-    said = [server.says() for _ in range(3)]
+    lines = [server.read_line() for _ in range(3)]
 
-    assert said[:2] == ["loaded", "gave up"]
-    word, pid, door = said[2].split()
-    assert (word, door) == ("serves", str(server.door))
-    assert server.first.wait(PATIENCE) == 0
+    assert lines[:2] == ["loaded", "gave up"]
+    word, pid, api_socket = lines[2].split()
+    assert (word, api_socket) == ("serves", str(server.api_socket))
+    assert server.first.wait(TIMEOUT) == 0
     os.kill(int(pid), signal.SIGTERM)
-    assert (server.says(), server.says()) == ("gave up", "")
+    assert (server.read_line(), server.read_line()) == ("gave up", "")
 
 
-def test_a_version_that_does_not_start_changes_nothing(server: Server) -> None:
-    """The old one goes on; the next version may be better."""
+def test_failed_successor_leaves_the_daemon_running_and_reloadable(
+    server: Server,
+) -> None:
     server.install("raise SystemExit(1)")
     server.first.send_signal(signal.SIGHUP)
-    assert server.says() == "no-successor"
+    assert server.read_line() == "no-successor"
 
     server.install()
     server.first.send_signal(signal.SIGHUP)
 
-    assert [server.says(), server.says()] == ["loaded", "gave up"]
-    os.kill(int(server.says().split()[1]), signal.SIGTERM)
+    assert [server.read_line(), server.read_line()] == ["loaded", "gave up"]
+    os.kill(int(server.read_line().split()[1]), signal.SIGTERM)
 
 
-def test_who_is_stopped_for_good_has_no_successor(
+def test_shutdown_during_a_reload_also_stops_the_successor(
     server: Server, tmp_path: Path
 ) -> None:
-    """Also when one is on its way."""
     gate = tmp_path / "gate"
     os.mkfifo(gate)
     server.install(f"print('loads', flush=True)\nopen({str(gate)!r}).read()")
     server.first.send_signal(signal.SIGHUP)
-    assert server.says() == "loads"
+    assert server.read_line() == "loads"
 
     server.first.terminate()
-    assert server.says() == "gave up"
-    assert server.first.wait(PATIENCE) == 0
+    assert server.read_line() == "gave up"
+    assert server.first.wait(TIMEOUT) == 0
     gate.write_text("go on")
 
-    assert [server.says(), server.says()] == ["loaded", ""]
+    assert [server.read_line(), server.read_line()] == ["loaded", ""]

@@ -1,4 +1,4 @@
-"""A stream without a time limit bears silence, and still hears Ctrl-C."""
+"""An endless API stream tolerates silence and can still be interrupted by Ctrl-C."""
 
 import subprocess
 import sys
@@ -19,8 +19,8 @@ list(stream)
 """
 
 
-def test_a_signal_that_interrupts_no_system_call_is_heard(tmp_path: Path) -> None:
-    """So is one that comes just before `recv`; `interrupt_main` has that effect."""
+def test_signal_that_does_not_interrupt_recv_is_still_handled(tmp_path: Path) -> None:
+    """`interrupt_main` behaves like a signal that arrives just before `recv`."""
     words = [sys.executable, "-c", FOLLOW, str(tmp_path / "api.sock")]
 
     done = subprocess.run(words, capture_output=True, timeout=20, check=False)

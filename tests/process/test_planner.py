@@ -1,4 +1,4 @@
-"""The planner as a real process: it plans, survives bugs, and is replaced."""
+"""The planner as a real process: results, error handling and restarts."""
 
 import asyncio
 import os
@@ -49,14 +49,14 @@ STATE = ClusterState(
     has_quorum=True,
     now_wall=1_700_000_000.0,
 )
-UNTHINKABLE = replace(STATE, configuration=cast("Configuration", None))
+INVALID_STATE = replace(STATE, configuration=cast("Configuration", None))
 LIMIT = 20.0
 
 
 def _with_planner(
     work: Callable[[PlannerClient], Awaitable[T]], directory: Path | None = None
 ) -> T:
-    """Run `work` with a planner, and end the planner whatever happens."""
+    """Run `work` with a planner, and always stop the planner afterwards."""
 
     async def run() -> T:
         client = PlannerClient(directory)
@@ -76,16 +76,14 @@ def _pid(client: PlannerClient) -> int:
     return process.pid
 
 
-def test_the_process_answers_what_the_policy_answers_here() -> None:
-    """The way there and back changes nothing, not even the order of actions."""
+def test_planner_result_equals_an_in_process_plan() -> None:
     transition = _with_planner(lambda client: client.plan(STATE))
 
     assert transition == plan(STATE)
     assert {each.kind for each in transition.actions} >= {ActionKind.PROBE}
 
 
-def test_a_configuration_is_read_there_as_it_is_here() -> None:
-    """With its places and complaints; and the next plan is not disturbed."""
+def test_planner_load_equals_an_in_process_load() -> None:
     text = "resources:\n  vip: {agent: clusterd:Dummy, agnet: x}\n  db: {agent: a:B}\n"
 
     async def work(client: PlannerClient) -> tuple[Loaded, Transition]:
@@ -98,13 +96,12 @@ def test_a_configuration_is_read_there_as_it_is_here() -> None:
     assert transition == plan(STATE)
 
 
-def test_the_input_of_what_is_carried_out_is_saved(tmp_path: Path) -> None:
-    """Under its id in history; previews are not, and decide the same again."""
+def test_transition_input_is_saved_but_a_preview_is_not(tmp_path: Path) -> None:
     directory = tmp_path / "transitions"
 
     async def work(client: PlannerClient) -> Transition:
         made = await client.plan(STATE, "3-14")
-        await client.plan(STATE)  # Answered when the first one is saved.
+        await client.plan(STATE)  # Returns after the first input is saved.
         return made
 
     made = _with_planner(work, directory)
@@ -117,8 +114,7 @@ def test_the_input_of_what_is_carried_out_is_saved(tmp_path: Path) -> None:
     assert plan(saved.state) == made
 
 
-def test_many_requests_are_answered_each_with_its_own_plan() -> None:
-    """Previews and the coordinator ask at the same time."""
+def test_concurrent_requests_get_their_own_results() -> None:
     states = [replace(STATE, index=index) for index in range(20)]
 
     async def work(client: PlannerClient) -> list[int]:
@@ -128,13 +124,12 @@ def test_many_requests_are_answered_each_with_its_own_plan() -> None:
     assert _with_planner(work) == list(range(20))
 
 
-def test_a_bug_in_a_rule_is_answered_and_ends_nothing() -> None:
-    """The traceback comes back as the fault; the same process plans the next one."""
+def test_scheduler_exception_returns_a_traceback_and_the_process_survives() -> None:
 
     async def work(client: PlannerClient) -> tuple[int, str, int, int]:
         before = _pid(client)
         with pytest.raises(PlannerError) as caught:
-            await client.plan(UNTHINKABLE)
+            await client.plan(INVALID_STATE)
         transition = await client.plan(STATE)
         return before, str(caught.value), _pid(client), transition.index
 
@@ -146,8 +141,7 @@ def test_a_bug_in_a_rule_is_answered_and_ends_nothing() -> None:
     assert index == STATE.index
 
 
-def test_a_killed_planner_fails_what_waits_and_is_replaced() -> None:
-    """Whoever waits is told at once; who asks later gets a new process's answer."""
+def test_killed_planner_fails_open_requests_and_is_restarted() -> None:
 
     async def work(client: PlannerClient) -> tuple[int, str, int, int]:
         before = _pid(client)
@@ -167,8 +161,7 @@ def test_a_killed_planner_fails_what_waits_and_is_replaced() -> None:
     assert index == STATE.index
 
 
-def test_stopping_ends_the_process() -> None:
-    """Nothing of ours is left behind, and nobody waits for ever."""
+def test_stop_kills_the_process_and_fails_open_requests() -> None:
 
     async def work(client: PlannerClient) -> int:
         pid = _pid(client)
@@ -186,8 +179,7 @@ def test_stopping_ends_the_process() -> None:
         os.kill(pid, 0)
 
 
-def test_a_planner_without_its_daemon_ends() -> None:
-    """The daemon may be killed: what it leaves behind must not linger."""
+def test_planner_exits_when_its_socket_closes() -> None:
     ours, theirs = socket.socketpair()
     with ours, theirs:
         planner = subprocess.Popen(
@@ -201,8 +193,7 @@ def test_a_planner_without_its_daemon_ends() -> None:
     assert status == 0
 
 
-def test_planning_has_an_ordinary_priority() -> None:
-    """The daemon may be a real-time process, and children inherit that."""
+def test_planner_runs_without_realtime_priority() -> None:
 
     async def work(client: PlannerClient) -> tuple[int, int]:
         pid = _pid(client)

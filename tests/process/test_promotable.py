@@ -1,4 +1,4 @@
-"""A promotable clone on three daemons: promoted, killed, failed over; and its tools."""
+"""A promotable clone on three daemons: promotion, failover and the `crm_*` tools."""
 
 import json
 import os
@@ -36,18 +36,18 @@ clones:
 
 
 def roles(node: LocalDaemon) -> dict[str, str]:
-    """Return the role of the copy on each node, as `node` sees it."""
+    """Return the role of the instance on each node, as `node` sees it."""
     members = node.resource("dbs")["members"]
     return {each["nodes"][0]: each["role"] for each in members if each["nodes"]}
 
 
 def promoted(node: LocalDaemon) -> list[str]:
-    """Return where a copy is promoted."""
+    """Return the nodes with a promoted instance."""
     return sorted(name for name, role in roles(node).items() if role == "promoted")
 
 
 def tool(node: LocalDaemon, *words: str) -> CompletedProcess[str]:
-    """Call a helper command as an agent on `node` would."""
+    """Run a `crm_*` tool as an agent on `node` would."""
     path = node.folder / "data/tools" / words[0]
     return subprocess.run(
         [path, *words[1:]],
@@ -59,8 +59,8 @@ def tool(node: LocalDaemon, *words: str) -> CompletedProcess[str]:
     )
 
 
-def said(node: LocalDaemon, *words: str) -> str:
-    """Return what a helper command prints; it must succeed."""
+def tool_output(node: LocalDaemon, *words: str) -> str:
+    """Return the output of a tool that must succeed."""
     done = tool(node, *words)
     assert done.returncode == 0, done
     return done.stdout
@@ -71,7 +71,7 @@ def _role_file(node: LocalDaemon) -> Path:
 
 
 def _install(node: LocalDaemon) -> None:
-    """Give each machine of the test files of its own."""
+    """Install the agent with a separate state directory for this node."""
     scratch = node.folder / "scratch"
     node.agent(
         "Stateful",
@@ -92,7 +92,7 @@ def nodes() -> Iterator[list[LocalDaemon]]:
         journal = first.folder.parent / "journal"
         applied = first.apply(CONFIGURATION.replace("JOURNAL", str(journal)))
         assert applied.returncode == 0, applied.stderr
-        first.wait("three copies", lambda: len(roles(first)) == 3)
+        first.wait("three instances", lambda: len(roles(first)) == 3)
         first.wait("one promoted", lambda: len(promoted(first)) == 1)
         yield built
 
@@ -110,24 +110,22 @@ def _by_name(nodes: list[LocalDaemon], name: str) -> LocalDaemon:
     return next(each for each in nodes if each.name == name)
 
 
-def test_one_copy_is_promoted_by_the_score_its_agent_set(
+def test_one_instance_is_promoted_by_the_score_from_crm_attribute(
     nodes: list[LocalDaemon],
 ) -> None:
-    """The agent said it through crm_attribute -p, the scheduler heard it."""
     (place,) = promoted(nodes[0])
 
     nodes[0].wait(
-        "the score of a promoted copy",
+        "the score of a promoted instance",
         lambda: (
-            said(nodes[0], "crm_attribute", "-p", "db", "-N", place, "-G", "-q")
+            tool_output(nodes[0], "crm_attribute", "-p", "db", "-N", place, "-G", "-q")
             == "10\n"
         ),
     )
     assert sorted(roles(nodes[0]).values()) == ["promoted", "unpromoted", "unpromoted"]
 
 
-def test_people_see_which_copy_is_promoted(nodes: list[LocalDaemon]) -> None:
-    """In the line of the clone."""
+def test_status_shows_the_promoted_instance(nodes: list[LocalDaemon]) -> None:
     (place,) = promoted(nodes[0])
 
     assert f"Promoted {place}; Unpromoted" in nodes[0].must("status").stdout
@@ -145,45 +143,46 @@ standby n1 --dry-run; resource stop dbs --dry-run; node show n9; status n9
 """
 
 
-def test_every_answer_fits_the_published_schema(
+def test_json_output_errors_and_events_match_the_published_schema(
     nodes: list[LocalDaemon], tmp_path: Path
 ) -> None:
-    """Also a refusal, and each line of a stream."""
     schema = json.loads((ROOT / "docs/reference/documents.schema.json").read_text())
     validator = Draft202012Validator(schema)
     lines = [each.strip() for each in READING.replace("\n", ";").split(";") if each]
     socket = str(nodes[0].folder / "run/api.sock")
 
     for line in lines:
-        (said,) = console(socket, tmp_path, f"{line} -o json")
-        many = said.stdout.splitlines() if line == "events" else [said.stdout]
+        (result,) = console(socket, tmp_path, f"{line} -o json")
+        many = result.stdout.splitlines() if line == "events" else [result.stdout]
         for text in many:
             wrong = [each.message for each in validator.iter_errors(json.loads(text))]
             assert not wrong, f"{line}: {wrong}"
 
 
-def test_copies_hear_of_each_other(nodes: list[LocalDaemon]) -> None:
-    """Before and after the promotion, all three."""
+def test_all_instances_get_promote_notifications(nodes: list[LocalDaemon]) -> None:
     journal = (nodes[0].folder.parent / "journal").read_text().splitlines()
 
     assert sum(line.startswith("pre-promote") for line in journal) >= 3
     assert sum(line.startswith("post-promote") for line in journal) >= 3
 
 
-def test_agents_learn_who_is_there(nodes: list[LocalDaemon]) -> None:
-    """Formats as agents cut them up."""
+def test_crm_node_reports_membership(nodes: list[LocalDaemon]) -> None:
     first = nodes[0]
 
-    assert said(first, "crm_node", "-n") == "n1\n"
-    assert said(first, "crm_node", "-l") == "1 n1 member\n2 n2 member\n3 n3 member\n"
-    assert said(first, "crm_node", "-p") == "n1 n2 n3 \n"
-    assert said(first, "crm_node", "-q") == "1\n"
-    assert said(first, "crm_node", "-i") == "1\n"
+    assert tool_output(first, "crm_node", "-n") == "n1\n"
+    assert (
+        tool_output(first, "crm_node", "-l")
+        == "1 n1 member\n2 n2 member\n3 n3 member\n"
+    )
+    assert tool_output(first, "crm_node", "-p") == "n1 n2 n3 \n"
+    assert tool_output(first, "crm_node", "-q") == "1\n"
+    assert tool_output(first, "crm_node", "-i") == "1\n"
 
 
-def test_agents_find_the_promoted_copy(nodes: list[LocalDaemon]) -> None:
-    """The very expressions of galera, redis and pgsql."""
-    seen = said(nodes[0], "crm_mon", "-1", "--output-as=xml")
+def test_crm_mon_xml_matches_the_patterns_of_galera_redis_and_pgsql(
+    nodes: list[LocalDaemon],
+) -> None:
+    seen = tool_output(nodes[0], "crm_mon", "-1", "--output-as=xml")
     pattern = (
         r'resource.*id="db".* role="(Promoted|Master)".* active="true"'
         r'.* orphaned="false".* failed="false"'
@@ -193,15 +192,16 @@ def test_agents_find_the_promoted_copy(nodes: list[LocalDaemon]) -> None:
     assert len(re.findall(r'<node name="n\d" .* online="true"', seen)) == 3
 
 
-def test_agents_keep_attributes(nodes: list[LocalDaemon]) -> None:
-    """Set on one node, read on another; gone when deleted."""
+def test_crm_attribute_sets_replicates_and_deletes_a_node_attribute(
+    nodes: list[LocalDaemon],
+) -> None:
     first, second, _ = nodes
     words = ("crm_attribute", "-N", "n2", "-l", "reboot", "--name", "db-bootstrap")
 
-    said(first, *words, "-v", "true")
+    tool_output(first, *words, "-v", "true")
     second.wait("the value", lambda: tool(second, *words, "-q").stdout == "true\n")
-    shown = said(first, *words)
-    said(first, *words, "-D")
+    shown = tool_output(first, *words)
+    tool_output(first, *words, "-D")
 
     assert shown == "scope=status  name=db-bootstrap value=true\n"
     gone = tool(first, *words, "--quiet")
@@ -209,38 +209,40 @@ def test_agents_keep_attributes(nodes: list[LocalDaemon]) -> None:
     assert len(gone.stderr.splitlines()) == 1
 
 
-def test_agents_keep_what_concerns_all(nodes: list[LocalDaemon]) -> None:
-    """As mysql and redis do with their replication."""
+def test_crm_attribute_stores_a_cluster_attribute(nodes: list[LocalDaemon]) -> None:
+    """The mysql and redis agents keep replication state this way."""
     place = ("--type", "crm_config", "-s", "mysql_replication")
     words = ("crm_attribute", *place, "--name", "db_REPL_INFO")
 
-    said(nodes[0], *words, "-v", "n1|bin.001|4")
+    tool_output(nodes[0], *words, "-v", "n1|bin.001|4")
 
-    assert said(nodes[0], *words, "--query", "-q") == "n1|bin.001|4\n"
+    assert tool_output(nodes[0], *words, "--query", "-q") == "n1|bin.001|4\n"
 
 
-def test_agents_update_and_ask_by_attrd_updater(nodes: list[LocalDaemon]) -> None:
-    """Never heard of is not the same as deleted."""
+def test_attrd_updater_distinguishes_unknown_from_deleted(
+    nodes: list[LocalDaemon],
+) -> None:
     first = nodes[0]
     never = tool(first, "attrd_updater", "-n", "db-never", "-Q")
 
-    said(first, "attrd_updater", "-p", "-n", "db-gtid", "-U", "0-1-5")
-    shown = said(first, "attrd_updater", "-p", "-n", "db-gtid", "-Q")
-    said(first, "attrd_updater", "-n", "db-gtid", "-D")
-    deleted = said(first, "attrd_updater", "-p", "-n", "db-gtid", "-Q")
+    tool_output(first, "attrd_updater", "-p", "-n", "db-gtid", "-U", "0-1-5")
+    shown = tool_output(first, "attrd_updater", "-p", "-n", "db-gtid", "-Q")
+    tool_output(first, "attrd_updater", "-n", "db-gtid", "-D")
+    deleted = tool_output(first, "attrd_updater", "-p", "-n", "db-gtid", "-Q")
 
     assert never.returncode == 78
     assert shown == 'name="db-gtid" host="n1" value="0-1-5"\n'
     assert deleted == 'name="db-gtid" host="n1" value=""\n'
 
 
-def test_a_dampened_value_is_seen_by_its_node_at_once(nodes: list[LocalDaemon]) -> None:
-    """The cluster hears of it when it has rested."""
+def test_dampened_value_is_visible_locally_before_it_is_replicated(
+    nodes: list[LocalDaemon],
+) -> None:
     first, second, _ = nodes
     words = ("attrd_updater", "-n", "pingd", "-d", "2s", "-U", "100")
 
-    said(first, *words)
-    here = said(first, "attrd_updater", "-n", "pingd", "-Q")
+    tool_output(first, *words)
+    here = tool_output(first, "attrd_updater", "-n", "pingd", "-Q")
     there = tool(second, "attrd_updater", "-n", "pingd", "-Q", "-N", "n1").returncode
 
     assert here == 'name="pingd" host="n1" value="100"\n'
@@ -249,34 +251,33 @@ def test_a_dampened_value_is_seen_by_its_node_at_once(nodes: list[LocalDaemon]) 
     second.wait("the value", lambda: tool(second, *ask).stdout == here)
 
 
-def test_agents_search_the_cib(nodes: list[LocalDaemon]) -> None:
-    """The very path of rabbitmq-cluster."""
+def test_cibadmin_supports_the_xpath_of_rabbitmq_cluster(
+    nodes: list[LocalDaemon],
+) -> None:
     words = ("crm_attribute", "-N", "n1", "-l", "reboot", "--name", "rmq")
-    said(nodes[0], *words, "-v", "rabbit@n1")
+    tool_output(nodes[0], *words, "-v", "rabbit@n1")
 
     path = "//node_state[@crmd='online']//nvpair[@name='rmq']"
-    line = said(nodes[0], "cibadmin", "-Q", "--xpath", path)
+    line = tool_output(nodes[0], "cibadmin", "-Q", "--xpath", path)
 
     assert line == '<nvpair id="status-1-rmq" name="rmq" value="rabbit@n1"/>\n'
     missing = tool(nodes[0], "cibadmin", "-Q", "--xpath", "//nvpair[@name='no']")
     assert missing.returncode == 105
 
 
-def test_a_promoted_copy_that_dies_is_promoted_again(nodes: list[LocalDaemon]) -> None:
-    """Its score says that it was the best; it is as good again when it runs."""
+def test_failed_promoted_instance_is_recovered(nodes: list[LocalDaemon]) -> None:
     (place,) = promoted(nodes[0])
     broken = _by_name(nodes, place)
     _role_file(broken).unlink()
 
     nodes[0].wait("a recovery", lambda: _role_file(broken).exists())
     nodes[0].wait("one promoted", lambda: len(promoted(nodes[0])) == 1)
-    nodes[0].wait("three copies", lambda: len(roles(nodes[0])) == 3)
+    nodes[0].wait("three instances", lambda: len(roles(nodes[0])) == 3)
 
 
-def test_when_the_promoted_node_dies_another_is_promoted(
+def test_another_instance_is_promoted_when_the_promoted_node_dies(
     nodes: list[LocalDaemon],
 ) -> None:
-    """Only when its lease has certainly ended; there is never a second one."""
     (place,) = promoted(nodes[0])
     victim = _by_name(nodes, place)
     witness = next(each for each in nodes if each is not victim)

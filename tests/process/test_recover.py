@@ -1,4 +1,4 @@
-"""Three real daemons: one is asked to coordinate, then two are lost for good."""
+"""`cluster recover` with real daemons, after a permanent loss of quorum."""
 
 import json
 import resource
@@ -26,8 +26,8 @@ def _are_all_online(machine: LocalDaemon) -> bool:
     return states == ["online"] * 3 and quorum["votes"] == 3 and quorum["has"]
 
 
-def test_the_last_of_three_goes_on_with_what_was_configured() -> None:
-    """Before that, whoever is asked to coordinate does, and an old disk is refused."""
+def test_last_of_three_nodes_recovers_with_its_configuration() -> None:
+    """Also covers `hand-over` and the refusal of a node restored from a backup."""
     with machines("n1", "n2", "n3") as (first, second, third):
         first.found()
         for each in (second, third):
@@ -47,12 +47,12 @@ def test_the_last_of_three_goes_on_with_what_was_configured() -> None:
         third.stop(signal.SIGKILL)
         shutil.rmtree(third.data)
         backup.rename(third.data)
-        status, said = third.refuses_to_start()
-        assert "was it restored from a backup?" in said
+        status, output = third.refuses_to_start()
+        assert "was it restored from a backup?" in output
         assert status == CANNOT_RUN
 
         second.stop(signal.SIGKILL)
-        # Refused for as long as either was heard a moment ago.
+        # Refused until the others' last heartbeats have aged.
         recover = ("cluster", "recover", "--yes")
         first.wait("its recovery", lambda: first.ctl(*recover).returncode == 0)
         first.wait(
@@ -61,8 +61,7 @@ def test_the_last_of_three_goes_on_with_what_was_configured() -> None:
         assert [each["name"] for each in first.status()["nodes"]] == ["n1"]
 
 
-def test_a_recovery_that_cannot_be_saved_is_not_confirmed() -> None:
-    """After its next start the node would wait for the others again."""
+def test_recovery_is_not_confirmed_unless_it_is_durable() -> None:
     with machines("n1", "n2") as (first, second):
         first.found()
         assert second.join(first.token()).returncode == 0

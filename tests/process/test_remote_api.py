@@ -1,4 +1,4 @@
-"""Users elsewhere: a certificate says who, the log says what they may."""
+"""Authentication, roles and revocation on the remote API."""
 
 import asyncio
 import contextlib
@@ -29,20 +29,20 @@ pytestmark = pytest.mark.process
 
 
 class Site:
-    """A cluster whose door for users is open on loopback."""
+    """A fake cluster with a real remote API server on loopback."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.folder = directory
         self.backend = FakeBackend.with_nodes("n1", "n2", "n3")
         self.notes: list[Note] = []
         self.faults: list[BaseException] = []
 
-    def run(self, scene: Callable[[], Awaitable[None]]) -> None:
-        """Serve while the scene is played."""
+    def run(self, scenario: Callable[[], Awaitable[None]]) -> None:
+        """Serve while `scenario` runs."""
 
         async def play() -> None:
             async with self._serving():
-                await scene()
+                await scenario()
 
         asyncio.run(play())
         assert self.faults == []
@@ -55,11 +55,11 @@ class Site:
         )
         save_credentials(keys, own)
         service = RemoteServer(
-            self.backend, lambda _, fault: self.faults.append(fault), self.notes.append
+            self.backend, lambda _, error: self.faults.append(error), self.notes.append
         )
         self.context = remote_api_context(keys)
         await service.start("127.0.0.1", 0, self.context)
-        # The first one is down: the client goes on to the next.
+        # The first endpoint is down, so the client must try the next.
         here = (FIRST, f"127.0.0.1:{service.port}")
         self.backend.remote = (("n2", "127.0.0.1:1"), here)
         try:
@@ -68,7 +68,7 @@ class Site:
             await service.close()
 
     def client(self, name: str, role: Role) -> RemoteClient:
-        """Make a user and return their client, from the file they would be given."""
+        """Create a user and return a client that uses their access file."""
         issued = self.backend.issue_credentials(name, 60.0)
         user = User(
             name=name,
@@ -77,57 +77,54 @@ class Site:
             expires_wall=self.backend.wall + 60.0,
         )
         self.backend.commit(SetUser(user=user))
-        return self.stranger(name, issued.pem)
+        return self.client_with_pem(name, issued.pem)
 
-    def stranger(self, name: str, pem: str) -> RemoteClient:
-        """Return the client of somebody with these certificates."""
-        doors = " ".join(f"{node}={at}" for node, at in self.backend.remote)
+    def client_with_pem(self, name: str, pem: str) -> RemoteClient:
+        """Return a client with these credentials."""
+        endpoints = " ".join(f"{node}={at}" for node, at in self.backend.remote)
         file = self.folder / f"{name}.access"
-        file.write_text(f"cluster: prod\nuser: {name}\ndoors: {doors}\n{pem}")
+        file.write_text(f"cluster: prod\nuser: {name}\ndoors: {endpoints}\n{pem}")
         return RemoteClient(parse_access_file(file.read_text()), file)
 
 
 @pytest.fixture
 def site(tmp_path: Path) -> Site:
-    """Return a settled cluster of three nodes."""
     return Site(tmp_path)
 
 
-async def asked(client: RemoteClient, verb: str, **args: Json) -> Json:
-    """Ask as `clusterctl` does, in a thread."""
+async def call(client: RemoteClient, verb: str, **args: Json) -> Json:
+    """Send a request as `clusterctl` does, in a thread."""
     return await asyncio.to_thread(client.request, verb, args, 5.0)
 
 
 async def refused(client: RemoteClient, verb: str, **args: Json) -> Fault:
-    """Ask for something that is refused."""
+    """Send a request that must fail, and return its error."""
     with pytest.raises(ApiError) as caught:
-        await asked(client, verb, **args)
+        await call(client, verb, **args)
     return caught.value.fault
 
 
-def test_whoever_may_read_may_not_operate(site: Site) -> None:
-    """The refusal says what would be needed."""
+def test_role_read_can_read_but_not_operate(site: Site) -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         client = site.client("eve", Role.READ)
-        status = await asked(client, "status")
-        fault = await refused(client, "standby", nodes=["n2"])
+        status = await call(client, "status")
+        error = await refused(client, "standby", nodes=["n2"])
 
         assert isinstance(status, dict)
         assert status["cluster"] == "prod"
-        assert (fault.code, fault.exit) == ("E-FORBIDDEN", Exit.FORBIDDEN)
-        assert "requires role `operate`; user eve has role `read`" in fault.text
+        assert (error.code, error.exit) == ("E-FORBIDDEN", Exit.FORBIDDEN)
+        assert "requires role `operate`; user eve has role `read`" in error.text
 
-    site.run(scene)
+    site.run(scenario)
 
 
-def test_a_change_bears_the_name_in_the_certificate(site: Site) -> None:
-    """Whatever the request claims; and the journal has a line about it."""
+def test_author_comes_from_the_certificate_and_is_audited(site: Site) -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         client = site.client("bob", Role.OPERATE)
         client.author = "alice"
-        await asked(client, "standby", nodes=["n2"])
+        await call(client, "standby", nodes=["n2"])
 
         (hold,) = site.backend.state().status.holds
         assert hold.author == "bob"
@@ -135,45 +132,42 @@ def test_a_change_bears_the_name_in_the_certificate(site: Site) -> None:
         assert note.text == "bob requested: standby nodes=['n2']"
         assert note.fields == {"origin": "127.0.0.1", "outcome": "done"}
 
-    site.run(scene)
+    site.run(scenario)
 
 
-def test_a_removed_user_is_out_at_once(site: Site) -> None:
-    """The certificate is good for a minute more; the log has forgotten it."""
+def test_removed_user_is_refused_despite_an_unexpired_certificate(site: Site) -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         client = site.client("bob", Role.ADMIN)
-        await asked(client, "status")
+        await call(client, "status")
         site.backend.commit(RemoveUser(name="bob"))
-        fault = await refused(client, "status")
+        error = await refused(client, "status")
 
-        assert fault.code == "E-FORBIDDEN"
-        assert "belongs to no user" in fault.text
+        assert error.code == "E-FORBIDDEN"
+        assert "belongs to no user" in error.text
 
-    site.run(scene)
+    site.run(scenario)
 
 
-def test_a_certificate_of_another_cluster_is_no_certificate(site: Site) -> None:
-    """The handshake fails, and the client says for which node."""
+def test_certificate_of_another_cluster_fails_the_handshake(site: Site) -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         site.client("bob", Role.ADMIN)
         own = site.backend.authority
         site.backend.authority = create_ca("prod", wall_time())
         foreign = site.backend.issue_credentials("bob", 60.0)
-        fault = await refused(site.stranger("bob", foreign.pem), "status")
+        error = await refused(site.client_with_pem("bob", foreign.pem), "status")
         site.backend.authority = own
 
-        assert fault.code == "E-UNREACHABLE"
-        assert "n1 127.0.0.1" in fault.text
+        assert error.code == "E-UNREACHABLE"
+        assert "n1 127.0.0.1" in error.text
 
-    site.run(scene)
+    site.run(scenario)
 
 
-def test_events_stream_until_the_client_hangs_up(site: Site) -> None:
-    """TLS or not, a stream is a stream."""
+def test_events_stream_over_tls(site: Site) -> None:
 
-    async def scene() -> None:
+    async def scenario() -> None:
         client = site.client("eve", Role.READ)
 
         def first() -> Json:
@@ -182,15 +176,14 @@ def test_events_stream_until_the_client_hangs_up(site: Site) -> None:
 
         assert isinstance(await asyncio.to_thread(first), dict)
 
-    site.run(scene)
+    site.run(scenario)
 
 
-def test_after_an_exchange_of_keys_one_is_told_to_ask_for_new_access(
+def test_access_file_from_before_a_ca_rotation_gets_a_hint(
     site: Site,
 ) -> None:
-    """The old access believes the old authority, and nobody shows that any more."""
 
-    async def scene() -> None:
+    async def scenario() -> None:
         client = site.client("alice", Role.READ)
         site.backend.authority = create_ca("prod", wall_time())
         own = issue_node_credentials(
@@ -204,14 +197,14 @@ def test_after_an_exchange_of_keys_one_is_told_to_ask_for_new_access(
         assert "does not trust its CA" in refused.value.fault.text
         assert refused.value.fault.hint.endswith("clusterctl user create alice")
 
-    site.run(scene)
+    site.run(scenario)
 
 
 @pytest.mark.parametrize("change", ["removed", "role changed"])
-def test_open_event_stream_ends_when_the_rights_change(site: Site, change: str) -> None:
-    """The stream does not even deliver the event of that change."""
+def test_open_event_stream_ends_when_the_role_changes(site: Site, change: str) -> None:
+    """The stream must not deliver even the event of that change."""
 
-    async def scene() -> None:
+    async def scenario() -> None:
         client = site.client("eve", Role.OPERATE)
         events: list[Json] = []
 
@@ -237,4 +230,4 @@ def test_open_event_stream_ends_when_the_rights_change(site: Site, change: str) 
         assert caught.value.fault.code == "E-FORBIDDEN"
         assert len(events) == len(history)
 
-    site.run(scene)
+    site.run(scenario)

@@ -71,9 +71,9 @@ def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
         removed.start()
         removed.wait("the journal says so", lambda: REMOVED in removed.log)
         for words in (["status"], ["cluster", "health"]):
-            said = " ".join(removed.ctl(*words).stdout.split())
-            assert REMOVED in said
-            assert "clusterctl cluster leave" in said
+            output = " ".join(removed.ctl(*words).stdout.split())
+            assert REMOVED in output
+            assert "clusterctl cluster leave" in output
         for words in (
             ["cluster", "destroy", "--yes"],
             ["cluster", "recover", "--yes"],

@@ -1,4 +1,4 @@
-"""A real daemon whose disk was put back to the day when it was the whole cluster."""
+"""A node restored from a backup taken when it was the only member."""
 
 import shutil
 import signal
@@ -16,8 +16,8 @@ def _are_both_online(machine: LocalDaemon) -> bool:
     return states == ["online"] * 2
 
 
-def test_a_disk_from_before_the_others_joined_is_refused() -> None:
-    """It knows nobody to ask; whoever speaks to it tells it enough."""
+def test_backup_from_before_other_nodes_joined_is_refused() -> None:
+    """It knows no peer to check with, so a message from a later member must suffice."""
     with machines("n1", "n2") as (first, second):
         first.found()
         first.stop()
@@ -30,7 +30,7 @@ def test_a_disk_from_before_the_others_joined_is_refused() -> None:
         first.stop(signal.SIGKILL)
         shutil.rmtree(first.data)
         alone.rename(first.data)
-        status, said = first.refuses_to_start()
+        status, output = first.refuses_to_start()
 
-        assert "one that joined later is running" in said
+        assert "one that joined later is running" in output
         assert status == CANNOT_RUN

@@ -1,4 +1,4 @@
-"""A node comes back to a coordinator that it has never heard of."""
+"""A node returns to a cluster whose leader joined while it was down."""
 
 import signal
 
@@ -9,8 +9,8 @@ from tests.process.local_daemon import machines
 pytestmark = pytest.mark.process
 
 
-def test_who_was_away_follows_a_node_that_joined_meanwhile() -> None:
-    """It cannot dial it: where that is only the log tells, which it has to get."""
+def test_returning_node_follows_a_leader_it_does_not_know() -> None:
+    """The leader's address is only in log entries that the node has yet to receive."""
     with machines("n1", "n2", "n3", "n4") as (first, second, away, newcomer):
         first.found()
         for each in (second, away):

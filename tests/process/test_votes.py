@@ -1,4 +1,4 @@
-"""Nodes whose vote was taken: real daemons, whose majority is one."""
+"""Non-voting members, with real daemons."""
 
 import signal
 
@@ -9,8 +9,7 @@ from tests.process.local_daemon import machines
 pytestmark = pytest.mark.process
 
 
-def test_who_has_no_vote_is_not_needed() -> None:
-    """Two of three are killed at once, and the third one decides."""
+def test_single_voter_keeps_quorum_when_both_non_voters_die() -> None:
     with machines("n1", "n2", "n3") as nodes:
         first, *others = nodes
         first.found()
@@ -25,7 +24,7 @@ def test_who_has_no_vote_is_not_needed() -> None:
         for each in others:
             each.stop(signal.SIGKILL)
         first.wait(
-            "the others are missed",
+            "the others are offline",
             lambda: (
                 {n["member_state"] for n in first.status()["nodes"]}
                 == {"online", "offline"}

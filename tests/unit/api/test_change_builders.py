@@ -1,4 +1,4 @@
-"""Requests to commands or refusals: pure, from the state alone."""
+"""Change builders: from a request and the state to log commands or an error."""
 
 from dataclasses import replace
 
@@ -28,7 +28,7 @@ from tests.fakes.backend import CONFIGURATION, FakeBackend
 N1, N2, N3 = NodeName("n1"), NodeName("n2"), NodeName("n3")
 
 
-def _door(*names: str, text: str = CONFIGURATION) -> FakeBackend:
+def _backend(*names: str, text: str = CONFIGURATION) -> FakeBackend:
     return FakeBackend.with_nodes(*(names or ("n1", "n2", "n3")), text=text)
 
 
@@ -44,9 +44,8 @@ def _refusal(backend: FakeBackend, verb: str, **args: Json) -> tuple[str, Exit]:
     return refused.value.fault.code, refused.value.fault.exit
 
 
-def test_standby_becomes_a_hold_with_author_and_end() -> None:
-    """What lasts says who, why and until when."""
-    backend = _door()
+def test_standby_sets_a_hold_with_author_message_and_expiry() -> None:
+    backend = _backend()
     until = backend.now_wall() + 60
 
     change = _ask(backend, "standby", nodes=["n2"], message="a\n b", until_wall=until)
@@ -58,9 +57,8 @@ def test_standby_becomes_a_hold_with_author_and_end() -> None:
     assert (hold.message, hold.until_wall) == ("a b", until)
 
 
-def test_asking_twice_changes_nothing() -> None:
-    """A no-op is told, not refused."""
-    backend = _door()
+def test_standby_of_a_standby_node_is_a_no_op() -> None:
+    backend = _backend()
     backend.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
 
     change = _ask(backend, "standby", nodes=["n2"])
@@ -69,24 +67,21 @@ def test_asking_twice_changes_nothing() -> None:
     assert change.summary == ("n2 is already in standby",)
 
 
-def test_the_last_home_is_kept_unless_overridden() -> None:
-    """CLI.md 6.6: E-LAST-HOME; the word says what is overridden."""
-    backend = _door("n1")
+def test_standby_of_the_last_eligible_node_needs_an_override() -> None:
+    backend = _backend("n1")
 
     assert _refusal(backend, "standby", nodes=["n1"]) == ("E-LAST-HOME", Exit.NOT_SAFE)
     assert _ask(backend, "standby", nodes=["n1"], override=["last-home"]).commands
 
 
-def test_all_nodes_at_once_are_a_last_home_too() -> None:
-    """Each alone would be fine; together nothing could run."""
-    code, _ = _refusal(_door(), "standby", nodes=["n1", "n2", "n3"])
+def test_standby_of_all_nodes_at_once_is_refused() -> None:
+    code, _ = _refusal(_backend(), "standby", nodes=["n1", "n2", "n3"])
 
     assert code == "E-LAST-HOME"
 
 
-def test_online_ends_holds_of_the_node_only() -> None:
-    """A hold of the whole cluster is not this node's."""
-    backend = _door()
+def test_online_does_not_clear_cluster_wide_holds() -> None:
+    backend = _backend()
     backend.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
     backend.commit(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
 
@@ -96,18 +91,16 @@ def test_online_ends_holds_of_the_node_only() -> None:
     assert change.summary[1] == "n3 is neither in standby nor in maintenance"
 
 
-def test_standby_by_configuration_is_not_ended_by_a_command() -> None:
-    """It would come back with the next apply; say where it stands."""
+def test_online_is_refused_for_configured_standby() -> None:
     text = f"nodes: {{n2: {{standby: true}}}}\n{CONFIGURATION}"
 
-    code, _ = _refusal(_door(text=text), "online", nodes=["n2"])
+    code, _ = _refusal(_backend(text=text), "online", nodes=["n2"])
 
     assert code == "E-CONFIGURED"
 
 
-def test_maintenance_is_switched_on_and_off_per_scope() -> None:
-    """Off ends exactly what on began."""
-    backend = _door()
+def test_maintenance_off_clears_only_its_own_scope() -> None:
+    backend = _backend()
     on = _ask(backend, "maintenance", on=True, resource="vip")
     backend.commit(on.commands[0])
 
@@ -118,18 +111,16 @@ def test_maintenance_is_switched_on_and_off_per_scope() -> None:
     assert elsewhere.commands == ()
 
 
-def test_a_move_knows_where_it_begins() -> None:
-    """The source is where the resource is, not where the user thinks."""
-    change = _ask(_door(), "move", resource="vip", node="n2")
+def test_move_records_the_current_node_as_source() -> None:
+    change = _ask(_backend(), "move", resource="vip", node="n2")
 
     begun = change.commands[0]
     assert isinstance(begun, StartMove)
     assert (begun.move.source, begun.move.node) == (N1, N2)
 
 
-def test_a_move_to_where_it_is_changes_nothing() -> None:
-    """Idempotent for scripts."""
-    change = _ask(_door(), "move", resource="vip", node="n1")
+def test_move_to_the_current_node_is_a_no_op() -> None:
+    change = _ask(_backend(), "move", resource="vip", node="n1")
 
     assert (change.commands, change.summary) == ((), ("vip is already on n1",))
 
@@ -152,16 +143,14 @@ def test_a_move_to_where_it_is_changes_nothing() -> None:
         ("node-remove", {"node": "n9"}, "E-UNKNOWN-NODE", Exit.NOT_FOUND),
     ],
 )
-def test_what_cannot_be_is_refused_by_name(
+def test_invalid_request_has_a_stable_code_and_exit_status(
     verb: str, args: dict[str, Json], code: str, exit_code: Exit
 ) -> None:
-    """Stable code and exit for each way to be wrong."""
-    assert _refusal(_door(), verb, **args) == (code, exit_code)
+    assert _refusal(_backend(), verb, **args) == (code, exit_code)
 
 
-def test_a_move_to_a_node_that_cannot_run_it_is_refused() -> None:
-    """Lost and standby nodes are named with the way out."""
-    backend = _door()
+def test_move_to_a_lost_or_standby_node_is_refused() -> None:
+    backend = _backend()
     backend.lose("n3")
     backend.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
 
@@ -169,9 +158,8 @@ def test_a_move_to_a_node_that_cannot_run_it_is_refused() -> None:
     assert _refusal(backend, "move", resource="vip", node="n2")[0] == "E-NODE"
 
 
-def test_confirming_a_lost_node_releases_its_session() -> None:
-    """The operator's word is the proof."""
-    backend = _door()
+def test_confirm_off_releases_a_lost_node() -> None:
+    backend = _backend()
     backend.lose("n2")
 
     command = _ask(backend, "confirm-off", node="n2").commands[0]
@@ -180,9 +168,9 @@ def test_confirming_a_lost_node_releases_its_session() -> None:
     assert (command.node, command.proof) == (N2, Proof.CONFIRMED)
 
 
-def test_a_node_that_does_not_live_may_be_removed() -> None:
-    """Whether it may still hold something is judged when it is applied."""
-    backend = _door()
+def test_removal_of_a_lost_node_is_proposed() -> None:
+    """Whether it may still run resources is checked when the command is applied."""
+    backend = _backend()
     backend.lose("n2")
 
     command = _ask(backend, "node-remove", node="n2").commands[0]
@@ -191,9 +179,8 @@ def test_a_node_that_does_not_live_may_be_removed() -> None:
     assert command.node == N2
 
 
-def test_a_vote_is_taken_and_given_back() -> None:
-    """What is so already needs no entry in the log."""
-    backend = _door()
+def test_vote_can_be_removed_and_restored_idempotently() -> None:
+    backend = _backend()
 
     taken = _ask(backend, "vote", node="n2", on=False)
     (command,) = taken.commands
@@ -205,9 +192,8 @@ def test_a_vote_is_taken_and_given_back() -> None:
     assert _ask(backend, "vote", node="n2").summary == ("n2 has a vote",)
 
 
-def test_a_vote_stays_while_an_older_version_may_come_back() -> None:
-    """It would stop at what it does not know."""
-    backend = _door()
+def test_vote_is_refused_before_log_format_1() -> None:
+    backend = _backend()
     state = replace(backend.state(), format=0)
     request = Request(verb="vote", args={"node": "n2", "on": False})
 
@@ -215,9 +201,8 @@ def test_a_vote_stays_while_an_older_version_may_come_back() -> None:
         METHODS["vote"].build(request, state, 0.0)
 
 
-def test_cleanup_without_names_means_everything() -> None:
-    """One command after a bad night."""
-    command = _ask(_door(), "cleanup").commands[0]
+def test_cleanup_without_arguments_covers_all_resources_and_nodes() -> None:
+    command = _ask(_backend(), "cleanup").commands[0]
 
     assert isinstance(command, CleanUp)
     assert (command.resource, command.node) == (None, None)
@@ -230,11 +215,10 @@ def test_cleanup_without_names_means_everything() -> None:
         pytest.param({N2: 0.1}, False, id="one of two is no majority"),
     ],
 )
-def test_leaving_must_leave_a_majority(
+def test_leave_requires_quorum_among_the_remaining_voters(
     heard: dict[NodeName, float],
     is_allowed: bool,  # noqa: FBT001
 ) -> None:
-    """Otherwise the rest could never agree on anything again."""
     live = LocalView(
         node=N1, has_quorum=True, heartbeat_ages=heard, voters=frozenset({N1, N2, N3})
     )
@@ -252,9 +236,8 @@ resources:
 """
 
 
-def test_a_fencing_must_leave_a_majority_too() -> None:
-    """Unless that is overridden by name; a lost node is no loss."""
-    backend = _door("n1", "n2", "n3", text=FENCED)
+def test_fence_that_would_lose_quorum_needs_an_override() -> None:
+    backend = _backend("n1", "n2", "n3", text=FENCED)
     assert _ask(backend, "fence", node="n2").commands
 
     backend.lose("n3")
@@ -264,10 +247,9 @@ def test_a_fencing_must_leave_a_majority_too() -> None:
     assert _ask(backend, "fence", node="n3").commands
 
 
-def test_a_restart_is_one_transition_that_leaves_nothing_behind() -> None:
-    """Stop and start in the right order with what depends on it, then silence."""
+def test_restart_stops_and_starts_dependents_in_order() -> None:
     order = "  order:\n    - {first: haproxy-clone, then: vip}\n"
-    backend = _door(text=CONFIGURATION + order)
+    backend = _backend(text=CONFIGURATION + order)
     home = next(node for node, name in backend.running if name == "vip")
 
     change = _ask(backend, "restart", resource="haproxy", node=home)
@@ -289,9 +271,8 @@ def test_a_restart_is_one_transition_that_leaves_nothing_behind() -> None:
     ]
 
 
-def test_what_does_not_run_is_not_restarted() -> None:
-    """Nobody waits for a restart that never comes."""
-    backend = _door()
+def test_restart_of_stopped_resource_and_unsupported_reload_are_refused() -> None:
+    backend = _backend()
     home = next(node for node, name in backend.running if name == "vip")
     other = "n2" if home != "n2" else "n3"
 
@@ -301,9 +282,8 @@ def test_what_does_not_run_is_not_restarted() -> None:
     assert _refusal(backend, "reload", resource="vip")[0] == "E-NO-RELOAD"
 
 
-def test_a_pin_lasts_until_it_is_taken_back() -> None:
-    """The same again is no change; another end is."""
-    backend = _door()
+def test_pin_moves_the_resource_and_is_idempotent() -> None:
+    backend = _backend()
     until = backend.now_wall() + 60
     pinned = _ask(backend, "pin", resource="vip", node="n3", until_wall=until)
     backend.commit(pinned.commands[0])

@@ -1,4 +1,4 @@
-"""Another coordinator, because somebody wants it; and a cluster of one that is left."""
+"""API methods for leadership transfer, recovery, cancellation and destroy."""
 
 from pathlib import Path
 
@@ -14,12 +14,11 @@ from tests.unit.api.test_server import Served
 
 @pytest.fixture
 def served(tmp_path: Path) -> Served:
-    """Return a settled cluster behind a socket."""
     return Served(FakeBackend.with_nodes("n1", "n2", "n3"), tmp_path)
 
 
-def test_whoever_shall_coordinate_is_asked_until_it_does(served: Served) -> None:
-    """A hand-over may fail in Raft without a word; the log tells whether it did."""
+def test_hand_over_retries_until_the_target_is_coordinator(served: Served) -> None:
+    """A Raft leadership transfer can fail silently."""
     response = served.run(served.ask("hand-over", 10.0, node="n2"))
 
     assert isinstance(response, dict)
@@ -27,10 +26,10 @@ def test_whoever_shall_coordinate_is_asked_until_it_does(served: Served) -> None
     assert served.backend.candidates == ["n2", "n2"]
 
 
-def test_without_a_name_a_node_that_is_not_in_standby_coordinates(
+def test_hand_over_without_target_avoids_standby_nodes(
     served: Served,
 ) -> None:
-    """One in standby is likely to be switched off next."""
+    """A node in standby is likely to be shut down next."""
     hold = Hold(kind=HoldKind.STANDBY, node=NodeName("n2"))
     served.backend.commit(SetHold(hold=hold))
 
@@ -40,23 +39,22 @@ def test_without_a_name_a_node_that_is_not_in_standby_coordinates(
     assert response["coordinator"] == "n3"
 
 
-def test_a_lost_node_cannot_coordinate(served: Served) -> None:
-    """Nobody waits for what cannot be."""
+def test_hand_over_to_a_lost_node_is_refused(served: Served) -> None:
     served.backend.lose("n3")
 
     assert served.fault("hand-over", node="n3").code == "E-NODE"
 
 
-def test_a_cluster_with_a_majority_is_not_recovered(served: Served) -> None:
-    """Dead members are removed there, one by one."""
+def test_recover_with_quorum_is_refused(served: Served) -> None:
     fault = served.fault("cluster-recover")
 
     assert (fault.code, fault.exit) == ("E-NOT-SAFE", Exit.NOT_SAFE)
     assert "clusterctl node remove" in fault.hint
 
 
-def test_the_last_node_is_a_cluster_of_its_own(served: Served) -> None:
-    """With everything that was configured."""
+def test_recover_removes_other_members_and_keeps_the_configuration(
+    served: Served,
+) -> None:
     served.backend.has_quorum = False
 
     response = served.run(served.ask("cluster-recover"))
@@ -66,8 +64,7 @@ def test_the_last_node_is_a_cluster_of_its_own(served: Served) -> None:
     assert served.backend.replicated.configuration.resources
 
 
-def test_an_agent_that_hangs_can_be_ended(served: Served) -> None:
-    """The log has the failure when the answer comes, and nothing is under way."""
+def test_cancel_returns_after_the_failure_is_recorded(served: Served) -> None:
     backend = served.backend
     home = next(node for node, name in backend.running if name == "vip")
     member = backend.replicated.member(NodeName(home))
@@ -86,8 +83,7 @@ def test_an_agent_that_hangs_can_be_ended(served: Served) -> None:
     assert served.fault("operation-cancel", resource="vip").code == "E-NOT-RUNNING"
 
 
-def test_a_cluster_is_dissolved_only_when_nothing_runs(served: Served) -> None:
-    """What would run on would be nobody's."""
+def test_destroy_is_refused_until_all_resources_are_stopped(served: Served) -> None:
     backend = served.backend
     fault = served.fault("cluster-destroy")
 

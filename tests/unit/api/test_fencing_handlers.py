@@ -1,4 +1,4 @@
-"""Fencing through the door: status, tests, refusals."""
+"""The fencing API methods and the validation of fencing configuration."""
 
 import asyncio
 from dataclasses import replace
@@ -34,7 +34,7 @@ resources:
 """
 
 
-def _door(text: str = TEXT) -> FakeBackend:
+def _backend(text: str = TEXT) -> FakeBackend:
     return FakeBackend.with_nodes("n1", "n2", "n3", text=text)
 
 
@@ -56,9 +56,8 @@ def _refused(text: str) -> list[tuple[int, str]]:
     return [(each.span.line, each.message) for each in checked.diagnostics]
 
 
-def test_status_says_who_can_be_fenced_and_how_long_it_takes() -> None:
-    """The chain of timeouts of each node; one that no device knows is named."""
-    document = cast("FencingDocument", asyncio.run(_ask(_door(), "fencing")))
+def test_status_reports_timeouts_and_nodes_without_a_device() -> None:
+    document = cast("FencingDocument", asyncio.run(_ask(_backend(), "fencing")))
 
     problems = {each["node"]: each["problem"] for each in document["targets"]}
     assert problems["n1"] == problems["n2"] == ""
@@ -67,9 +66,8 @@ def test_status_says_who_can_be_fenced_and_how_long_it_takes() -> None:
     assert document["devices"][0]["hosts"] == ["n1", "n2"]
 
 
-def test_a_test_asks_each_device_from_every_other_node() -> None:
-    """The target will not be there when it matters."""
-    backend = _door()
+def test_device_test_runs_from_every_node_except_the_target() -> None:
+    backend = _backend()
     backend.unfit["n3"] = None
 
     response = asyncio.run(_ask(backend, "fencing-test", node="n1"))
@@ -82,18 +80,16 @@ def test_a_test_asks_each_device_from_every_other_node() -> None:
     }
 
 
-def test_a_dry_run_calls_nobody() -> None:
-    """It shows what would be done."""
-    backend = _door()
+def test_device_test_dry_run_calls_no_agent() -> None:
+    backend = _backend()
 
     asyncio.run(_ask(backend, "fencing-test", node="n1", dry_run=True))
 
     assert backend.fence_calls == []
 
 
-def test_an_operator_may_leave_a_node_off() -> None:
-    """Whatever is configured; who asked and why goes into the log."""
-    backend = _door()
+def test_fence_with_off_overrides_the_configured_action() -> None:
+    backend = _backend()
     args: dict[str, Json] = {"node": "n1", "off": True, "message": "smoke"}
     request = Request(verb="fence", args=args, author="ann")
 
@@ -108,16 +104,14 @@ def test_an_operator_may_leave_a_node_off() -> None:
     ("text", "why"),
     [("", "no fence device is configured"), (TEXT, "(ipmi) can perform `reboot`")],
 )
-def test_nobody_is_evicted_for_a_fencing_that_cannot_be(text: str, why: str) -> None:
-    """A node without a device keeps what it runs."""
+def test_fence_without_a_usable_device_is_refused(text: str, why: str) -> None:
     request = Request(verb="fence", args={"node": "n3"}, author="ann")
 
     with pytest.raises(RequestRefusedError, match=why):
-        METHODS["fence"].build(request, _door(text).state(), 1.0)
+        METHODS["fence"].build(request, _backend(text).state(), 1.0)
 
 
-def test_a_chain_that_does_not_fit_is_refused() -> None:
-    """With the place, before it is in force."""
+def test_delay_beyond_the_fencing_timeout_is_rejected() -> None:
     late = TEXT + "      pcmk_delay_base: 90s\n"
 
     ((line, message),) = _refused(late)
@@ -126,8 +120,7 @@ def test_a_chain_that_does_not_fit_is_refused() -> None:
     assert line >= 1
 
 
-def test_a_misspelt_parameter_is_refused_where_it_stands() -> None:
-    """Else it is found out when both nodes shoot."""
+def test_misspelled_device_parameter_is_rejected_with_its_line() -> None:
     wrong = TEXT + "      pcmk_dely_base: 5s\n"
 
     ((line, message),) = _refused(wrong)
@@ -136,9 +129,8 @@ def test_a_misspelt_parameter_is_refused_where_it_stands() -> None:
     assert line == 9
 
 
-def test_the_status_says_why_a_lost_node_could_not_be_fenced() -> None:
-    """Whatever waits for it waits for a person now."""
-    backend = _door()
+def test_status_shows_the_cause_of_a_failed_fencing() -> None:
+    backend = _backend()
     backend.lose("n1")
     member = backend.state().member(N1)
     assert member is not None

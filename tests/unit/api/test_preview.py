@@ -1,4 +1,4 @@
-"""Imagined states: after commands, and after a move has arrived."""
+"""Simulation of commands and moves for dry runs."""
 
 import pytest
 
@@ -21,7 +21,7 @@ from tests.fakes.backend import CONFIGURATION, START_WALL, FakeBackend
 
 N1, N2 = NodeName("n1"), NodeName("n2")
 VIP = ResourceName("vip")
-DRAWN = (
+PREFERS_N1 = (
     f"nodes: {{n1: {{}}}}\n{CONFIGURATION}"
     "  location:\n    - {resource: vip, node: n1, score: 1000}\n"
 )
@@ -37,8 +37,7 @@ def _moving(text: str = CONFIGURATION) -> tuple[Replicated, Move]:
     return simulate_commands(state, [StartMove(move=move)]), move
 
 
-def test_imagining_leaves_the_state_as_it_is() -> None:
-    """Values in, values out; a dry run cannot leak."""
+def test_simulation_does_not_modify_the_original_state() -> None:
     state = FakeBackend.with_nodes("n1", "n2").state()
 
     imagined = simulate_commands(
@@ -49,8 +48,7 @@ def test_imagining_leaves_the_state_as_it_is() -> None:
     assert state.status.holds == ()
 
 
-def test_a_command_that_would_be_refused_is_refused_in_imagination() -> None:
-    """The conflict is told before anything is proposed."""
+def test_simulation_raises_for_a_refused_command() -> None:
     state = FakeBackend.with_nodes("n1").state()
     stale = Configure(text="", configuration=state.configuration, base=7)
 
@@ -58,8 +56,7 @@ def test_a_command_that_would_be_refused_is_refused_in_imagination() -> None:
         simulate_commands(state, [stale])
 
 
-def test_after_arrival_the_resource_is_there_and_only_there() -> None:
-    """The imagined state is one the cluster could really be in."""
+def test_state_after_move_has_the_resource_only_on_the_target() -> None:
     state, move = _moving()
 
     there = state_after_move(move, N2, state)
@@ -70,9 +67,8 @@ def test_after_arrival_the_resource_is_there_and_only_there() -> None:
     assert _plan(there).placements
 
 
-def test_a_resource_that_is_drawn_back_is_not_moved() -> None:
-    """The refusal shows both scores."""
-    state, move = _moving(DRAWN)
+def test_move_that_would_revert_is_refused_with_scores() -> None:
+    state, move = _moving(PREFERS_N1)
     later = _plan(state_after_move(move, N2, state))
 
     with pytest.raises(
@@ -81,16 +77,14 @@ def test_a_resource_that_is_drawn_back_is_not_moved() -> None:
         require_stable_move(move, N2, later, state)
 
 
-def test_a_resource_that_stays_may_move() -> None:
-    """One point of stickiness is enough where nothing draws."""
+def test_move_without_a_location_preference_is_stable() -> None:
     state, move = _moving()
 
     assert move_destination(move, _plan(state), state) == N2
     require_stable_move(move, N2, _plan(state_after_move(move, N2, state)), state)
 
 
-def test_a_plan_can_be_read_by_people_and_programs() -> None:
-    """The same output in two forms."""
+def test_plan_is_available_as_text_and_as_json() -> None:
     state, _ = _moving()
     transition = _plan(state)
 

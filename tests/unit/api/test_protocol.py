@@ -1,4 +1,4 @@
-"""Lines of JSON: what goes in comes out, and rubbish is named."""
+"""Encoding and decoding of API requests and responses."""
 
 import pytest
 from hypothesis import given
@@ -26,8 +26,9 @@ JSON = st.recursive(
 
 
 @given(st.dictionaries(st.text(), JSON), st.text())
-def test_a_request_survives_the_line(args: dict[str, object], author: str) -> None:
-    """One line, whatever it holds: newlines inside are escaped."""
+def test_request_round_trips_as_a_single_line(
+    args: dict[str, object], author: str
+) -> None:
     request = Request(verb="v", args=args, author=author, timeout=2.0)  # type: ignore[arg-type]
 
     line = encode_request(request)
@@ -37,15 +38,13 @@ def test_a_request_survives_the_line(args: dict[str, object], author: str) -> No
 
 
 @given(JSON)
-def test_an_answer_survives_the_line(data: object) -> None:
-    """Events and answers carry any JSON."""
+def test_events_and_results_round_trip(data: object) -> None:
     for response in (Done(data=data), Event(data=data)):  # type: ignore[arg-type]
         assert decode_response(encode_response(response)) == response
 
 
 @pytest.mark.parametrize("is_unknown", [True, False])
-def test_a_fault_survives_the_line(is_unknown: bool) -> None:  # noqa: FBT001
-    """Code, text, hint, exit, and whether it may still be done."""
+def test_error_round_trips(is_unknown: bool) -> None:  # noqa: FBT001
     fault = Fault(
         code="E-X", text="t", hint="h", exit=Exit.CONFLICT, is_unknown=is_unknown
     )
@@ -53,8 +52,7 @@ def test_a_fault_survives_the_line(is_unknown: bool) -> None:  # noqa: FBT001
     assert decode_response(encode_response(fault)) == fault
 
 
-def test_output_that_is_no_utf8_survives_the_line() -> None:
-    """Agents print bytes; they reach the user as surrogate escapes."""
+def test_invalid_utf8_round_trips_as_surrogate_escapes() -> None:
     response = Done(data={"reason": b"\xff".decode("utf-8", "surrogateescape")})
 
     assert decode_response(encode_response(response)) == response
@@ -75,22 +73,19 @@ def test_output_that_is_no_utf8_survives_the_line() -> None:
         (b'{"verb": "v", "timeout": NaN}', "`timeout` must be in"),
     ],
 )
-def test_rubbish_is_refused_with_its_reason(line: bytes, words: str) -> None:
-    """Scripts in other languages speak this protocol, too."""
+def test_malformed_request_is_rejected_with_the_reason(line: bytes, words: str) -> None:
     with pytest.raises(ProtocolError, match=words.replace("(", r"\(")):
         decode_request(line)
 
 
-def test_an_unknown_exit_code_of_a_newer_daemon_is_a_refusal() -> None:
-    """Neighbouring versions talk to each other."""
+def test_unknown_exit_status_decodes_as_refused() -> None:
     response = decode_response(b'{"error": {"code": "E-NEW", "text": "t", "exit": 77}}')
 
     assert isinstance(response, Fault)
     assert response.exit is Exit.REFUSED
 
 
-def test_a_request_beyond_the_bound_is_not_sent() -> None:
-    """The daemon would only hang up in the middle of it."""
+def test_oversized_request_is_rejected_by_the_client() -> None:
     request = Request(verb="v", args={"text": "x" * REQUEST_BYTES})
 
     with pytest.raises(ProtocolError, match="at most"):

@@ -1,4 +1,4 @@
-"""The server and the client together, on a real socket in a folder of the test."""
+"""The API server and client together, over a real Unix socket."""
 
 import asyncio
 import contextlib
@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 
 class Served:
-    """A service on a socket, and a client to ask it."""
+    """A local API server and a client for it."""
 
     def __init__(self, backend: FakeBackend, directory: Path) -> None:
         self.backend = backend
@@ -44,12 +44,12 @@ class Served:
         return asyncio.run(serving())
 
     async def ask(self, verb: str, timeout: float = 2.0, **args: Json) -> Json:  # noqa: ASYNC109
-        """Ask as `clusterctl` does."""
+        """Send a request as `clusterctl` does."""
         client = LocalClient(self.path, "alice")
         return await asyncio.to_thread(client.request, verb, args, timeout)
 
     def fault(self, verb: str, timeout: float = 2.0, **args: Json) -> Fault:
-        """Ask for something that is refused."""
+        """Send a request that must fail, and return its error."""
         with pytest.raises(ApiError) as refused:
             self.run(self.ask(verb, timeout, **args))
         return refused.value.fault
@@ -70,12 +70,10 @@ class Served:
 
 @pytest.fixture
 def served(tmp_path: Path) -> Served:
-    """Return a settled cluster behind a socket."""
     return Served(FakeBackend.with_nodes("n1", "n2", "n3"), tmp_path)
 
 
-def test_the_socket_is_for_its_owner_alone(served: Served) -> None:
-    """Not even for a moment can anybody else connect."""
+def test_socket_has_mode_0600(served: Served) -> None:
 
     async def mode() -> int:
         return os.stat(served.path).st_mode & 0o777  # noqa: PTH116
@@ -83,8 +81,7 @@ def test_the_socket_is_for_its_owner_alone(served: Served) -> None:
     assert served.run(mode()) == 0o600
 
 
-def test_a_dead_socket_is_replaced_and_a_live_one_is_not(served: Served) -> None:
-    """A crash must not keep the daemon from starting; a twin must."""
+def test_stale_socket_is_replaced_but_a_live_one_is_not(served: Served) -> None:
     with socket.socket(socket.AF_UNIX) as dead:
         dead.bind(served.path)
 
@@ -100,22 +97,21 @@ def test_a_dead_socket_is_replaced_and_a_live_one_is_not(served: Served) -> None
     ("data", "code"),
     [
         pytest.param(b"hello\n", b"E-PROTOCOL", id="not JSON"),
-        pytest.param(b'{"verb":"dance"}\n', b"E-VERB", id="no such verb"),
+        pytest.param(b'{"verb":"dance"}\n', b"E-VERB", id="unknown method"),
         pytest.param(b"x" * (REQUEST_BYTES + 2), b"E-USAGE", id="too long"),
     ],
 )
-def test_rubbish_gets_an_answer(served: Served, data: bytes, code: bytes) -> None:
-    """Whoever writes a client learns what is wrong."""
+def test_invalid_request_gets_an_error_response(
+    served: Served, data: bytes, code: bytes
+) -> None:
     assert code in served.run(served.raw(data))
 
 
-def test_a_verb_with_a_typo_suggests_the_right_one(served: Served) -> None:
-    """As everywhere: did you mean."""
+def test_misspelled_method_gets_a_suggestion(served: Served) -> None:
     assert "did you mean status" in served.fault("statsu").hint
 
 
-def test_a_foreign_user_is_turned_away(tmp_path: Path) -> None:
-    """The kernel says who asks; only root and the listed may."""
+def test_unlisted_user_id_is_forbidden(tmp_path: Path) -> None:
     if os.geteuid() != 0:
         pytest.skip("needs root to become somebody else")
     served = Served(FakeBackend.with_nodes("n1"), tmp_path)
@@ -144,8 +140,7 @@ def test_a_foreign_user_is_turned_away(tmp_path: Path) -> None:
     assert b"E-FORBIDDEN" in served.run(as_nobody())
 
 
-def test_an_unforeseen_failure_costs_one_request(served: Served) -> None:
-    """The daemon goes on; the journal learns of it."""
+def test_handler_exception_becomes_an_internal_error(served: Served) -> None:
     served.backend.now_wall = lambda: 1 / 0  # type: ignore[method-assign]
 
     fault = served.fault("status")
@@ -154,8 +149,7 @@ def test_an_unforeseen_failure_costs_one_request(served: Served) -> None:
     assert isinstance(served.faults[0], ZeroDivisionError)
 
 
-def test_too_many_open_requests_are_turned_away(served: Served) -> None:
-    """A loop gone wild must not take the daemon's memory."""
+def test_request_beyond_the_connection_limit_is_refused(served: Served) -> None:
 
     def knock(idle: contextlib.ExitStack) -> None:
         one = idle.enter_context(socket.socket(socket.AF_UNIX))
@@ -170,8 +164,7 @@ def test_too_many_open_requests_are_turned_away(served: Served) -> None:
     assert b"E-BUSY" in served.run(crowd())
 
 
-def test_a_change_that_nobody_confirms_may_still_be_done(served: Served) -> None:
-    """Then the answer says so: nobody can know."""
+def test_unconfirmed_change_times_out_with_unknown_outcome(served: Served) -> None:
     served.backend.is_committing = False
 
     fault = served.fault("cleanup", 0.3)
@@ -179,10 +172,9 @@ def test_a_change_that_nobody_confirms_may_still_be_done(served: Served) -> None
     assert (fault.code, fault.is_unknown) == ("E-TIMEOUT", True)
 
 
-def test_without_quorum_a_change_is_refused_before_it_is_proposed(
+def test_change_without_quorum_is_refused_with_known_outcome(
     served: Served,
 ) -> None:
-    """Nothing changed, and the user knows that for sure."""
     served.backend.has_quorum = False
 
     fault = served.fault("cleanup")
@@ -192,10 +184,7 @@ def test_without_quorum_a_change_is_refused_before_it_is_proposed(
 
 
 @pytest.mark.parametrize("verb", ["cluster-token", "rotate-keys", "cleanup"])
-def test_while_a_coordinator_is_elected_a_change_waits(
-    served: Served, verb: str
-) -> None:
-    """A majority is there: in a moment it is done, and nobody has to ask again."""
+def test_change_waits_for_an_election_to_finish(served: Served, verb: str) -> None:
     served.backend.is_electing = True
 
     async def ask_during_election() -> Json:
@@ -206,8 +195,7 @@ def test_while_a_coordinator_is_elected_a_change_waits(
     assert isinstance(served.run(ask_during_election()), dict)
 
 
-def test_of_two_nodes_one_goes_on_by_a_persons_word(tmp_path: Path) -> None:
-    """Its log says that the other one is online: nobody could say otherwise."""
+def test_confirm_off_works_without_quorum_with_two_voters(tmp_path: Path) -> None:
     pair = Served(FakeBackend.with_nodes("n1", "n2"), tmp_path)
     pair.backend.has_quorum = False
 
@@ -220,15 +208,14 @@ def test_of_two_nodes_one_goes_on_by_a_persons_word(tmp_path: Path) -> None:
     assert lost.proof is Proof.CONFIRMED
 
 
-def test_of_three_nodes_one_never_goes_on_alone(served: Served) -> None:
-    """The two others may be a majority."""
+def test_confirm_off_needs_quorum_with_three_voters(served: Served) -> None:
+    """The other two nodes may form a majority."""
     served.backend.has_quorum = False
 
     assert served.fault("confirm-off", node="n2").code == "E-NO-QUORUM"
 
 
-def test_a_hanging_planner_does_not_stop_standby(served: Served) -> None:
-    """The preview is a courtesy; emptying a node may be urgent."""
+def test_standby_succeeds_while_the_planner_hangs(served: Served) -> None:
     served.backend.is_planning = False
 
     response = served.run(served.ask("standby", nodes=["n2"]))
@@ -237,18 +224,16 @@ def test_a_hanging_planner_does_not_stop_standby(served: Served) -> None:
     assert (response["changed"], response["plan"]) == (True, None)
 
 
-def test_the_same_configuration_again_makes_no_new_version(served: Served) -> None:
-    """Ten runs of a playbook are one version."""
+def test_applying_the_same_configuration_creates_no_version(served: Served) -> None:
     response = served.run(served.ask("config-apply", text=CONFIGURATION, file="f"))
 
     assert isinstance(response, dict)
     assert (response["version"], response["changed"]) == (1, False)
 
 
-def test_a_dry_run_of_a_configuration_says_what_the_cluster_would_do(
+def test_config_dry_run_returns_a_plan_and_commits_nothing(
     served: Served,
 ) -> None:
-    """Changes and their consequences, and nothing committed."""
     text = CONFIGURATION.replace("203.0.113.10", "203.0.113.11")
 
     response = served.run(served.ask("config-apply", text=text, file="f", dry_run=True))
@@ -259,8 +244,7 @@ def test_a_dry_run_of_a_configuration_says_what_the_cluster_would_do(
     assert served.backend.replicated.version == 1
 
 
-def test_events_go_on_until_the_client_hangs_up(served: Served) -> None:
-    """A stream that nobody reads any more costs nothing."""
+def test_event_stream_ends_when_the_client_disconnects(served: Served) -> None:
 
     async def follow() -> str:
         _, writer = await asyncio.open_unix_connection(served.path)
@@ -270,23 +254,21 @@ def test_events_go_on_until_the_client_hangs_up(served: Served) -> None:
             await asyncio.sleep(0.01)
         writer.close()
         await writer.wait_closed()
-        while served.service.open_requests:  # noqa: ASYNC110  # Ends by hanging up.
+        while served.service.open_requests:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
         return "ended"
 
     assert served.run(asyncio.wait_for(follow(), 5.0)) == "ended"
 
 
-def test_waiting_for_an_unknown_state_names_the_known_ones(served: Served) -> None:
-    """`wait vip --for running` is a typo, not an endless wait."""
+def test_wait_for_an_invalid_state_lists_the_valid_ones(served: Served) -> None:
     fault = served.fault("wait", resource="vip", state="running")
 
     assert fault.exit is Exit.USAGE
     assert "started" in fault.hint
 
 
-def test_waiting_for_settled_includes_what_is_only_planned(served: Served) -> None:
-    """Right after a change nothing is pending yet, but it is not settled."""
+def test_wait_does_not_return_while_actions_are_only_planned(served: Served) -> None:
     served.backend.is_working = False
     text = CONFIGURATION.replace("203.0.113.10", "203.0.113.11")
 

@@ -1,4 +1,4 @@
-"""The promoted role moves; the copies stay."""
+"""Moving the promoted role of a clone."""
 
 from pathlib import Path
 
@@ -27,16 +27,17 @@ bundles:
 """
 
 
-def _door(text: str = DATABASE, **scores: int) -> FakeBackend:
+def _backend(text: str = DATABASE, **scores: int) -> FakeBackend:
     backend = FakeBackend.with_nodes("n1", "n2", "n3", text=text)
     backend.rate("db", **scores)
     return backend
 
 
 @pytest.mark.parametrize("words", ["move db-clone n3", "move db n3"])
-def test_the_role_goes_to_another_copy(words: str, tmp_path: Path) -> None:
-    """Nothing stops but the service of the old primary."""
-    backend = _door(n1=5, n2=5, n3=5)
+def test_move_of_a_promotable_clone_demotes_and_promotes(
+    words: str, tmp_path: Path
+) -> None:
+    backend = _backend(n1=5, n2=5, n3=5)
     with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
         planned, moved, again = console(
             server.path, tmp_path, f"{words} --dry-run", f"{words} --wait", words
@@ -50,9 +51,8 @@ def test_the_role_goes_to_another_copy(words: str, tmp_path: Path) -> None:
     assert backend.replicated.status.moves == ()
 
 
-def test_the_role_goes_to_a_copy_with_a_name(tmp_path: Path) -> None:
-    """Agents rate the copy of a node whatever it is called; a promoted one higher."""
-    backend = _door(BUNDLE, n1=9, n2=5, n3=5)
+def test_move_of_a_promotable_bundle_promotes_another_replica(tmp_path: Path) -> None:
+    backend = _backend(BUNDLE, n1=9, n2=5, n3=5)
     with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
         (planned,) = console(server.path, tmp_path, "move dbs n3 --dry-run")
 
@@ -60,11 +60,10 @@ def test_the_role_goes_to_a_copy_with_a_name(tmp_path: Path) -> None:
     assert planned.code == 10
 
 
-def test_a_role_that_would_come_back_is_not_moved(tmp_path: Path) -> None:
-    """A constraint draws it to n1: whoever wants it elsewhere must say so there."""
+def test_switchover_against_a_location_constraint_is_refused(tmp_path: Path) -> None:
     drawn = "{resource: db-clone, role: promoted, node: n1, score: 50}"
     text = f"nodes: {{n1: {{}}}}\n{DATABASE}constraints:\n  location: [{drawn}]\n"
-    backend = _door(text, n1=10, n2=5, n3=5)
+    backend = _backend(text, n1=10, n2=5, n3=5)
     with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
         (refused,) = console(server.path, tmp_path, "move db-clone n3")
 

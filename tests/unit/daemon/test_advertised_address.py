@@ -1,4 +1,4 @@
-"""Which address a node offers to the others."""
+"""The address that a node advertises to its peers."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from clusterd.net.addresses import PEER_PORT
 
 
 @pytest.mark.parametrize(
-    ("asked", "address"),
+    ("requested", "address"),
     [
         pytest.param("192.0.2.7", f"192.0.2.7:{PEER_PORT}", id="IPv4"),
         pytest.param("192.0.2.7:9000", "192.0.2.7:9000", id="IPv4 with a port"),
@@ -23,23 +23,21 @@ from clusterd.net.addresses import PEER_PORT
         pytest.param("node7.example:9000", "node7.example:9000", id="name and port"),
     ],
 )
-def test_what_was_asked_for_is_completed(asked: str, address: str) -> None:
-    """The administrator knows best; only the port is filled in."""
-    assert advertised_address(asked, None) == address
+def test_requested_address_gets_the_default_port(requested: str, address: str) -> None:
+    assert advertised_address(requested, None) == address
 
 
 @pytest.mark.parametrize(
-    "asked", ["node7:", "node7:http", "node7:0", "node7:65535", "node7:-1", "a:b:c"]
+    "requested", ["node7:", "node7:http", "node7:0", "node7:65535", "node7:-1", "a:b:c"]
 )
-def test_a_bad_port_is_refused_with_what_was_written(asked: str) -> None:
-    """65535 too: the port after it lets new members in."""
+def test_invalid_port_is_rejected_and_quoted(requested: str) -> None:
+    """65535 is invalid because the next port is used for joining."""
     with pytest.raises(AddressError, match="is not HOST or HOST:PORT") as caught:
-        advertised_address(asked, None)
+        advertised_address(requested, None)
 
-    assert f'"{asked}"' in str(caught.value)
+    assert f'"{requested}"' in str(caught.value)
 
 
-def test_a_loopback_address_is_not_offered() -> None:
-    """The others would talk to themselves and call it this node."""
+def test_detected_loopback_address_is_rejected() -> None:
     with pytest.raises(AddressError, match="--address HOST"):
         advertised_address("", peer_address="127.0.0.1:7448")

@@ -1,4 +1,4 @@
-"""Runs of agents outside the log: who asked gets the answer, and nobody else."""
+"""Ad hoc agent calls: result routing and cancellation."""
 
 import asyncio
 
@@ -9,7 +9,7 @@ from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.names import InstanceName
 
-ORDER = RunAgent(
+REQUEST = RunAgent(
     run="",
     agent="fence:fence_x",
     action="off",
@@ -19,40 +19,37 @@ ORDER = RunAgent(
 )
 
 
-class Told:
-    """What the runner was told."""
+class Recorder:
+    """Records the effects sent to the runner."""
 
     def __init__(self) -> None:
         self.effects: list[RunAgent | CollectedAgent | KillAgent] = []
-        self.errands = AgentCalls("nonce", self.effects.append)
+        self.calls = AgentCalls("nonce", self.effects.append)
 
 
-def test_runs_of_the_executor_are_left_to_it() -> None:
-    """The same runner carries both; only the id tells whose run it was."""
-    recorded = Told()
+def test_executor_runs_are_not_consumed() -> None:
+    recorded = Recorder()
 
-    assert not recorded.errands.handle_exit(AgentExited(run="2.14", status=0))
+    assert not recorded.calls.handle_exit(AgentExited(run="2.14", status=0))
     assert recorded.effects == []
 
 
-def test_an_answer_nobody_waits_for_is_collected() -> None:
-    """A run of an earlier daemon: the runner shall forget it."""
-    recorded = Told()
+def test_result_of_an_earlier_daemon_is_collected() -> None:
+    recorded = Recorder()
 
-    assert recorded.errands.handle_exit(AgentExited(run=f"{PREFIX}earlier/1", status=0))
+    assert recorded.calls.handle_exit(AgentExited(run=f"{PREFIX}earlier/1", status=0))
     assert recorded.effects == [CollectedAgent(run=f"{PREFIX}earlier/1")]
 
 
-def test_who_gives_up_has_the_agent_killed() -> None:
-    """A fencing that succeeded otherwise needs no second switch."""
-    recorded = Told()
+def test_cancelled_call_kills_the_agent() -> None:
+    recorded = Recorder()
 
-    async def story() -> None:
+    async def call() -> None:
         async with asyncio.timeout(0.01):
-            await recorded.errands.run(ORDER)
+            await recorded.calls.run(REQUEST)
 
     with pytest.raises(TimeoutError):
-        asyncio.run(story())
+        asyncio.run(call())
 
     run, kill = recorded.effects
     assert isinstance(run, RunAgent)

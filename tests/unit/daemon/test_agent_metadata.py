@@ -1,4 +1,4 @@
-"""Asking the agents of this node what they are, through a runner."""
+"""Loading and caching agent metadata through the runner."""
 
 import asyncio
 import os
@@ -26,15 +26,14 @@ XML = """<?xml version="1.0"?>
 
 @dataclass
 class FakeRunner:
-    """Answers each run at once, as the table says; the default is good metadata."""
+    """Completes each run immediately from `answers`, or with valid metadata."""
 
     answers: dict[str, AgentExited] = field(default_factory=dict)
     runs: list[RunAgent] = field(default_factory=list)
     collected: list[str] = field(default_factory=list)
-    errands: AgentCalls | None = None
+    calls: AgentCalls | None = None
 
     def perform(self, what: RunAgent | CollectedAgent | KillAgent) -> None:
-        """Take an effect as the runner client does."""
         if isinstance(what, CollectedAgent):
             self.collected.append(what.run)
             return
@@ -47,8 +46,8 @@ class FakeRunner:
         asyncio.get_running_loop().call_soon(self._answer, answer)
 
     def _answer(self, exited: AgentExited) -> None:
-        assert self.errands is not None
-        assert self.errands.handle_exit(exited)
+        assert self.calls is not None
+        assert self.calls.handle_exit(exited)
 
 
 def _installed(directory: Path, *names: AgentName) -> None:
@@ -59,20 +58,19 @@ def _installed(directory: Path, *names: AgentName) -> None:
         file.chmod(0o755)
 
 
-def _book(directory: Path, runner: FakeRunner) -> MetadataCache:
-    runner.errands = AgentCalls("nonce", runner.perform)
-    return MetadataCache((directory,), runner.errands)
+def _cache(directory: Path, runner: FakeRunner) -> MetadataCache:
+    runner.calls = AgentCalls("nonce", runner.perform)
+    return MetadataCache((directory,), runner.calls)
 
 
 async def _read(cache: MetadataCache, *names: AgentName) -> MetadataResult:
     return await cache.read(names)
 
 
-def test_agents_are_asked_once_and_remembered(tmp_path: Path) -> None:
-    """Each configuration is read with metadata: a run for each would be too slow."""
+def test_metadata_is_cached(tmp_path: Path) -> None:
     _installed(tmp_path, VIP, WEB)
     runner = FakeRunner()
-    cache = _book(tmp_path, runner)
+    cache = _cache(tmp_path, runner)
 
     first = asyncio.run(_read(cache, VIP, WEB))
     second = asyncio.run(_read(cache, VIP, WEB))
@@ -84,11 +82,10 @@ def test_agents_are_asked_once_and_remembered(tmp_path: Path) -> None:
     assert runner.collected == [each.run for each in runner.runs]
 
 
-def test_a_changed_file_is_asked_again(tmp_path: Path) -> None:
-    """Agents are updated while the daemon runs."""
+def test_changed_agent_file_invalidates_the_cache(tmp_path: Path) -> None:
     _installed(tmp_path, VIP)
     runner = FakeRunner()
-    cache = _book(tmp_path, runner)
+    cache = _cache(tmp_path, runner)
     asyncio.run(_read(cache, VIP))
 
     os.utime(tmp_path / "clusterd" / "VIP", (1.0, 1.0))
@@ -98,36 +95,33 @@ def test_a_changed_file_is_asked_again(tmp_path: Path) -> None:
     assert len({each.run for each in runner.runs}) == 2
 
 
-def test_an_agent_that_is_not_there_is_not_asked(tmp_path: Path) -> None:
-    """The loader knows what to say about that; here it is simply absent."""
+def test_missing_agent_is_omitted_and_not_run(tmp_path: Path) -> None:
     runner = FakeRunner()
 
-    described = asyncio.run(_read(_book(tmp_path, runner), VIP))
+    described = asyncio.run(_read(_cache(tmp_path, runner), VIP))
 
     assert described == MetadataResult(agents={}, unusable={})
     assert runner.runs == []
 
 
-def test_one_broken_agent_does_not_hide_the_others(tmp_path: Path) -> None:
-    """What it is good for is said about each, and why not about the rest."""
+def test_failing_agent_does_not_affect_the_others(tmp_path: Path) -> None:
     _installed(tmp_path, VIP, WEB)
     failed = AgentExited(
         run="", status=1, stderr="ocf-exit-reason:no library for this\n"
     )
     runner = FakeRunner(answers={str(WEB): failed})
 
-    described = asyncio.run(_read(_book(tmp_path, runner), VIP, WEB))
+    described = asyncio.run(_read(_cache(tmp_path, runner), VIP, WEB))
 
     assert set(described.agents) == {str(VIP)}
     assert set(described.unusable) == {str(WEB)}
     assert "no library for this" in described.unusable[str(WEB)]
 
 
-def test_nonsense_is_explained_and_not_remembered(tmp_path: Path) -> None:
-    """The administrator mends the agent and asks again."""
+def test_invalid_metadata_is_reported_and_not_cached(tmp_path: Path) -> None:
     _installed(tmp_path, VIP)
     runner = FakeRunner(answers={str(VIP): AgentExited(run="", status=0, stdout="hm")})
-    cache = _book(tmp_path, runner)
+    cache = _cache(tmp_path, runner)
 
     described = asyncio.run(_read(cache, VIP))
     runner.answers.clear()
@@ -137,20 +131,18 @@ def test_nonsense_is_explained_and_not_remembered(tmp_path: Path) -> None:
     assert set(again.agents) == {str(VIP)}
 
 
-def test_installed_agents_are_listed(tmp_path: Path) -> None:
-    """Sorted: users compare nodes."""
+def test_installed_agents_are_sorted(tmp_path: Path) -> None:
     _installed(tmp_path, WEB, VIP)
 
-    assert _book(tmp_path, FakeRunner()).installed() == (VIP, WEB)
+    assert _cache(tmp_path, FakeRunner()).installed() == (VIP, WEB)
 
 
-def test_nothing_is_run_for_the_metadata_of_a_service(tmp_path: Path) -> None:
-    """An init script says in a comment what it is; a missing one is in neither."""
+def test_init_script_metadata_is_read_without_running_it(tmp_path: Path) -> None:
     runner = FakeRunner()
     scripts = [e.name for e in Path("/etc/init.d").glob("*") if "." not in e.name]
     names = [AgentName("lsb", "", each) for each in (*scripts[:2], "nowhere")]
 
-    found = asyncio.run(_book(tmp_path, runner).read(names))
+    found = asyncio.run(_cache(tmp_path, runner).read(names))
 
     assert sorted(found.agents) == sorted(f"lsb:{each}" for each in scripts[:2])
     assert not found.unusable

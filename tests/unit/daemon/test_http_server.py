@@ -1,4 +1,4 @@
-"""`/metrics` over HTTP: what is answered, and what is not."""
+"""The HTTP server for metrics, readiness and agent checks."""
 
 import asyncio
 from pathlib import Path
@@ -15,7 +15,7 @@ from tests.loopback import reserve_port
 
 
 def _answer(directory: Path, request: bytes) -> tuple[str, dict[str, str], str]:
-    """Return status, headers and body of the answer outside any cluster."""
+    """Return the status, headers and body of the response outside a cluster."""
     lifecycle = Lifecycle(
         Paths(data=directory, run=directory),
         lambda _: None,
@@ -29,8 +29,7 @@ def _answer(directory: Path, request: bytes) -> tuple[str, dict[str, str], str]:
     return status, dict(each.split(": ", 1) for each in lines), body.decode()
 
 
-def test_metrics_are_there_without_a_cluster(tmp_path: Path) -> None:
-    """A scrape that fails looks like a dead daemon; this one only has no cluster."""
+def test_metrics_are_served_without_a_cluster(tmp_path: Path) -> None:
     status, headers, body = _answer(tmp_path, b"GET /metrics HTTP/1.1\r\n\r\n")
 
     names = {family.name for family in text_string_to_metric_families(body)}
@@ -41,8 +40,7 @@ def test_metrics_are_there_without_a_cluster(tmp_path: Path) -> None:
     assert "clusterd_build_info" in names
 
 
-def test_the_length_is_that_of_the_body(tmp_path: Path) -> None:
-    """The connection is closed after it, but clients trust the header."""
+def test_content_length_matches_the_body(tmp_path: Path) -> None:
     for request in (b"GET /metrics HTTP/1.1\r\n\r\n", b"GET / HTTP/1.1\r\n\r\n"):
         _, headers, body = _answer(tmp_path, request)
 
@@ -61,24 +59,23 @@ def test_the_length_is_that_of_the_body(tmp_path: Path) -> None:
         b"\xff\xfe\x00 /metrics x\r\n\r\n",
     ],
 )
-def test_nothing_else_is_served(tmp_path: Path, request_head: bytes) -> None:
-    """Read only, three pages: there is nothing to find here."""
+def test_other_paths_and_methods_return_404(
+    tmp_path: Path, request_head: bytes
+) -> None:
     status, _, body = _answer(tmp_path, request_head)
 
     assert status == "HTTP/1.1 404 Not Found"
     assert body == "GET /metrics, /ready or /lb/RESOURCE\n"
 
 
-def test_a_balancer_hears_no_without_a_cluster(tmp_path: Path) -> None:
-    """503 takes a server out; a page that is missing would, too, but without a word."""
+def test_readiness_returns_503_without_a_cluster(tmp_path: Path) -> None:
     status, _, body = _answer(tmp_path, b"GET /lb/db HTTP/1.1\r\n\r\n")
 
     assert status == "HTTP/1.1 503 Service Unavailable"
     assert body == "this node belongs to no cluster\n"
 
 
-def test_an_agent_check_needs_no_http() -> None:
-    """One line for one word, beside pages that are asked for without headers."""
+def test_agent_checks_and_http_share_the_port() -> None:
 
     async def ask(*requests: bytes) -> list[bytes]:
         backend = FakeBackend.with_nodes("n1")

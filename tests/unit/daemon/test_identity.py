@@ -1,4 +1,4 @@
-"""The small file that makes a machine a member."""
+"""Reading and writing the identity file."""
 
 import json
 from pathlib import Path
@@ -23,8 +23,7 @@ IDENTITY = NodeIdentity(
 )
 
 
-def test_what_was_saved_is_read_back(tmp_path: Path) -> None:
-    """Seeds included: they are needed before the log says anything."""
+def test_identity_round_trips(tmp_path: Path) -> None:
     file = tmp_path / "node.json"
 
     save_identity(file, IDENTITY)
@@ -32,13 +31,11 @@ def test_what_was_saved_is_read_back(tmp_path: Path) -> None:
     assert load_identity(file) == IDENTITY
 
 
-def test_without_the_file_the_machine_is_no_member(tmp_path: Path) -> None:
-    """A fresh machine waits for `init` or `join`; that is no fault."""
+def test_missing_file_means_no_membership(tmp_path: Path) -> None:
     assert load_identity(tmp_path / "node.json") is None
 
 
-def test_others_cannot_read_it(tmp_path: Path) -> None:
-    """It names every member and address."""
+def test_file_has_mode_0600(tmp_path: Path) -> None:
     file = tmp_path / "node.json"
 
     save_identity(file, IDENTITY)
@@ -47,20 +44,19 @@ def test_others_cannot_read_it(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "complaint"),
+    ("change", "message"),
     [
         pytest.param({"format": 2}, "format 2 instead of 1", id="a newer format"),
         pytest.param({"timing": "warp"}, 'unknown timing profile "warp"', id="timing"),
-        pytest.param({"raft_id": "two"}, "two", id="a number that is none"),
+        pytest.param({"raft_id": "two"}, "two", id="invalid number"),
         pytest.param({"seeds": {"1": "n1"}}, "seeds is not a list", id="seeds"),
         pytest.param({"seeds": [[1, "n1"]]}, "unpack", id="a seed without address"),
         pytest.param({"name": None}, "name", id="no name"),
     ],
 )
-def test_a_broken_file_says_what_is_wrong_and_what_to_do(
-    tmp_path: Path, change: dict[str, object], complaint: str
+def test_invalid_field_is_reported_with_a_remedy(
+    tmp_path: Path, change: dict[str, object], message: str
 ) -> None:
-    """Guessing would make it another node: two nodes with one vote."""
     file = tmp_path / "node.json"
     save_identity(file, IDENTITY)
     content = {**json.loads(file.read_text()), **change}
@@ -68,7 +64,7 @@ def test_a_broken_file_says_what_is_wrong_and_what_to_do(
         del content["name"]
     file.write_text(json.dumps(content))
 
-    with pytest.raises(IdentityFileError, match=complaint) as caught:
+    with pytest.raises(IdentityFileError, match=message) as caught:
         load_identity(file)
 
     assert str(file) in str(caught.value)
@@ -76,10 +72,10 @@ def test_a_broken_file_says_what_is_wrong_and_what_to_do(
 
 
 @pytest.mark.parametrize("content", [b"", b"{", b"[]", b'"n1"', b"null", b"\xff\x00"])
-def test_a_torn_or_foreign_file_is_broken_and_not_absent(
+def test_unparsable_file_is_an_error_and_not_treated_as_missing(
     tmp_path: Path, content: bytes
 ) -> None:
-    """Taken as absent, the machine would found or join again over its old log."""
+    """Otherwise the node could bootstrap or join over its old log."""
     file = tmp_path / "node.json"
     file.write_bytes(content)
 

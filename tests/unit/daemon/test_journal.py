@@ -1,4 +1,4 @@
-"""One line an event, which nothing an agent prints can forge."""
+"""The format of log lines."""
 
 import io
 import os
@@ -22,10 +22,9 @@ def _quiet_afterwards() -> Iterator[None]:
     journal.configure("info", for_journal=False)
 
 
-def test_a_line_has_time_level_name_text_and_fields(
+def test_line_has_time_level_name_text_and_fields(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """Readable as it stands, and easy to cut with any tool."""
     journal.configure("info", for_journal=False)
 
     journal.log(LOST)
@@ -47,10 +46,10 @@ def test_a_line_has_time_level_name_text_and_fields(
         (Level.ERROR, "<3>"),
     ],
 )
-def test_the_journal_gets_a_priority_and_no_time(
+def test_journal_line_has_a_priority_prefix_and_no_time(
     capsys: pytest.CaptureFixture[str], level: Level, prefix: str
 ) -> None:
-    """It adds the time itself. Source: sd-daemon(3)."""
+    """The prefixes are those of sd-daemon(3)."""
     journal.configure("debug", for_journal=True)
 
     journal.log(Note(name="it", level=level, text="happened"))
@@ -58,10 +57,9 @@ def test_the_journal_gets_a_priority_and_no_time(
     assert capsys.readouterr().err == f"{prefix}it: happened\n"
 
 
-def test_notes_below_the_level_are_not_written(
+def test_notes_below_the_level_are_dropped(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """A failover stays under twenty lines at notice."""
     journal.configure("warning", for_journal=False)
 
     journal.log(LOST)
@@ -69,10 +67,9 @@ def test_notes_below_the_level_are_not_written(
     assert capsys.readouterr().err == ""
 
 
-def test_a_line_break_in_a_text_does_not_begin_a_line(
+def test_newline_is_escaped_so_that_agents_cannot_forge_lines(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """An agent must not be able to write what looks like an event of ours."""
     journal.configure("info", for_journal=True)
 
     journal.log(Note(name="failed", text="bad\n<3>node-lost: n9 is lost"))
@@ -80,10 +77,9 @@ def test_a_line_break_in_a_text_does_not_begin_a_line(
     assert capsys.readouterr().err == "<6>failed: bad\\n<3>node-lost: n9 is lost\n"
 
 
-def test_who_no_longer_reads_the_lines_does_not_stop_the_daemon(
+def test_broken_stderr_pipe_is_ignored(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """A journal that begins anew breaks the pipe."""
     reading, writing = os.pipe()
     os.close(reading)
     with io.TextIOWrapper(io.FileIO(writing, "w"), write_through=True) as broken:

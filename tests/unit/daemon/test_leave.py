@@ -1,4 +1,4 @@
-"""Leaving for good: nothing is left running, and nobody is left waiting."""
+"""The order of steps when a node leaves the cluster."""
 
 import asyncio
 from dataclasses import dataclass, field, replace
@@ -31,7 +31,7 @@ def _running(node: NodeName, index: int) -> Replicated:
 
 @dataclass(frozen=True)
 class Name:
-    """The part of the identity that a departure looks at."""
+    """The part of the identity that `leave_cluster` reads."""
 
     name: NodeName = N1
     timing: str = "default"
@@ -39,85 +39,74 @@ class Name:
 
 @dataclass(frozen=True)
 class Dismissed:
-    """Facts of a node that votes no more."""
+    """The facts of a node that is no longer a voter."""
 
-    is_elector: bool = False
+    is_raft_member: bool = False
     leader: NodeName | None = None
     lease_valid: bool = False
 
 
 @dataclass
 class FakeEngine:
-    """Keeps the engine's contract for one departure; `done` is its diary.
-
-    The states come one after the other, each as soon as somebody waits for it.
-    """
+    """An engine that records calls in `done` and steps through `states`."""
 
     states: list[Replicated]
     replies: dict[type[Command], Reply] = field(default_factory=dict)
     done: list[object] = field(default_factory=list)
     leases: list[bool] = field(default_factory=lambda: [False])
-    """Whether the lease is valid, one look after the other."""
+    """The lease validity returned by successive calls of `facts`."""
     identity: Name = Name()
 
     @property
     def runtime(self) -> "FakeEngine":
-        """The engine waits by itself here."""
         return self
 
     @property
     def machine(self) -> "FakeEngine":
-        """The engine knows its facts by itself here."""
         return self
 
     def facts(self, now: float) -> Dismissed:
-        """Say that the voters go on without this node."""
         del now
         if len(self.leases) > 1:
             return Dismissed(lease_valid=self.leases.pop(0))
         return Dismissed(lease_valid=self.leases[0])
 
     def state(self) -> Replicated:
-        """Return the newest state."""
         return self.states[0]
 
     async def changed(self, since: int) -> None:
-        """Go on to the next state, which must be newer."""
+        """Advance to the next state, which must be newer."""
         self.done.append("waited")
         del self.states[0]
         assert self.states[0].index > since
 
     async def propose(self, command: Command, request: str = "") -> Reply:
-        """Note the command; answer as told."""
         self.done.append(command)
         return self.replies.get(type(command), Accepted(index=9))
 
     def release_exclusive(self) -> None:
-        """Note that the lease was given up."""
-        self.done.append("gave up")
+        self.done.append("released")
 
 
 def _depart(engine: FakeEngine) -> Reply:
     return asyncio.run(leave_cluster(cast("Engine", engine), "alice"))
 
 
-def test_a_node_leaves_in_this_order() -> None:
-    """Standby, empty, lease given up, and only then no member any more."""
+def test_leave_drains_then_releases_then_removes() -> None:
     engine = FakeEngine([_running(N1, 5), Replicated(index=6)])
 
     reply = _depart(engine)
 
     assert isinstance(reply, Accepted)
-    hold, waited, gave_up, removal = engine.done
+    hold, waited, released, removal = engine.done
     assert isinstance(hold, SetHold)
     assert (hold.hold.kind, hold.hold.node) == (HoldKind.STANDBY, N1)
-    assert (waited, gave_up) == ("waited", "gave up")
+    assert (waited, released) == ("waited", "released")
     assert isinstance(removal, RemoveMember)
     assert (removal.node, removal.author) == (N1, "alice")
 
 
-def test_who_is_needed_stops_nothing_first() -> None:
-    """A witness alone could not go on: that is said before anything is drained."""
+def test_leave_that_would_leave_only_a_witness_is_refused_before_draining() -> None:
     members = tuple(
         Member(
             name=name,
@@ -137,8 +126,7 @@ def test_who_is_needed_stops_nothing_first() -> None:
     assert engine.done == []
 
 
-def test_what_runs_elsewhere_is_not_waited_for() -> None:
-    """Only what is here must go."""
+def test_leave_does_not_wait_for_resources_on_other_nodes() -> None:
     engine = FakeEngine([_running(N2, 5)])
 
     _depart(engine)
@@ -146,8 +134,7 @@ def test_what_runs_elsewhere_is_not_waited_for() -> None:
     assert "waited" not in engine.done
 
 
-def test_it_waits_until_the_last_resource_is_gone() -> None:
-    """Every change of the state is looked at, and not only the first."""
+def test_leave_waits_through_several_state_changes() -> None:
     engine = FakeEngine([_running(N1, 5), _running(N1, 6), Replicated(index=7)])
 
     _depart(engine)
@@ -155,18 +142,16 @@ def test_it_waits_until_the_last_resource_is_gone() -> None:
     assert engine.done.count("waited") == 2
 
 
-def test_who_is_alone_waits_for_the_end_of_the_lease() -> None:
-    """Until then its guard holds what must exist only once; nobody is asked."""
+def test_release_lease_waits_for_expiry_and_proposes_nothing() -> None:
     engine = FakeEngine([_running(N1, 5)], leases=[True, True, False])
 
     asyncio.run(release_lease(cast("Engine", engine)))
 
-    assert engine.done == ["gave up"]
+    assert engine.done == ["released"]
     assert engine.leases == [False]
 
 
-def test_without_quorum_nothing_is_given_up() -> None:
-    """The standby was not committed, so nobody takes over what runs here."""
+def test_leave_releases_nothing_if_standby_is_refused() -> None:
     engine = FakeEngine([_running(N1, 5)], replies={SetHold: REFUSED})
 
     reply = _depart(engine)
@@ -175,8 +160,7 @@ def test_without_quorum_nothing_is_given_up() -> None:
     assert len(engine.done) == 1
 
 
-def test_a_refused_removal_is_the_answer() -> None:
-    """The node stays a member, on standby, and says why."""
+def test_leave_returns_a_refused_removal() -> None:
     engine = FakeEngine([Replicated(index=5)], replies={RemoveMember: REFUSED})
 
     assert _depart(engine) == REFUSED

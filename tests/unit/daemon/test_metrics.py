@@ -1,4 +1,4 @@
-"""What Prometheus is told, and the alerts that read it."""
+"""Prometheus metrics and the shipped alert rules."""
 
 import re
 from pathlib import Path
@@ -10,7 +10,7 @@ from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 RULES = Path(__file__).parents[3] / "packaging/prometheus/clusterd.rules.yaml"
-OF_THE_ENGINE = {"clusterd_peer_connected", "clusterd_raft_term"}
+ENGINE_METRICS = {"clusterd_peer_connected", "clusterd_raft_term"}
 
 
 def _text(backend: FakeBackend) -> str:
@@ -18,8 +18,7 @@ def _text(backend: FakeBackend) -> str:
     return Metrics(lambda: status, lambda: None).text().decode()
 
 
-def test_each_state_is_a_series_that_never_disappears() -> None:
-    """An alert on a series that is gone never fires."""
+def test_every_state_has_a_series_before_and_after_a_failure() -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     before = _text(backend)
     backend.lose("n2")
@@ -32,8 +31,7 @@ def test_each_state_is_a_series_that_never_disappears() -> None:
     assert 'clusterd_resource_running{resource="haproxy-clone"} 2.0' in after
 
 
-def test_the_alerts_read_what_is_told() -> None:
-    """A metric that was renamed would silence its alert."""
+def test_alert_rules_use_only_exported_metrics() -> None:
     rules = yaml.safe_load(RULES.read_text())["groups"][0]["rules"]
     recorded = set(
         re.findall(r"^# TYPE (\w+)", _text(FakeBackend.with_nodes("n1")), re.M)
@@ -44,4 +42,4 @@ def test_the_alerts_read_what_is_told() -> None:
     }
 
     assert len(rules) == len({each["alert"] for each in rules})
-    assert read <= recorded | OF_THE_ENGINE
+    assert read <= recorded | ENGINE_METRICS

@@ -30,37 +30,37 @@ class IdleEngine:
         self.runtime = SimpleNamespace(changed=lambda _: asyncio.Event().wait())
 
 
-def _ask(directory, question, state, leader="n2"):
-    """Return the answer (None: there is none yet) and whether the node self-deletes."""
+def _ask(directory, payload, state, leader="n2"):
+    """Return the response (None if pending) and whether the node deletes its data."""
 
-    async def scene():
+    async def scenario():
         engine, notes = IdleEngine(state, leader), []
         destroying = DestroyProtocol(engine)
         paths = Paths(data=directory, secrets=directory / "secrets")
         own = CertificateManager(paths.keys, (), notes.append)
-        questions = PeerRpcDispatcher(engine, paths, own, destroying, notes.append)
-        answering = asyncio.ensure_future(questions.serve("n2", question))
+        dispatcher = PeerRpcDispatcher(engine, paths, own, destroying, notes.append)
+        answering = asyncio.ensure_future(dispatcher.serve("n2", payload))
         deleting = asyncio.ensure_future(destroying.wait())
         await asyncio.wait(
-            [answering], timeout=0.1 if question == destroy.APPLIED else 10
+            [answering], timeout=0.1 if payload == destroy.APPLIED else 10
         )
         await asyncio.wait([deleting], timeout=0.05)
         return answering.result() if answering.done() else None, deleting.done()
 
-    return asyncio.run(scene())
+    return asyncio.run(scenario())
 
 
 @pytest.mark.parametrize(
-    "question", [SECRET, peer_commands.LEGACY_DESTROY, certificates.PREFIX]
+    "payload", [SECRET, peer_commands.LEGACY_DESTROY, certificates.PREFIX]
 )
-def test_node_without_a_leader_refuses_changes(tmp_path, question):
-    answer = _ask(tmp_path, question, Replicated(format=FORMAT_1), leader=None)
+def test_node_without_a_leader_refuses_changes(tmp_path, payload):
+    answer = _ask(tmp_path, payload, Replicated(format=FORMAT_1), leader=None)
 
     assert answer == (b"it has no quorum", False)
     assert list(tmp_path.iterdir()) == []
 
 
-def test_forget_request_is_obeyed_only_before_format_2(tmp_path):
+def test_legacy_destroy_is_accepted_only_before_format_2(tmp_path):
     before = _ask(tmp_path, peer_commands.LEGACY_DESTROY, Replicated(format=FORMAT_1))
     after = _ask(tmp_path, peer_commands.LEGACY_DESTROY, Replicated(format=FORMAT_2))
 
@@ -68,7 +68,7 @@ def test_forget_request_is_obeyed_only_before_format_2(tmp_path):
     assert after == (b"this cluster can be destroyed only through its log", False)
 
 
-def test_forget_request_is_refused_while_resources_run(tmp_path):
+def test_legacy_destroy_is_refused_while_resources_run(tmp_path):
     state = replace(FakeBackend.with_nodes("n1", "n2", "n3").state(), format=FORMAT_1)
 
     answer, is_deleting = _ask(tmp_path, peer_commands.LEGACY_DESTROY, state)

@@ -1,4 +1,4 @@
-"""The node's values on a real log store, and back."""
+"""Saving and restoring Raft state with a real log store."""
 
 import asyncio
 import sqlite3
@@ -20,14 +20,14 @@ VOTERS = ConfState(voters=(1, 2, 3), learners=(4,))
 
 @dataclass
 class Saved:
-    """What the disk told the node."""
+    """The callbacks received from the storage."""
 
     tickets: list[int] = field(default_factory=list)
     faults: list[str] = field(default_factory=list)
 
 
 def _write(path: Path, *persists: Persist) -> Saved:
-    """Save all of this through the writer, and wait for the disk."""
+    """Save these effects and wait until they are durable."""
     recorded = Saved()
 
     async def write() -> None:
@@ -37,7 +37,7 @@ def _write(path: Path, *persists: Persist) -> Saved:
         for each in persists:
             disk.save(each)
         await disk.close()
-        await asyncio.sleep(0)  # What the thread told last is called now.
+        await asyncio.sleep(0)  # Run the writer thread's last callback.
 
     asyncio.run(write())
     return recorded
@@ -49,8 +49,7 @@ def _read(path: Path) -> Restored:
     return log.restored
 
 
-def test_a_founders_log_begins_with_its_state_and_its_own_vote(tmp_path: Path) -> None:
-    """Index 1, term 1, committed: there is nothing to agree on with anybody."""
+def test_bootstrap_log_has_a_committed_snapshot_with_one_voter(tmp_path: Path) -> None:
     path = tmp_path / "log.db"
 
     create_log(path, b"the first state")
@@ -66,8 +65,7 @@ def test_a_founders_log_begins_with_its_state_and_its_own_vote(tmp_path: Path) -
     )
 
 
-def test_a_joiners_log_is_empty(tmp_path: Path) -> None:
-    """It may vote for nobody before a leader has taught it the members."""
+def test_join_log_is_empty(tmp_path: Path) -> None:
     path = tmp_path / "log.db"
 
     create_log(path, None)
@@ -75,8 +73,7 @@ def test_a_joiners_log_is_empty(tmp_path: Path) -> None:
     assert _read(path) == Restored()
 
 
-def test_a_new_log_forgets_an_earlier_membership(tmp_path: Path) -> None:
-    """Votes and entries of another cluster would be poison in this one."""
+def test_create_log_deletes_an_earlier_log(tmp_path: Path) -> None:
     path = tmp_path / "log.db"
     create_log(path, b"state")
     _write(path, Persist(correlation_id=1, hard_state=HARD_STATE, entries=ENTRIES))
@@ -86,8 +83,7 @@ def test_a_new_log_forgets_an_earlier_membership(tmp_path: Path) -> None:
     assert _read(path) == Restored()
 
 
-def test_what_was_persisted_is_restored(tmp_path: Path) -> None:
-    """Term, vote, commit, and every entry with its kind."""
+def test_hard_state_and_entries_are_restored(tmp_path: Path) -> None:
     path = tmp_path / "log.db"
     create_log(path, b"state")
     change = Entry(term=3, index=5, kind=EntryKind.CONF_CHANGE_V2, data=b"\x01\x02")
@@ -105,8 +101,7 @@ def test_what_was_persisted_is_restored(tmp_path: Path) -> None:
     assert restored.entries == (*ENTRIES, change)
 
 
-def test_new_entries_replace_the_tail_from_their_first_index_on(tmp_path: Path) -> None:
-    """Another leader's entries contradict what follows them."""
+def test_conflicting_entries_replace_the_tail(tmp_path: Path) -> None:
     path = tmp_path / "log.db"
     create_log(path, b"state")
     newer = Entry(term=4, index=3, data=b"other")
@@ -120,8 +115,7 @@ def test_new_entries_replace_the_tail_from_their_first_index_on(tmp_path: Path) 
     assert _read(path).entries == (ENTRIES[0], newer)
 
 
-def test_an_own_snapshot_keeps_the_entries_behind_it(tmp_path: Path) -> None:
-    """The log is folded below `compact_to`; what came after is still the log."""
+def test_local_snapshot_keeps_later_entries(tmp_path: Path) -> None:
     path = tmp_path / "log.db"
     create_log(path, b"state")
     snapshot = Snapshot(index=3, term=3, conf_state=VOTERS, data=b"folded")
@@ -138,8 +132,7 @@ def test_an_own_snapshot_keeps_the_entries_behind_it(tmp_path: Path) -> None:
     assert restored.hard_state == HARD_STATE
 
 
-def test_a_leaders_snapshot_stands_for_the_whole_log(tmp_path: Path) -> None:
-    """Own entries beyond it were never committed, or are in it."""
+def test_leader_snapshot_replaces_the_whole_log(tmp_path: Path) -> None:
     path = tmp_path / "log.db"
     create_log(path, b"state")
     snapshot = Snapshot(index=3, term=5, conf_state=VOTERS, data=b"from the leader")
@@ -155,8 +148,8 @@ def test_a_leaders_snapshot_stands_for_the_whole_log(tmp_path: Path) -> None:
     assert restored.entries == ()
 
 
-def test_a_missing_log_is_not_made_silently(tmp_path: Path) -> None:
-    """An empty log in its place would vote twice in one term."""
+def test_missing_log_is_not_recreated(tmp_path: Path) -> None:
+    """With an empty log, the node could vote twice in one term."""
     path = tmp_path / "log.db"
 
     with pytest.raises(MissingLogError):
@@ -165,8 +158,8 @@ def test_a_missing_log_is_not_made_silently(tmp_path: Path) -> None:
     assert not path.exists()
 
 
-def test_entries_that_cannot_be_read_end_the_membership(tmp_path: Path) -> None:
-    """They may have been acknowledged: voting without them could undo a commit."""
+def test_log_with_unreadable_entries_is_refused(tmp_path: Path) -> None:
+    """They may have been acknowledged; voting without them could undo a commit."""
     path = tmp_path / "log.db"
     create_log(path, b"state")
     _write(path, Persist(correlation_id=1, hard_state=HARD_STATE, entries=ENTRIES))

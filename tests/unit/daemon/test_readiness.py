@@ -1,4 +1,4 @@
-"""Where load balancers are sent."""
+"""Readiness checks for load balancers."""
 
 import pytest
 
@@ -40,21 +40,20 @@ def _answers(node: str, path: str, *, has_quorum: bool = True) -> bool:
         ("/lb/nobody", ""),
     ],
 )
-def test_a_resource_answers_where_it_serves(path: str, where: str) -> None:
-    """Of a database only the promoted copy takes writes."""
+def test_check_passes_only_where_the_resource_is_active_or_promoted(
+    path: str, where: str
+) -> None:
     nodes = [node for node in ("n1", "n2", "n3") if _answers(node, path)]
 
     assert " ".join(nodes) == where
 
 
-def test_a_node_that_is_cut_off_sends_everybody_away() -> None:
-    """What it still runs may run elsewhere already."""
+def test_checks_fail_without_quorum() -> None:
     assert not _answers("n1", "/lb/vip", has_quorum=False)
     assert not _answers("n1", "/ready", has_quorum=False)
 
 
-def test_haproxy_is_told_which_nodes_are_gone() -> None:
-    """It would wait for each of them; of anybody else it decides alone."""
+def test_agent_check_reports_lost_nodes_and_ignores_unknown_ones() -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     backend.lose("n2")
 

@@ -1,4 +1,4 @@
-"""The loop around a node machine: one input after the other, whatever happens."""
+"""Input ordering, batching, timers and error handling in the runtime."""
 
 import asyncio
 from collections.abc import Callable
@@ -20,7 +20,7 @@ BROKEN = PersistFailed(reason="broken")
 
 @dataclass
 class FakeMachine:
-    """Notes what it is given; answers a save by one note, and breaks when told."""
+    """Records its inputs; returns one effect for SAVED and raises on BROKEN."""
 
     seen: list[Input | str] = field(default_factory=list)
     depth: int = 0
@@ -28,13 +28,11 @@ class FakeMachine:
     due: float = field(default_factory=lambda: boot_time() + 60.0)
 
     def start(self, now: float, wall: float) -> list[Effect]:
-        """Note the start; want one thing."""
         del now, wall
         self.seen.append("start")
         return [ECHO]
 
     def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
-        """Take in one input."""
         del now, wall
         assert not self.depth, "entered twice"
         self.depth += 1
@@ -51,7 +49,7 @@ class FakeMachine:
 
 @dataclass
 class Daemon:
-    """A runtime with everything it can call."""
+    """The callbacks of a runtime, with what they received."""
 
     machine: FakeMachine = field(default_factory=FakeMachine)
     performed: list[Effect] = field(default_factory=list)
@@ -79,8 +77,8 @@ def _run(work: Callable[[], None]) -> None:
     asyncio.run(run())
 
 
-def test_what_comes_before_the_start_waits_for_it() -> None:
-    """The companions are started first, and may speak before the machine began."""
+def test_inputs_before_start_are_queued() -> None:
+    """Helper processes may report before the machine has started."""
     daemon = Daemon()
 
     def work() -> None:
@@ -94,8 +92,7 @@ def test_what_comes_before_the_start_waits_for_it() -> None:
     assert daemon.machine.seen == ["start", SAVED, Tick()]
 
 
-def test_an_input_that_arises_while_effects_are_performed_waits_its_turn() -> None:
-    """The machine is never entered twice, and the order is that of arrival."""
+def test_input_during_an_effect_does_not_reenter_the_machine() -> None:
     daemon = Daemon()
 
     def work() -> None:
@@ -111,8 +108,7 @@ def test_an_input_that_arises_while_effects_are_performed_waits_its_turn() -> No
     assert daemon.bugs == []
 
 
-def test_what_is_asked_in_one_round_of_the_loop_is_taken_in_together() -> None:
-    """Thirty changes at once are one save and one message, and none waits long."""
+def test_inputs_of_one_loop_iteration_are_batched() -> None:
     daemon = Daemon()
 
     async def run() -> None:
@@ -130,8 +126,7 @@ def test_what_is_asked_in_one_round_of_the_loop_is_taken_in_together() -> None:
     assert daemon.machine.seen[-2:] == [Batch((SAVED, Tick())), SAVED]
 
 
-def test_a_broken_invariant_ends_everything() -> None:
-    """Going on could break a promise: nothing is taken in any more."""
+def test_exception_reports_a_bug_and_stops_the_runtime() -> None:
     daemon = Daemon()
 
     def work() -> None:
@@ -147,8 +142,7 @@ def test_a_broken_invariant_ends_everything() -> None:
     assert daemon.machine.seen[-1] == BROKEN
 
 
-def test_whoever_waits_for_a_change_is_woken_by_it() -> None:
-    """And at once when it has happened already."""
+def test_changed_returns_once_the_index_advances() -> None:
     daemon = Daemon()
 
     async def run() -> int:
@@ -168,8 +162,7 @@ def test_whoever_waits_for_a_change_is_woken_by_it() -> None:
     assert asyncio.run(run()) == 1
 
 
-def test_the_machine_is_woken_when_it_asked_to_be() -> None:
-    """Heartbeats depend on it: nothing else may come for a long time."""
+def test_machine_gets_a_tick_at_its_deadline() -> None:
     daemon = Daemon(machine=FakeMachine(due=boot_time()))
 
     async def run() -> None:

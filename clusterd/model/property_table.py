@@ -119,8 +119,7 @@ PROPERTY_TABLE = (
         default="0",
         minimum=0,
         maximum=100_000,
-        description="Maximum number of concurrent actions per node; 0 means twice its"
-        " CPU cores.",
+        description="Maximum number of concurrent actions per node; 0 means 200.",
     ),
     PropertySpec(
         key="recheck-interval",

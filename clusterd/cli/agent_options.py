@@ -12,9 +12,7 @@ from clusterd.cli.session import Session, use_color
 T = TypeVar("T")
 
 
-def local_options(
-    *formats: str,
-) -> Callable[[Callable[..., T]], Callable[..., T]]:
+def local_options(*formats: str) -> Callable[[Callable[..., T]], Callable[..., T]]:
     """Add `-o`, `--no-color` and `--folder`, and pass a Session as first argument."""
     allowed = formats or ("table", "json", "yaml")
 

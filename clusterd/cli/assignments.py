@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, os_error_text
 
 _VALUE_MAX = 64 << 10
 """Maximum bytes per value; Linux limits one environment entry to 128 KiB."""
@@ -36,6 +36,6 @@ def _read_value(name: str, file: str) -> str:
     try:
         text = Path(file).read_text(encoding="utf-8", errors="surrogateescape")
     except OSError as error:
-        why = (error.strerror or "").lower()
+        why = os_error_text(error)
         raise CommandLineError(f"`{name}`: {file}: {why}") from None
     return text.removesuffix("\n")

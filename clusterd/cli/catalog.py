@@ -55,8 +55,7 @@ OTHER_COMMANDS = {
     "node": Entry(f"{_PACKAGE}.node:node", "Inspect, fence and remove nodes."),
     "quorum": Entry(f"{_PACKAGE}.quorum:quorum", "Show quorum and manage votes."),
     "resource": Entry(
-        f"{_PACKAGE}.resource:resource",
-        "Create, change, start and stop resources.",
+        f"{_PACKAGE}.resource:resource", "Create, change, start and stop resources."
     ),
     "group": Entry(f"{_PACKAGE}.group:group", "Manage resource groups."),
     "clone": Entry(f"{_PACKAGE}.clone:clone", "Manage clones."),

@@ -78,9 +78,7 @@ def subcommands(group: click.Group) -> Iterator[tuple[str, click.Command]]:
 
 def equivalent_command(typed: str) -> str:
     """Return the equivalent of another tool's command, or "" if none is known."""
-    from clusterd.cli.command_hints import (  # noqa: PLC0415  # Only on errors.
-        EQUIVALENTS,
-    )
+    from clusterd.cli.command_hints import EQUIVALENTS  # noqa: PLC0415  # Only on errors.
 
     return EQUIVALENTS.get(typed, "")
 
@@ -131,9 +129,7 @@ class Group(click.Group):
 
     def unknown_command(self, ctx: click.Context, word: str) -> "UnknownCommandError":
         """Return the error for an unknown subcommand."""
-        from clusterd.api.close_match import (  # noqa: PLC0415  # Only on errors.
-            closest_match,
-        )
+        from clusterd.api.close_match import closest_match  # noqa: PLC0415  # Only on errors.
 
         typed = f"{ctx.command_path.partition(' ')[2]} {word}".strip()
         text = f'unknown command "{typed}"'

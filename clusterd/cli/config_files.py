@@ -9,7 +9,7 @@ import click
 
 from clusterd.api.protocol import REQUEST_BYTES
 from clusterd.cli.assignments import parse_assignments
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, os_error_text
 
 T = TypeVar("T")
 
@@ -72,9 +72,7 @@ def read_file(
         try:
             data = Path(path).read_bytes()
         except OSError as error:
-            raise CommandLineError(
-                f"{path}: {(error.strerror or '').lower()}"
-            ) from None
+            raise CommandLineError(f"{path}: {os_error_text(error)}") from None
     if len(data) > limit:
         raise CommandLineError(f"{path}: file is larger than {limit} bytes")
     return data, path

@@ -33,3 +33,8 @@ def format_error(error: Fault) -> str:
     head = f"Error [{error.code}]: {error.text}"
     hint = f"\n  hint: {error.hint}" if error.hint else ""
     return f"{head}   (exit {int(error.exit)}){hint}"
+
+
+def os_error_text(error: OSError) -> str:
+    """Return the system's message in lower case, such as `permission denied`."""
+    return (error.strerror or str(error)).lower()

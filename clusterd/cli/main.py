@@ -122,9 +122,7 @@ def run(args: Sequence[str]) -> int:
 
 def _report_error(error: Fault, args: Sequence[str]) -> int:
     if error.hint == LOCAL_DAEMON_HINT:
-        from clusterd.cli.service_state import (  # noqa: PLC0415  # Only on errors.
-            add_service_state,
-        )
+        from clusterd.cli.service_state import add_service_state  # noqa: PLC0415  # Only on errors.
 
         error = add_service_state(error)
     inform(format_error(error))

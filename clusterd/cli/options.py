@@ -57,9 +57,7 @@ class GlobalOptions:
     no_color: bool = False
 
 
-def session_options(
-    *formats: str,
-) -> Callable[[Function[T]], Function[T]]:
+def session_options(*formats: str) -> Callable[[Function[T]], Function[T]]:
     """Add `-o`, `--timeout`, `--socket` and `--no-color`; pass a Session first."""
     allowed = formats or ("table", "json", "yaml")
 
@@ -125,6 +123,11 @@ def default_context() -> str:
     )
 
 
+yes_option = click.option(
+    "-y", "--yes", is_flag=True, help="Do not ask for confirmation."
+)
+
+
 def change_options(function: Function[T]) -> Function[T]:
     """Add the options of every command that changes the cluster."""
     function = click.option(
@@ -146,9 +149,7 @@ def change_options(function: Function[T]) -> Function[T]:
         metavar="ID",
         help="Idempotency key: a retry with the same ID is applied only once.",
     )(function)
-    function = click.option(
-        "-y", "--yes", is_flag=True, help="Do not ask for confirmation."
-    )(function)
+    function = yes_option(function)
     return click.option(
         "--dry-run",
         is_flag=True,

@@ -8,6 +8,7 @@ from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.durations import Calendar, format_timestamp
+from clusterd.cli.errors import os_error_text
 from clusterd.cli.layout import Cell, Lines, Span, Style, line, table
 from clusterd.cli.scenario import LiveScenario
 from clusterd.host.transition_store import (
@@ -138,7 +139,7 @@ def _hint(error: UnknownTransitionError, directory: Path) -> str:
 
 
 def _read_error(error: OSError) -> ApiError:
-    text = f"{error.filename}: {(error.strerror or str(error)).lower()}"
+    text = f"{error.filename}: {os_error_text(error)}"
     return ApiError(Fault(code="E-SAVED-INPUT", text=text))
 
 

@@ -14,7 +14,7 @@ from clusterd.cli.agent_templates import agent_template
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.agent_checks import lint, validate
 from clusterd.cli.commands.agent_run import run, trace
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.layout import BLANK_LINE, Cell, Lines, line, table
 from clusterd.cli.local_agents import (
     read_all_metadata,
@@ -221,7 +221,7 @@ def new(path: str, language: str) -> int:
             stream.write(agent_template(language, file.name))
         file.chmod(0o755)
     except OSError as error:
-        why = f"{path}: {(error.strerror or str(error)).lower()}"
+        why = f"{path}: {os_error_text(error)}"
         raise ApiError(Fault(code="E-AGENT", text=why, exit=Exit.CONFLICT)) from error
     shown = path if "/" in path else f"./{path}"
     Session().inform(f"next: clusterctl agent lint {shown} --lifecycle")

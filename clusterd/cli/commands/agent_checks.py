@@ -172,11 +172,7 @@ def lint(
 
 
 def _finding_document(finding: Finding) -> FindingDocument:
-    return {
-        "weight": finding.weight.value,
-        "line": finding.line,
-        "text": finding.text,
-    }
+    return {"weight": finding.weight.value, "line": finding.line, "text": finding.text}
 
 
 def _render_findings(agent: LocalAgent, found: list[Finding], errors: int) -> Lines:

@@ -61,10 +61,7 @@ def _release_command(command_name: str, help_text: str) -> click.Command:
     @change_options
     @session_options()
     def command(
-        session: Session,
-        name: str,
-        node: str | None,
-        **mode: Unpack[ChangeOptions],
+        session: Session, name: str, node: str | None, **mode: Unpack[ChangeOptions]
     ) -> int:
         args: dict[str, Json] = {"resource": name, "node": node}
         return run_change(session, command_name, args, ChangeMode(**mode))

@@ -11,12 +11,17 @@ from clusterd.api.protocol import Exit, Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.cluster_health import health, info
 from clusterd.cli.durations import format_clock, format_span
-from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import Duration, session_options
+from clusterd.cli.errors import CommandLineError, os_error_text
+from clusterd.cli.options import Duration, session_options, yes_option
 from clusterd.cli.session import Session, now_wall
 
 MEMBERSHIP_TIMEOUT = 30.0
 """Seconds to generate keys, fetch certificates and catch up with the log."""
+_NAME = click.option("--name", help="Name of this node.  [default: the host name]")
+_ADDRESS = click.option(
+    "--address", metavar="HOST[:PORT]", multiple=True,
+    help="Address at which other nodes reach this one; repeat for more links.",
+)  # fmt: skip
 
 
 class MembershipDocument(TypedDict):
@@ -73,11 +78,8 @@ cluster.add_lazy_commands("clusterd.cli.commands.cluster_upgrade", "upgrade")
 
 @cluster.command()
 @click.option("--cluster", "cluster_name", help="Name of the cluster.")
-@click.option("--name", help="Name of this node.  [default: the host name]")
-@click.option(
-    "--address", metavar="HOST[:PORT]", multiple=True,
-    help="Address at which other nodes reach this one; repeat for more links.",
-)  # fmt: skip
+@_NAME
+@_ADDRESS
 @click.option(
     "--timing",
     help="Timing profile, which sets how soon a silent node is given up: fastest (0.7"
@@ -128,11 +130,8 @@ def init(
 
 @cluster.command()
 @click.argument("token")
-@click.option("--name", help="Name of this node.  [default: the host name]")
-@click.option(
-    "--address", metavar="HOST[:PORT]", multiple=True,
-    help="Address at which other nodes reach this one; repeat for more links.",
-)  # fmt: skip
+@_NAME
+@_ADDRESS
 @click.option(
     "--witness",
     is_flag=True,
@@ -176,7 +175,7 @@ def join(
     help="Leave even if quorum is lost (quorum) or a resource loses its last eligible"
     " node (last-home).",
 )  # fmt: skip
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @session_options()
 def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
     """Remove this node from the cluster; its resources move or stop.
@@ -269,6 +268,4 @@ def _read_token(text: str) -> str:
     try:
         return Path(text[1:]).read_text().strip()
     except OSError as error:
-        raise CommandLineError(
-            f"{text[1:]}: {(error.strerror or '').lower()}"
-        ) from None
+        raise CommandLineError(f"{text[1:]}: {os_error_text(error)}") from None

@@ -7,7 +7,7 @@ import click
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Group
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import session_options
+from clusterd.cli.options import session_options, yes_option
 from clusterd.cli.session import Session
 
 ROTATE_TIMEOUT = 20.0
@@ -32,7 +32,7 @@ def key() -> None:
 
 
 @key.command()
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @session_options()
 def rotate(session: Session, *, yes: bool) -> int:
     """Create a new CA and stop trusting the old one.

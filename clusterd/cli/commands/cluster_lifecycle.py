@@ -12,7 +12,7 @@ from clusterd.cli.config_changes import (
     edit_config,
 )
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import complete_nodes, session_options
+from clusterd.cli.options import complete_nodes, session_options, yes_option
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Put
 from clusterd.config.editing.document import Path
@@ -113,7 +113,7 @@ def hand_over(session: Session, node: str | None) -> int:
 
 
 @click.command(cls=Command)
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @session_options()
 def recover(session: Session, *, yes: bool) -> int:
     """Continue with this node alone after a majority is permanently lost.
@@ -149,7 +149,7 @@ def recover(session: Session, *, yes: bool) -> int:
 
 
 @click.command(cls=Command)
-@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @session_options()
 def destroy(session: Session, *, yes: bool) -> int:
     """Delete the cluster and its configuration on all nodes.

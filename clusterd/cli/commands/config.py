@@ -21,7 +21,7 @@ from clusterd.cli.config_files import (
     read_config_file,
     read_file,
 )
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import (
@@ -103,9 +103,7 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
     text, name = read_config_file(options)
     response = None if offline else _validate_online(session, text, name)
     if response is None:
-        from clusterd.cli.config_validation import (  # noqa: PLC0415  # Loads yaml.
-            validate_text,
-        )
+        from clusterd.cli.config_validation import validate_text  # noqa: PLC0415  # Loads yaml.
 
         response = validate_text(text, name)
         session.inform(
@@ -249,6 +247,4 @@ def _write(path: str, text: str) -> None:
     try:
         Path(path).write_text(text, encoding="utf-8")
     except OSError as error:
-        raise CommandLineError(
-            f"{path}: {(error.strerror or str(error)).lower()}"
-        ) from None
+        raise CommandLineError(f"{path}: {os_error_text(error)}") from None

@@ -12,7 +12,7 @@ from clusterd.api.protocol import Exit
 from clusterd.cli import contexts
 from clusterd.cli.click_types import Group
 from clusterd.cli.current_context import current_name
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.layout import line
 from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.session import Session
@@ -159,6 +159,6 @@ def _read(file: str) -> str:
     try:
         return sys.stdin.read() if file == "-" else Path(file).read_text()
     except OSError as error:
-        raise CommandLineError(f"{file}: {(error.strerror or '').lower()}") from None
+        raise CommandLineError(f"{file}: {os_error_text(error)}") from None
     except UnicodeDecodeError:
         raise CommandLineError(f"{file} is not a text file") from None

@@ -11,7 +11,7 @@ from clusterd.api.client import ApiError
 from clusterd.api.errors import unknown_node, unknown_resource
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.click_types import Command
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.explanation import (
     ExplanationDocument,
     PlacementReport,
@@ -136,6 +136,4 @@ def _read_cib(file: str, at: float | None) -> Scenario:
     except CibError as error:
         raise CommandLineError(str(error)) from None
     except OSError as error:
-        raise CommandLineError(
-            f"{file}: {(error.strerror or str(error)).lower()}"
-        ) from None
+        raise CommandLineError(f"{file}: {os_error_text(error)}") from None

@@ -20,11 +20,7 @@ from clusterd.cli.options import (
 )
 from clusterd.cli.render.history import render_entry, render_incident, render_incidents
 from clusterd.cli.session import Session, now_wall
-from clusterd.state.documents import (
-    HistoryDocument,
-    IncidentDocument,
-    StatusDocument,
-)
+from clusterd.state.documents import HistoryDocument, IncidentDocument, StatusDocument
 from clusterd.state.views.incidents import incident_concerns, incidents
 
 HISTORY_MAX = 500

@@ -14,7 +14,7 @@ from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.click_types import Command
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.options import session_options
 from clusterd.cli.pseudonyms import Pseudonyms
 from clusterd.cli.report_masking import ReportMasker
@@ -77,7 +77,7 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
                     path, content = names.apply(path), names.apply(content)
                 _add(bundle, path, content)
     except OSError as error:
-        why = (error.strerror or str(error)).lower()
+        why = os_error_text(error)
         raise CommandLineError(f"{target}: {why}") from None
     session.write(str(target))
     session.inform(f"{len(texts)} files, {target.stat().st_size // 1024 + 1} KiB")

@@ -14,7 +14,7 @@ import click
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_files import FileOptions, read_config_file
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.layout import line
 from clusterd.cli.options import session_options
 from clusterd.cli.preview import with_config_text
@@ -192,7 +192,7 @@ class _Simulator:
         except UnknownObjectError as error:
             inform(f"{path}: {_format_unknown_name(error)}")
         except OSError as error:
-            inform(f"{path}: {(error.strerror or str(error)).lower()}")
+            inform(f"{path}: {os_error_text(error)}")
         return None
 
 
@@ -310,6 +310,4 @@ def _write(
             name = "stdin" if file == "-" else Path(file).stem
             (directory / f"{name}.{suffix}").write_text(text(each) + "\n")
     except OSError as error:
-        raise CommandLineError(
-            f"{out}: {(error.strerror or str(error)).lower()}"
-        ) from None
+        raise CommandLineError(f"{out}: {os_error_text(error)}") from None

@@ -183,9 +183,7 @@ def _flatten(resources: Sequence[ResourceDocument]) -> list[ResourceDocument]:
 
 
 def _unknown_name_error(name: str, document: StatusDocument) -> Fault:
-    from clusterd.api.close_match import (  # noqa: PLC0415  # Only on errors.
-        closest_match,
-    )
+    from clusterd.api.close_match import closest_match  # noqa: PLC0415  # Only on errors.
 
     near = closest_match(name, all_names(document))
     tail = f" Did you mean {near}?" if near else ""

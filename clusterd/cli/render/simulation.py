@@ -16,11 +16,7 @@ from clusterd.cli.layout import (
     wrap_line,
 )
 from clusterd.cli.preview_documents import BreakDocument
-from clusterd.cli.simulation import (
-    NodeStateDocument,
-    PlaceDocument,
-    SimulationDocument,
-)
+from clusterd.cli.simulation import NodeStateDocument, PlaceDocument, SimulationDocument
 from clusterd.cli.simulation_steps import StepDocument
 
 

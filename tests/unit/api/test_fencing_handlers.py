@@ -1,6 +1,7 @@
 """The fencing API methods and the validation of fencing configuration."""
 
 import asyncio
+import re
 from dataclasses import replace
 from typing import cast
 
@@ -107,7 +108,7 @@ def test_fence_with_off_overrides_the_configured_action() -> None:
 def test_fence_without_a_usable_device_is_refused(text: str, why: str) -> None:
     request = Request(verb="fence", args={"node": "n3"}, author="ann")
 
-    with pytest.raises(RequestRefusedError, match=why):
+    with pytest.raises(RequestRefusedError, match=re.escape(why)):
         METHODS["fence"].build(request, _backend(text).state(), 1.0)
 
 

@@ -66,7 +66,7 @@ def read_request(data: bytes) -> tuple[Request, Layout | None]:
     return _UpgradingUnpickler(data, layout).load(), layout
 
 
-def answer_frame(
+def response_frame(
     request: Request, response: PlanAnswer, layout: Layout | None
 ) -> bytes:
     """Return a frame that a daemon with this layout can load."""

@@ -22,7 +22,7 @@ from clusterd.host.planner_frames import (
 )
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.transition import Transition
-from clusterd.planner.compatibility import answer_frame, read_request
+from clusterd.planner.compatibility import read_request, response_frame
 from clusterd.policy.live.incremental import Planned, plan_incrementally
 
 NICENESS = 5
@@ -48,7 +48,7 @@ def serve(descriptor: int, directory: Path | None = None) -> None:
             (size,) = LENGTH.unpack(header)
             request, layout = read_request(lines.read(size))
             response, planned = _handle_request(request, planned)
-            channel.sendall(answer_frame(request, response, layout))
+            channel.sendall(response_frame(request, response, layout))
             if store is not None and isinstance(response.result, Transition):
                 _save(store, request, response.result)
             # Scheduling leaves reference cycles; collect them while idle.

@@ -74,12 +74,12 @@ def _say(name: str, clients: int, times: list[float]) -> None:
 def _clusterd() -> Iterator[Callable[[], Change]]:
     with machines("n1", "n2", "n3") as nodes:
         first, *others = nodes
-        first.found()
+        first.bootstrap()
         for each in others:
             each.join(first.token())
         first.wait("three votes", lambda: first.status()["quorum"]["votes"] == 3)
         leader = next(n for n in nodes if n.name == first.status()["coordinator"])
-        path = str(leader.folder / "run/api.sock")
+        path = str(leader.directory / "run/api.sock")
 
         def make() -> Change:
             client = LocalClient(path)

@@ -24,9 +24,9 @@ from clusterd.host.planner_frames import (
 from clusterd.host.transition_store import TransitionStore
 from clusterd.planner.compatibility import (
     LAYOUT_TRAILER,
-    answer_frame,
     parse_layout,
     read_request,
+    response_frame,
 )
 from clusterd.planner.first_release import FIRST_RELEASE_LAYOUT
 from tests.compat import interfaces, schema
@@ -167,7 +167,7 @@ OLDER_LAYOUT = f"""{FIRST_RELEASE_LAYOUT}
 def _downgraded(request, result, layout=OLDER_LAYOUT):
     """Return the result or error that reaches an older daemon, loaded by us again."""
     answer = PlanAnswer(number=1, result=result)
-    data = answer_frame(request, answer, parse_layout(layout))[LENGTH.size :]
+    data = response_frame(request, answer, parse_layout(layout))[LENGTH.size :]
     assert b"\x8c\x05Added" not in data  # The class name as a pickled string.
     loaded, _ = read_request(data + LAYOUT_MARKER + layout.encode())
     return loaded.result or loaded.fault

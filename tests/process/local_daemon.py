@@ -35,10 +35,10 @@ UNREACHABLE = 8
 
 
 class LocalDaemon:
-    """One node's daemon; `folder` holds its data, sockets and agents."""
+    """One node's daemon; `directory` holds its data, sockets and agents."""
 
     def __init__(self, directory: Path, name: str) -> None:
-        self.folder = directory
+        self.directory = directory
         self.name = NodeName(name)
         self.address = f"{reserve_address()}:{PORT}"
         self.data = directory / "data"
@@ -50,14 +50,14 @@ class LocalDaemon:
     @property
     def log(self) -> str:
         """The output of every daemon process that this node has run."""
-        return (self.folder / "log").read_text()
+        return (self.directory / "log").read_text()
 
     def launch(self, *more: str, run: str = "run") -> subprocess.Popen[bytes]:
         """Start `clusterd` without waiting."""
         command = [sys.executable, "-m", "clusterd", "--data", str(self.data)]
-        places = ["--run", str(self.folder / run), "--agents", str(self.agents)]
-        places += ["--secrets", str(self.folder / "secrets")]
-        with (self.folder / "log").open("ab") as log:
+        places = ["--run", str(self.directory / run), "--agents", str(self.agents)]
+        places += ["--secrets", str(self.directory / "secrets")]
+        with (self.directory / "log").open("ab") as log:
             return subprocess.Popen(
                 [*command, *places, *more],
                 stdin=subprocess.DEVNULL,
@@ -75,7 +75,7 @@ class LocalDaemon:
 
     def refuses_to_start(self, run: str = "run") -> tuple[int, str]:
         """Run `clusterd` until it exits; return its exit status and output."""
-        before = len(self.log) if (self.folder / "log").exists() else 0
+        before = len(self.log) if (self.directory / "log").exists() else 0
         status = self.launch(run=run).wait(TIMEOUT)
         return status, self.log[before:]
 
@@ -87,7 +87,7 @@ class LocalDaemon:
         self._process = None
         return status
 
-    def found(self) -> None:
+    def bootstrap(self) -> None:
         """Bootstrap a one-node cluster and wait for its coordinator."""
         words = ("--cluster", "demo", "--name", self.name, "--address", self.address)
         self.must("cluster", "init", *words)
@@ -109,7 +109,7 @@ class LocalDaemon:
             [sys.executable, "-c", CLUSTERCTL, *words],
             env={
                 **{k: v for k, v in os.environ.items() if k != "COLUMNS"},
-                "CLUSTERD_SOCKET": str(self.folder / "run/api.sock"),
+                "CLUSTERD_SOCKET": str(self.directory / "run/api.sock"),
             },
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -126,7 +126,7 @@ class LocalDaemon:
 
     def apply(self, text: str) -> CompletedProcess[str]:
         """Apply a configuration without waiting for convergence."""
-        file = self.folder / "cluster.yaml"
+        file = self.directory / "cluster.yaml"
         file.write_text(text)
         return self.ctl("config", "apply", str(file), "--yes", "--no-wait")
 
@@ -149,7 +149,7 @@ class LocalDaemon:
 
     def wait(self, what: str, condition: Callable[[], bool]) -> None:
         """Poll `is_so`; on timeout, show the logs of all daemons of the cluster."""
-        logs = sorted(self.folder.parent.glob("*/log"))
+        logs = sorted(self.directory.parent.glob("*/log"))
         wait_until(what, condition, timeout=TIMEOUT, interval=PERIOD, logs=logs)
 
     def end(self) -> None:
@@ -162,7 +162,7 @@ class LocalDaemon:
 
     def processes(self, word: str = "") -> list[int]:
         """Return the PIDs whose command line contains this directory and `word`."""
-        mine = str(self.folder).encode()
+        mine = str(self.directory).encode()
         return [
             pid
             for pid, line in _command_lines()

@@ -33,17 +33,17 @@ def _delivered(file: Path) -> list[str]:
 
 
 def _configure(machine: LocalDaemon, priority: int) -> None:
-    script, output = machine.folder / "script", machine.folder / "told"
+    script, output = machine.directory / "script", machine.directory / "told"
     text = CONFIGURATION.format(script=script, told=output, priority=priority)
     assert machine.apply(text).returncode == 0
 
 
 def test_each_event_is_delivered_once_across_a_restart() -> None:
     with machines("n1") as (node,):
-        script, output = node.folder / "script", node.folder / "told"
+        script, output = node.directory / "script", node.directory / "told"
         script.write_text(SCRIPT)
         script.chmod(0o755)
-        node.found()
+        node.bootstrap()
         _configure(node, 1)
         node.wait("it runs", lambda: node.resource("alert")["state"] == "started")
         names = ("node", "attr", "list", "--kind", "cluster", "-o", "json")

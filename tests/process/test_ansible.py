@@ -77,7 +77,7 @@ PLAY = """\
 def node() -> Iterator[LocalDaemon]:
     """Run a cluster of one."""
     with machines("n1") as (node,):
-        node.found()
+        node.bootstrap()
         yield node
 
 
@@ -102,7 +102,7 @@ def _played(node: LocalDaemon, folder: Path) -> dict[str, dict[str, object]]:
             "PYTHONPATH": str(ROOT),
             "HOME": str(folder),
             "LC_ALL": "C.UTF-8",
-            "CLUSTERD_SOCKET": str(node.folder / "run/api.sock"),
+            "CLUSTERD_SOCKET": str(node.directory / "run/api.sock"),
             "ANSIBLE_COLLECTIONS_PATH": str(folder),
             "ANSIBLE_PYTHON_INTERPRETER": sys.executable,
         },

@@ -27,7 +27,7 @@ NOW = 1_790_000_000.0
 def member() -> Iterator[LocalDaemon]:
     """Yield a stopped one-node cluster, and check that it still works afterwards."""
     with machines("n1") as (lone,):
-        lone.found()
+        lone.bootstrap()
         lone.stop()
         yield lone
         lone.start()

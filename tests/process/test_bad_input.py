@@ -34,7 +34,7 @@ STUB_AGENT = METADATA + '[ "$1" = monitor ] && exit 7\n[ "$1" = stop ] && exit 0
 def node() -> Iterator[LocalDaemon]:
     """Run a one-node cluster whose resource `good` must survive every test."""
     with machines("n1") as (lone,):
-        lone.found()
+        lone.bootstrap()
         assert lone.apply(GOOD).returncode == 0
         lone.wait("good", lambda: lone.resource("good")["state"] == "started")
         yield lone
@@ -192,7 +192,7 @@ def test_failed_start_is_shown_in_status_with_reason(
 
 
 def test_fixed_agent_runs_after_cleanup(node: LocalDaemon) -> None:
-    state = node.folder / "state"
+    state = node.directory / "state"
     program = METADATA + (
         f'case "$1" in start) touch {state};; stop) rm -f {state};; '
         f"monitor) [ -e {state} ] || exit 7;; esac"

@@ -20,7 +20,7 @@ REFUSED, USAGE, CONFLICT = 1, 64, 6
 def trio() -> Iterator[list[LocalDaemon]]:
     """Run a cluster on n1, and two more daemons without a cluster."""
     with machines("n1", "n2", "n3") as (first, second, third):
-        first.found()
+        first.bootstrap()
         yield [first, second, third]
 
 

@@ -33,9 +33,9 @@ RESOURCE = "resources: {{lb: {{agent: clusterd:HAProxy, params: {{config: {file}
 
 def test_server_can_be_drained_from_a_node_that_does_not_run_haproxy() -> None:
     with machines("n1", "n2") as (first, second):
-        first.found()
+        first.bootstrap()
         assert second.join(first.token()).returncode == 0
-        file = first.folder / "haproxy.cfg"
+        file = first.directory / "haproxy.cfg"
         file.write_text(CONFIG.format(port=reserve_port()))
         assert first.apply(RESOURCE.format(file=file)).returncode == 0
         first.wait("it runs", lambda: first.resource("lb")["state"] == "started")

@@ -30,7 +30,7 @@ def _are_both_online(machine: LocalDaemon) -> bool:
 
 def test_cluster_survives_an_expired_certificate_and_a_ca_rotation() -> None:
     with machines("n1", "n2") as (first, second):
-        first.found()
+        first.bootstrap()
         assert second.join(first.token()).returncode == 0
         first.wait("two nodes", lambda: _are_both_online(first))
         before = load_ca(first.data / "tls").certificate
@@ -40,9 +40,9 @@ def test_cluster_survives_an_expired_certificate_and_a_ca_rotation() -> None:
         second.start()
         first.wait("the old one is back", lambda: _are_both_online(first))
 
-        client = LocalClient(str(first.folder / "run/api.sock"))
+        client = LocalClient(str(first.directory / "run/api.sock"))
         client.request("secret-set", {"name": "db", "value": "hunter2"})
-        kept = [(each.folder / "secrets/db").read_text() for each in (first, second)]
+        kept = [(each.directory / "secrets/db").read_text() for each in (first, second)]
         assert kept == ["hunter2", "hunter2"]
 
         output = first.must("cluster", "key", "rotate", "--yes", "-o", "json")

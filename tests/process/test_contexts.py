@@ -20,7 +20,7 @@ FORBIDDEN, USAGE = 4, 64
 def shared() -> Iterator[LocalDaemon]:
     """Run a cluster of one."""
     with machines("n1") as (node,):
-        node.found()
+        node.bootstrap()
         yield node
 
 

@@ -27,7 +27,7 @@ EXTRA = 20
 @pytest.fixture(scope="module")
 def daemon():
     with machines("n1") as (machine,):
-        machine.found()
+        machine.bootstrap()
         machine.stop()
         machine.metrics = f"127.0.0.1:{reserve_port()}"
         machine.start("--metrics", machine.metrics)

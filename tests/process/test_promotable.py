@@ -48,7 +48,7 @@ def promoted(node: LocalDaemon) -> list[str]:
 
 def tool(node: LocalDaemon, *words: str) -> CompletedProcess[str]:
     """Run a `crm_*` tool as an agent on `node` would."""
-    path = node.folder / "data/tools" / words[0]
+    path = node.directory / "data/tools" / words[0]
     return subprocess.run(
         [path, *words[1:]],
         env={"OCF_RESOURCE_INSTANCE": "db", "PATH": os.environ["PATH"]},
@@ -67,12 +67,12 @@ def tool_output(node: LocalDaemon, *words: str) -> str:
 
 
 def _role_file(node: LocalDaemon) -> Path:
-    return node.folder / "scratch/db.stateful"
+    return node.directory / "scratch/db.stateful"
 
 
 def _install(node: LocalDaemon) -> None:
     """Install the agent with a separate state directory for this node."""
-    scratch = node.folder / "scratch"
+    scratch = node.directory / "scratch"
     node.agent(
         "Stateful",
         f'HA_RSCTMP={scratch} exec {ROOT}/resource_agents/Stateful "$1"',
@@ -86,10 +86,10 @@ def nodes() -> Iterator[list[LocalDaemon]]:
         for each in built:
             _install(each)
         first, *others = built
-        first.found()
+        first.bootstrap()
         for each in others:
             assert each.join(first.token()).returncode == 0
-        journal = first.folder.parent / "journal"
+        journal = first.directory.parent / "journal"
         applied = first.apply(CONFIGURATION.replace("JOURNAL", str(journal)))
         assert applied.returncode == 0, applied.stderr
         first.wait("three instances", lambda: len(roles(first)) == 3)
@@ -149,7 +149,7 @@ def test_json_output_errors_and_events_match_the_published_schema(
     schema = json.loads((ROOT / "docs/reference/documents.schema.json").read_text())
     validator = Draft202012Validator(schema)
     lines = [each.strip() for each in READING.replace("\n", ";").split(";") if each]
-    socket = str(nodes[0].folder / "run/api.sock")
+    socket = str(nodes[0].directory / "run/api.sock")
 
     for line in lines:
         (result,) = console(socket, tmp_path, f"{line} -o json")
@@ -160,7 +160,7 @@ def test_json_output_errors_and_events_match_the_published_schema(
 
 
 def test_all_instances_get_promote_notifications(nodes: list[LocalDaemon]) -> None:
-    journal = (nodes[0].folder.parent / "journal").read_text().splitlines()
+    journal = (nodes[0].directory.parent / "journal").read_text().splitlines()
 
     assert sum(line.startswith("pre-promote") for line in journal) >= 3
     assert sum(line.startswith("post-promote") for line in journal) >= 3

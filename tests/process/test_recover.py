@@ -29,13 +29,13 @@ def _are_all_online(machine: LocalDaemon) -> bool:
 def test_last_of_three_nodes_recovers_with_its_configuration() -> None:
     """Also covers `hand-over` and the refusal of a node restored from a backup."""
     with machines("n1", "n2", "n3") as (first, second, third):
-        first.found()
+        first.bootstrap()
         for each in (second, third):
             joined = each.join(first.token())
             assert joined.returncode == 0, joined.stderr
         first.wait("three nodes online", lambda: _are_all_online(first))
         third.stop(signal.SIGKILL)
-        backup = shutil.copytree(third.data, third.folder / "backup")
+        backup = shutil.copytree(third.data, third.directory / "backup")
         third.start()
         first.wait("its return", lambda: _are_all_online(first))
         assert first.apply(CONFIGURATION).returncode == 0
@@ -63,7 +63,7 @@ def test_last_of_three_nodes_recovers_with_its_configuration() -> None:
 
 def test_recovery_is_not_confirmed_unless_it_is_durable() -> None:
     with machines("n1", "n2") as (first, second):
-        first.found()
+        first.bootstrap()
         assert second.join(first.token()).returncode == 0
         first.wait("two votes", lambda: first.status()["quorum"]["votes"] == 2)
         first.must("cluster", "hand-over", "n2")

@@ -21,7 +21,7 @@ REMOVED = "this node (n3) was removed from the cluster"
 
 
 def _ask(machine, verb, **args):
-    return LocalClient(str(machine.folder / "run/api.sock"), "alice").request(
+    return LocalClient(str(machine.directory / "run/api.sock"), "alice").request(
         verb, args, 20.0
     )
 
@@ -40,7 +40,7 @@ def _wait_online(machine, count):
 
 def _files(machine):
     """Return the files that hold data of the cluster."""
-    found = [*machine.data.rglob("*"), *machine.folder.glob("secrets/*")]
+    found = [*machine.data.rglob("*"), *machine.directory.glob("secrets/*")]
     return [e for e in found if e.is_file() and "tools" not in e.parts]
 
 
@@ -54,7 +54,7 @@ def _assert_destroyed(*members):
 def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
     """n3 is removed while it is off, and another machine takes its name."""
     with machines("n1", "n2", "n3", "spare") as (first, second, removed, spare):
-        first.found()
+        first.bootstrap()
         assert second.join(first.token()).returncode == 0
         token = first.token()
         assert removed.join(token).returncode == 0
@@ -102,7 +102,7 @@ def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
         assert _ask(second, "cluster-destroy") == {"cluster": "demo", "missed": ["n4"]}
         _assert_destroyed(first, second, spare)
 
-        first.found()  # Nothing of the old log comes back after a restart.
+        first.bootstrap()  # Nothing of the old log comes back after a restart.
         first.stop()
         first.start()
         removed.start()
@@ -113,7 +113,7 @@ def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
 
 def test_secrets_and_destroy_work_before_format_2():
     with machines("n1", "n2") as (first, second):
-        first.found()
+        first.bootstrap()
         first.stop()
         found = Found(
             cluster="demo",

@@ -19,9 +19,9 @@ def _are_both_online(machine: LocalDaemon) -> bool:
 def test_backup_from_before_other_nodes_joined_is_refused() -> None:
     """It knows no peer to check with, so a message from a later member must suffice."""
     with machines("n1", "n2") as (first, second):
-        first.found()
+        first.bootstrap()
         first.stop()
-        alone = shutil.copytree(first.data, first.folder / "alone")
+        alone = shutil.copytree(first.data, first.directory / "alone")
         first.start()
         joined = second.join(first.token())
         assert joined.returncode == 0, joined.stderr

@@ -87,7 +87,7 @@ def node():
         node.agent("Talker", AGENT)
         node.agent("Quiet", QUIET)
         (node.agents / "fence").symlink_to(ROOT / "tests/process/fence_agents")
-        node.found()
+        node.bootstrap()
         for version in ("old", "new"):
             done = node.apply(configuration(version))
             assert done.returncode == 0, done.stdout + done.stderr
@@ -99,7 +99,7 @@ def node():
 
 @pytest.fixture(scope="module")
 def reader(node):
-    file = node.folder / "reader.access"
+    file = node.directory / "reader.access"
     file.write_text(node.must("user", "create", "eve", "--role", "read").stdout)
     return RemoteClient(parse_access_file(file.read_text()), file)
 

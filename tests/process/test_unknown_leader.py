@@ -12,7 +12,7 @@ pytestmark = pytest.mark.process
 def test_returning_node_follows_a_leader_it_does_not_know() -> None:
     """The leader's address is only in log entries that the node has yet to receive."""
     with machines("n1", "n2", "n3", "n4") as (first, second, away, newcomer):
-        first.found()
+        first.bootstrap()
         for each in (second, away):
             each.join(first.token())
         first.wait("three votes", lambda: first.status()["quorum"]["votes"] == 3)

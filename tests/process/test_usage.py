@@ -65,7 +65,7 @@ def _shell(text: str, **environment: str) -> Iterator[subprocess.Popen[bytes]]:
 def test_any_node_reports_usage_from_all_nodes() -> None:
     """Both nodes share a machine, so both see the process."""
     with machines("n1", "n2") as (first, second):
-        first.found()
+        first.bootstrap()
         assert second.join(first.token()).returncode == 0
         _run_job(first)
 
@@ -85,7 +85,7 @@ def test_any_node_reports_usage_from_all_nodes() -> None:
 @pytest.mark.long
 def test_metrics_include_usage_after_daemon_restart() -> None:
     with machines("n1") as (machine,):
-        machine.found()
+        machine.bootstrap()
         _run_job(machine)
         address = f"127.0.0.1:{reserve_port()}"
         machine.stop()

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.process
 def test_single_voter_keeps_quorum_when_both_non_voters_die() -> None:
     with machines("n1", "n2", "n3") as nodes:
         first, *others = nodes
-        first.found()
+        first.bootstrap()
         for each in others:
             each.join(first.token())
         first.wait("three votes", lambda: first.status()["quorum"]["votes"] == 3)

@@ -32,7 +32,7 @@ class Site:
     """A fake cluster with a real remote API server on loopback."""
 
     def __init__(self, directory: Path) -> None:
-        self.folder = directory
+        self.directory = directory
         self.backend = FakeBackend.with_nodes("n1", "n2", "n3")
         self.notes: list[Note] = []
         self.faults: list[BaseException] = []
@@ -49,7 +49,7 @@ class Site:
 
     @contextlib.asynccontextmanager
     async def _serving(self) -> AsyncIterator[None]:
-        keys = self.folder / "tls"
+        keys = self.directory / "tls"
         own = issue_node_credentials(
             self.backend.authority, FIRST, ["127.0.0.1"], wall_time()
         )
@@ -82,7 +82,7 @@ class Site:
     def client_with_pem(self, name: str, pem: str) -> RemoteClient:
         """Return a client with these credentials."""
         endpoints = " ".join(f"{node}={at}" for node, at in self.backend.remote)
-        file = self.folder / f"{name}.access"
+        file = self.directory / f"{name}.access"
         file.write_text(f"cluster: prod\nuser: {name}\ndoors: {endpoints}\n{pem}")
         return RemoteClient(parse_access_file(file.read_text()), file)
 
@@ -189,8 +189,8 @@ def test_access_file_from_before_a_ca_rotation_gets_a_hint(
         own = issue_node_credentials(
             site.backend.authority, FIRST, ["127.0.0.1"], wall_time()
         )
-        save_credentials(site.folder / "tls", own)
-        reload_context(site.context, site.folder / "tls")
+        save_credentials(site.directory / "tls", own)
+        reload_context(site.context, site.directory / "tls")
         with pytest.raises(ApiError) as refused:
             await asyncio.to_thread(client.request, "status")
 

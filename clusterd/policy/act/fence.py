@@ -15,48 +15,6 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 
-def note_device_digests(w: World, node: Node, op: Action) -> bool:
-    """Store the unfencing devices' digests in a new fencing action (ACT-84).
-
-    Return whether a device has changed since the node was last unfenced.
-    """
-    changed = False
-    texts_all: list[str] = []
-    texts_secure: list[str] = []
-    for device in _unfencing_devices(w):
-        every, secure = device_digests(w, device, node)
-        name = f"{device.id}:{device.type}"
-        texts_all.append(f"{name}:{every},")
-        texts_secure.append(f"{name}:{secure},")
-        if _differs(node, f"{name}:{every}", f"{name}:{secure}"):
-            changed = True
-            w.notices.append(
-                f"Unfencing node {node.name} because the definition of {device.id}"
-                " changed"
-            )
-    op.meta["digests_all"] = "".join(texts_all)
-    op.meta["digests_secure"] = "".join(texts_secure)
-    return changed
-
-
-def _unfencing_devices(w: World) -> list[Resource]:
-    """Return the leaf fence devices that unfence, in list order."""
-    return [
-        leaf
-        for top in w.resources
-        for leaf in top.leaves()
-        if leaf.fence_device and leaf.meta.get("provides") == "unfencing"
-    ]
-
-
-def _differs(node: Node, every: str, secure: str) -> bool:
-    """Return whether the node's recorded digests contain neither of these."""
-    recorded = node.attributes.get("#digests-all")
-    if recorded is None or every in recorded:
-        return False
-    return secure not in node.attributes.get("#digests-secure", "")
-
-
 def fence(w: World, node: Node, reason: str, *, priority_delay: bool = False) -> None:
     """Mark the node unclean, or for a guest node fail its launcher (ACT-80)."""
     connection = node.connection
@@ -150,6 +108,48 @@ def _new_fence_op(w: World, node: Node, key: str, mode: str) -> Action:
         "stonith_action": mode,
     }
     return op
+
+
+def note_device_digests(w: World, node: Node, op: Action) -> bool:
+    """Store the unfencing devices' digests in a new fencing action (ACT-84).
+
+    Return whether a device has changed since the node was last unfenced.
+    """
+    changed = False
+    texts_all: list[str] = []
+    texts_secure: list[str] = []
+    for device in _unfencing_devices(w):
+        every, secure = device_digests(w, device, node)
+        name = f"{device.id}:{device.type}"
+        texts_all.append(f"{name}:{every},")
+        texts_secure.append(f"{name}:{secure},")
+        if _differs(node, f"{name}:{every}", f"{name}:{secure}"):
+            changed = True
+            w.notices.append(
+                f"Unfencing node {node.name} because the definition of {device.id}"
+                " changed"
+            )
+    op.meta["digests_all"] = "".join(texts_all)
+    op.meta["digests_secure"] = "".join(texts_secure)
+    return changed
+
+
+def _unfencing_devices(w: World) -> list[Resource]:
+    """Return the leaf fence devices that unfence, in list order."""
+    return [
+        leaf
+        for top in w.resources
+        for leaf in top.leaves()
+        if leaf.fence_device and leaf.meta.get("provides") == "unfencing"
+    ]
+
+
+def _differs(node: Node, every: str, secure: str) -> bool:
+    """Return whether the node's recorded digests contain neither of these."""
+    recorded = node.attributes.get("#digests-all")
+    if recorded is None or every in recorded:
+        return False
+    return secure not in node.attributes.get("#digests-secure", "")
 
 
 def _delay_by_priority(w: World, node: Node, op: Action) -> None:

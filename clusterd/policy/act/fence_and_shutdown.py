@@ -21,6 +21,25 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 
+def fence_and_shut_down(w: World) -> None:
+    """Fence unclean nodes and shut down the nodes that request it (ACT-85)."""
+    leaves = [leaf for top in w.resources for leaf in top.leaves()]
+    may_fence = any(each.managed for top in w.resources for each in top.subtree())
+    fencings: list[Action] = []
+    shutdowns: list[Action] = []
+    for node in w.nodes:
+        if node.is_guest:
+            if may_fence and node.needs_reset and can_fence(w, node):
+                fence_guest(w, node, leaves)
+        elif may_fence and node.unclean and can_fence(w, node):
+            op = fence_op(w, node, None, optional=False, reason="node is unclean")
+            order_by_fencing(w, op, leaves)
+            fencings.append(op)
+        elif not node.is_remote and node.online and node.shutdown:
+            shutdowns.append(_shut_down(w, node))
+    _order_by_dc(w, fencings, shutdowns)
+
+
 def fence_guest(w: World, node: Node, leaves: list[Resource]) -> None:
     """Create a guest's pseudo-fencing, which follows its launcher's stop (ACT-90)."""
     connection = node.connection
@@ -100,25 +119,6 @@ def _imply_stops(w: World, op: Action, leaf: Resource, target: Node) -> None:
         demote.pseudo = demote.runnable = True
         if after and not bundled:
             add_edge(w, op, demote, ORDERED | GUEST_OK, "ACT-87")
-
-
-def fence_and_shut_down(w: World) -> None:
-    """Fence unclean nodes and shut down the nodes that request it (ACT-85)."""
-    leaves = [leaf for top in w.resources for leaf in top.leaves()]
-    may_fence = any(each.managed for top in w.resources for each in top.subtree())
-    fencings: list[Action] = []
-    shutdowns: list[Action] = []
-    for node in w.nodes:
-        if node.is_guest:
-            if may_fence and node.needs_reset and can_fence(w, node):
-                fence_guest(w, node, leaves)
-        elif may_fence and node.unclean and can_fence(w, node):
-            op = fence_op(w, node, None, optional=False, reason="node is unclean")
-            order_by_fencing(w, op, leaves)
-            fencings.append(op)
-        elif not node.is_remote and node.online and node.shutdown:
-            shutdowns.append(_shut_down(w, node))
-    _order_by_dc(w, fencings, shutdowns)
 
 
 def _shut_down(w: World, node: Node) -> Action:

@@ -51,6 +51,20 @@ class RecurringOp:
     role: Role
 
 
+def create_recurring(w: World, resource: Resource) -> None:
+    """Create, keep or cancel the recurring operations of a primitive (ACT-50)."""
+    if resource.blocked or resource.in_maintenance:
+        return
+    ops = recurring_ops(resource)
+    start_action = _start_if_active(w, resource)
+    for op in ops:
+        if op.role is Role.STOPPED:
+            if resource.unique:
+                _schedule_for_stopped(w, resource, op)
+        elif start_action is not None:
+            _schedule_for_active(w, resource, op, start_action)
+
+
 def recurring_ops(resource: Resource) -> list[RecurringOp]:
     """Return the recurring operations in document order (ACT-51).
 
@@ -84,6 +98,44 @@ def _recurring(op: Op, interval: int) -> RecurringOp | None:
     return RecurringOp(name=name, interval=interval, role=role)
 
 
+def _start_if_active(w: World, resource: Resource) -> Action | None:
+    """Return the start on the assigned node if operations may run there (ACT-50)."""
+    node = resource.assigned_node
+    if node is None or node.maintenance:
+        return None
+    if resource.next_role is Role.STOPPED and resource.managed:
+        return None
+    return start(w, resource, node, optional=True)
+
+
+def _schedule_for_stopped(w: World, resource: Resource, op: RecurringOp) -> None:
+    """Schedule a Stopped-role monitor on all but the assigned node (ACT-56)."""
+    for node in w.nodes:
+        if node is resource.assigned_node:
+            _cancel_before_start(w, resource, op, node)
+        else:
+            _create_stopped(w, resource, op, node)
+
+
+def _cancel_before_start(
+    w: World, resource: Resource, op: RecurringOp, node: Node
+) -> None:
+    """Cancel a Stopped-role monitor before the resource starts there (ACT-56)."""
+    if not _existing(resource, op, node):
+        return
+    action = cancel(w, resource, op.name, op.interval, node)
+    if resource.next_role in {Role.STARTED, Role.UNPROMOTED}:
+        key = start_key(resource)
+        order(w, None, action, "", resource, None, key, FIRST_BLOCKS_THEN, "ACT-56")
+
+
+def _existing(resource: Resource, op: RecurringOp, node: Node) -> list[Action]:
+    """Return the operation's actions on exactly that node."""
+    key = op_key(resource.id, op.name, op.interval).lower()
+    found = resource.actions_by_key.get(key, ())
+    return [action for action in found if action.node is node]
+
+
 def cancel(
     w: World, resource: Resource, task: str, interval: int, node: Node
 ) -> Action:
@@ -100,46 +152,33 @@ def cancel(
     return action
 
 
-def cancel_recorded(
-    w: World,
-    resource: Resource,
-    task: str,
-    interval: int,
-    node: Node,
-    call_id: str,
-    reason: str,
-) -> Action:
-    """Cancel an operation from the history, after the resource's stop (ACT-58)."""
-    action = cancel(w, resource, task, interval, node)
-    action.call_id = call_id
-    action.meta["call-id"] = call_id
-    set_reason(action, reason, rule="HIS-103", source=action.key)
-    order(w, resource, None, stop_key(resource), None, action, "", ORDERED, "ACT-58")
-    return action
+def _create_stopped(w: World, resource: Resource, op: RecurringOp, node: Node) -> None:
+    """Create a Stopped-role monitor on one node (ACT-56)."""
+    running = bool(_existing(resource, op, node))
+    key = op_key(resource.id, op.name, op.interval)
+    action = ensure_action(w, resource, key, op.name, node, optional=running)
+    action.meta["op_target_rc"] = "7"
+    if resource.managed:
+        for probe in find_actions(resource, op_key(resource.id, "monitor"), node):
+            order_actions(w, probe, action, FIRST_BLOCKS_THEN, "ACT-56")
+    _follow_stops(w, resource, action, node)
+    if _is_unreachable(node):
+        action.runnable = False
 
 
-def create_recurring(w: World, resource: Resource) -> None:
-    """Create, keep or cancel the recurring operations of a primitive (ACT-50)."""
-    if resource.blocked or resource.in_maintenance:
-        return
-    ops = recurring_ops(resource)
-    start_action = _start_if_active(w, resource)
-    for op in ops:
-        if op.role is Role.STOPPED:
-            if resource.unique:
-                _schedule_for_stopped(w, resource, op)
-        elif start_action is not None:
-            _schedule_for_active(w, resource, op, start_action)
+def _follow_stops(w: World, resource: Resource, action: Action, node: Node) -> None:
+    """Order the monitor after the resource's stops on that node (ACT-56)."""
+    for stop in find_actions(resource, stop_key(resource), node):
+        if stop.required and action.required and not resource.managed:
+            action.optional = True
+        if not stop.runnable:
+            action.runnable = False
+        if resource.managed:
+            order_actions(w, stop, action, _FOLLOWS, "ACT-56")
 
 
-def _start_if_active(w: World, resource: Resource) -> Action | None:
-    """Return the start on the assigned node if operations may run there (ACT-50)."""
-    node = resource.assigned_node
-    if node is None or node.maintenance:
-        return None
-    if resource.next_role is Role.STOPPED and resource.managed:
-        return None
-    return start(w, resource, node, optional=True)
+def _is_unreachable(node: Node | None) -> bool:
+    return node is None or not node.online or node.unclean
 
 
 def _schedule_for_active(
@@ -163,33 +202,6 @@ def _is_recorded(resource: Resource, op: RecurringOp, node: Node) -> bool:
     """Return whether it is running on the node and needs no reschedule (ACT-53)."""
     found = _existing(resource, op, node)
     return bool(found) and not any(action.reschedule for action in found)
-
-
-def _existing(resource: Resource, op: RecurringOp, node: Node) -> list[Action]:
-    """Return the operation's actions on exactly that node."""
-    key = op_key(resource.id, op.name, op.interval).lower()
-    found = resource.actions_by_key.get(key, ())
-    return [action for action in found if action.node is node]
-
-
-def _cancel_other_role(
-    w: World, resource: Resource, op: RecurringOp, node: Node
-) -> None:
-    """Cancel an operation of another role before the role changes (ACT-54)."""
-    action = cancel(w, resource, op.name, op.interval, node)
-    then = ""
-    match resource.role, resource.next_role:
-        case Role.STARTED | Role.UNPROMOTED, Role.PROMOTED:
-            then = "promote"
-        case Role.STARTED | Role.UNPROMOTED, Role.STOPPED:
-            then = "stop"
-        case Role.PROMOTED, _:
-            then = "demote"
-        case _:
-            pass
-    if then:
-        key = task_key(resource, then)
-        order(w, None, action, "", resource, None, key, FIRST_BLOCKS_THEN, "ACT-54")
 
 
 def _create_active(
@@ -230,51 +242,39 @@ def _order_after(
     order(w, resource, None, key, None, action, "", flags, "ACT-55")
 
 
-def _is_unreachable(node: Node | None) -> bool:
-    return node is None or not node.online or node.unclean
-
-
-def _schedule_for_stopped(w: World, resource: Resource, op: RecurringOp) -> None:
-    """Schedule a Stopped-role monitor on all but the assigned node (ACT-56)."""
-    for node in w.nodes:
-        if node is resource.assigned_node:
-            _cancel_before_start(w, resource, op, node)
-        else:
-            _create_stopped(w, resource, op, node)
-
-
-def _cancel_before_start(
+def _cancel_other_role(
     w: World, resource: Resource, op: RecurringOp, node: Node
 ) -> None:
-    """Cancel a Stopped-role monitor before the resource starts there (ACT-56)."""
-    if not _existing(resource, op, node):
-        return
+    """Cancel an operation of another role before the role changes (ACT-54)."""
     action = cancel(w, resource, op.name, op.interval, node)
-    if resource.next_role in {Role.STARTED, Role.UNPROMOTED}:
-        key = start_key(resource)
-        order(w, None, action, "", resource, None, key, FIRST_BLOCKS_THEN, "ACT-56")
+    then = ""
+    match resource.role, resource.next_role:
+        case Role.STARTED | Role.UNPROMOTED, Role.PROMOTED:
+            then = "promote"
+        case Role.STARTED | Role.UNPROMOTED, Role.STOPPED:
+            then = "stop"
+        case Role.PROMOTED, _:
+            then = "demote"
+        case _:
+            pass
+    if then:
+        key = task_key(resource, then)
+        order(w, None, action, "", resource, None, key, FIRST_BLOCKS_THEN, "ACT-54")
 
 
-def _create_stopped(w: World, resource: Resource, op: RecurringOp, node: Node) -> None:
-    """Create a Stopped-role monitor on one node (ACT-56)."""
-    running = bool(_existing(resource, op, node))
-    key = op_key(resource.id, op.name, op.interval)
-    action = ensure_action(w, resource, key, op.name, node, optional=running)
-    action.meta["op_target_rc"] = "7"
-    if resource.managed:
-        for probe in find_actions(resource, op_key(resource.id, "monitor"), node):
-            order_actions(w, probe, action, FIRST_BLOCKS_THEN, "ACT-56")
-    _follow_stops(w, resource, action, node)
-    if _is_unreachable(node):
-        action.runnable = False
-
-
-def _follow_stops(w: World, resource: Resource, action: Action, node: Node) -> None:
-    """Order the monitor after the resource's stops on that node (ACT-56)."""
-    for stop in find_actions(resource, stop_key(resource), node):
-        if stop.required and action.required and not resource.managed:
-            action.optional = True
-        if not stop.runnable:
-            action.runnable = False
-        if resource.managed:
-            order_actions(w, stop, action, _FOLLOWS, "ACT-56")
+def cancel_recorded(
+    w: World,
+    resource: Resource,
+    task: str,
+    interval: int,
+    node: Node,
+    call_id: str,
+    reason: str,
+) -> Action:
+    """Cancel an operation from the history, after the resource's stop (ACT-58)."""
+    action = cancel(w, resource, task, interval, node)
+    action.call_id = call_id
+    action.meta["call-id"] = call_id
+    set_reason(action, reason, rule="HIS-103", source=action.key)
+    order(w, resource, None, stop_key(resource), None, action, "", ORDERED, "ACT-58")
+    return action

@@ -30,47 +30,6 @@ class RemoteState(Enum):
     FAILED = "failed"
 
 
-def remote_state(node: Node) -> RemoteState:
-    """Return the state of a node with a connection resource (ACT-72)."""
-    connection = node.connection
-    assert connection is not None, "only remote nodes have a connection state"
-    host = current_of(connection)
-    if connection.next_role is Role.STOPPED or connection.assigned_node is None:
-        return _state_when_stopping(node, connection, host)
-    if host is None:
-        return RemoteState.UNKNOWN
-    if host.unclean or not host.online or _is_migrating(connection):
-        return RemoteState.RESTING
-    return RemoteState.ALIVE
-
-
-def _state_when_stopping(
-    node: Node, connection: Resource, host: Node | None
-) -> RemoteState:
-    """Return the state of a connection that will not be running."""
-    if host is not None and host.unclean:
-        return RemoteState.FAILED
-    if not connection.failed:
-        return RemoteState.STOPPED
-    if (
-        connection.reconnect_interval > 0
-        and node.remote_fenced
-        and connection.next_role is Role.STOPPED
-        and node.attributes.get("shutdown", "0") == "0"
-    ):
-        return RemoteState.UNKNOWN
-    return RemoteState.FAILED
-
-
-def _is_migrating(connection: Resource) -> bool:
-    """Return whether the connection is in the middle of a migration."""
-    return (
-        len(connection.active) > 1
-        and connection.partial_source is not None
-        and connection.partial_target is not None
-    )
-
-
 def order_remote_actions(w: World) -> None:
     """Add the orderings for all actions on remote and guest nodes (ACT-70)."""
     if not w.has_remote_nodes:
@@ -114,6 +73,29 @@ def _order_by_connection(
         _order_on_remote(w, action, task, node, connection)
 
 
+def _order_on_guest(
+    w: World, action: Action, task: str, node: Node, connection: Resource
+) -> None:
+    """Order an action on a guest or bundle node (ACT-74)."""
+    launcher = connection.launcher
+    assert launcher is not None, "guests have a launcher"
+    if launcher.failed:
+        fence(w, node, "container failed")
+    match task:
+        case "start" | "promote":
+            _after_start(w, launcher, action, FIRST_FORCES_THEN)
+            _after_start(w, connection, action)
+        case "stop" | "demote":
+            if not launcher.failed:
+                _before_stop(w, connection, action)
+        case "cancel" if action.interval > 0:
+            pass
+        case _ if action.interval > 0:
+            _after_start(w, connection, action, FIRST_FORCES_THEN)
+        case _:
+            _after_start(w, connection, action)
+
+
 def _after_start(w: World, of: Resource, action: Action, extra: int = 0) -> None:
     """Order the action after the start of a connection or launcher (ACT-70)."""
     flags = GUEST_OK | FIRST_BLOCKS_THEN | extra
@@ -146,6 +128,47 @@ def _order_on_remote(
             _order_remote_other(w, action, node, connection, state)
 
 
+def remote_state(node: Node) -> RemoteState:
+    """Return the state of a node with a connection resource (ACT-72)."""
+    connection = node.connection
+    assert connection is not None, "only remote nodes have a connection state"
+    host = current_of(connection)
+    if connection.next_role is Role.STOPPED or connection.assigned_node is None:
+        return _state_when_stopping(node, connection, host)
+    if host is None:
+        return RemoteState.UNKNOWN
+    if host.unclean or not host.online or _is_migrating(connection):
+        return RemoteState.RESTING
+    return RemoteState.ALIVE
+
+
+def _state_when_stopping(
+    node: Node, connection: Resource, host: Node | None
+) -> RemoteState:
+    """Return the state of a connection that will not be running."""
+    if host is not None and host.unclean:
+        return RemoteState.FAILED
+    if not connection.failed:
+        return RemoteState.STOPPED
+    if (
+        connection.reconnect_interval > 0
+        and node.remote_fenced
+        and connection.next_role is Role.STOPPED
+        and node.attributes.get("shutdown", "0") == "0"
+    ):
+        return RemoteState.UNKNOWN
+    return RemoteState.FAILED
+
+
+def _is_migrating(connection: Resource) -> bool:
+    """Return whether the connection is in the middle of a migration."""
+    return (
+        len(connection.active) > 1
+        and connection.partial_source is not None
+        and connection.partial_target is not None
+    )
+
+
 def _order_remote_stop(
     w: World, action: Action, node: Node, connection: Resource, state: RemoteState
 ) -> None:
@@ -172,26 +195,3 @@ def _order_remote_other(
         _before_stop(w, connection, action, FIRST_BLOCKS_THEN)
     else:
         _after_start(w, connection, action)
-
-
-def _order_on_guest(
-    w: World, action: Action, task: str, node: Node, connection: Resource
-) -> None:
-    """Order an action on a guest or bundle node (ACT-74)."""
-    launcher = connection.launcher
-    assert launcher is not None, "guests have a launcher"
-    if launcher.failed:
-        fence(w, node, "container failed")
-    match task:
-        case "start" | "promote":
-            _after_start(w, launcher, action, FIRST_FORCES_THEN)
-            _after_start(w, connection, action)
-        case "stop" | "demote":
-            if not launcher.failed:
-                _before_stop(w, connection, action)
-        case "cancel" if action.interval > 0:
-            pass
-        case _ if action.interval > 0:
-            _after_start(w, connection, action, FIRST_FORCES_THEN)
-        case _:
-            _after_start(w, connection, action)

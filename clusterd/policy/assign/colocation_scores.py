@@ -48,36 +48,6 @@ class Merge:
     mode: MergeMode
 
 
-def f32(value: float) -> float:
-    """Round to the nearest 32-bit float."""
-    rounded: float = _FLOAT.unpack(_FLOAT.pack(value))[0]
-    return rounded
-
-
-def factor_of(score: int) -> float:
-    """Return the factor of a colocation's score."""
-    return f32(score / INFINITY)
-
-
-def nested_factor(factor: float, score: int) -> float:
-    """Return the factor of a colocation reached through one with `factor`."""
-    return f32(f32(factor * score) / INFINITY)
-
-
-def weighted(factor: float, score: int) -> int:
-    """Return `score` times `factor`, rounded half away from zero (PLC-60).
-
-    A non-zero score never gives 0: it gives 1 with the sign of the factor.
-    """
-    if factor == 1.0:
-        return score
-    product = f32(factor * score)
-    delta = trunc(product - 0.5) if product < 0 else trunc(product + 0.5)
-    if delta == 0 and score != 0:
-        return 1 if factor > 0 else -1
-    return delta
-
-
 def merge_dependent(w: World, c: Colocation, resource: Resource) -> None:
     """Merge the dependent's preferences into `resource`, given influence (PLC-56)."""
     if not has_influence(c):
@@ -100,6 +70,25 @@ def merge_into(w: World, resource: Resource, c: Colocation, mode: MergeMode) -> 
     resource.table.scores = after
 
 
+def factor_of(score: int) -> float:
+    """Return the factor of a colocation's score."""
+    return f32(score / INFINITY)
+
+
+def f32(value: float) -> float:
+    """Round to the nearest 32-bit float."""
+    rounded: float = _FLOAT.unpack(_FLOAT.pack(value))[0]
+    return rounded
+
+
+def _note(resource: Resource, before: Scores, after: Scores, c: Colocation) -> None:
+    text = f"colocation of {c.dependent.id}"
+    for node, score in after.items():
+        if score != before[node]:
+            added = score if score <= -INFINITY else score - before[node]
+            resource.score_parts.append((node, text, added, c.id))
+
+
 def scratch_scores(w: World, resource: Resource) -> Scores:
     """Return a copy of its scores, merged with those of its primaries (PLC-29)."""
     source = _representative(resource, MergeMode.THIS_WITH)
@@ -110,28 +99,6 @@ def scratch_scores(w: World, resource: Resource) -> Scores:
     try:
         work = dict(source.table.scores)
         return _follow(merge, source, work, 1.0) if any_avail(work) else work
-    finally:
-        source.merging = False
-
-
-def merge_scores(
-    merge: Merge, source: Resource, scores: Scores, c: Colocation, factor: float
-) -> Scores:
-    """Return `scores` merged with those of `source` and its dependents (PLC-57).
-
-    If the merge is rejected, the original `scores` object is returned.
-    """
-    source = _representative(source, merge.mode)
-    if source.merging:
-        return scores
-    source.merging = True
-    try:
-        work = _add_preferences(merge, source, scores, c, factor)
-        if any_avail(work):
-            return _finish(merge, _follow(merge, source, work, factor))
-        if MergeMode.ACTIVE in merge.mode:
-            return scores
-        return _finish(merge, work)
     finally:
         source.merging = False
 
@@ -160,13 +127,31 @@ def _follow(merge: Merge, source: Resource, work: Scores, factor: float) -> Scor
     return work
 
 
-def _finish(merge: Merge, work: Scores) -> Scores:
-    """Turn markers into the smallest positive score."""
-    if MergeMode.NONNEG in merge.mode:
-        for node, score in work.items():
-            if score == _MARKER:
-                work[node] = 1
-    return work
+def nested_factor(factor: float, score: int) -> float:
+    """Return the factor of a colocation reached through one with `factor`."""
+    return f32(f32(factor * score) / INFINITY)
+
+
+def merge_scores(
+    merge: Merge, source: Resource, scores: Scores, c: Colocation, factor: float
+) -> Scores:
+    """Return `scores` merged with those of `source` and its dependents (PLC-57).
+
+    If the merge is rejected, the original `scores` object is returned.
+    """
+    source = _representative(source, merge.mode)
+    if source.merging:
+        return scores
+    source.merging = True
+    try:
+        work = _add_preferences(merge, source, scores, c, factor)
+        if any_avail(work):
+            return _finish(merge, _follow(merge, source, work, factor))
+        if MergeMode.ACTIVE in merge.mode:
+            return scores
+        return _finish(merge, work)
+    finally:
+        source.merging = False
 
 
 def _add_preferences(
@@ -190,13 +175,6 @@ def _add_preferences(
         elif old > 0:
             work[node] = _MARKER
     return work
-
-
-def _has_one_allowed_node(c: Colocation) -> bool:
-    """Return whether the dependent has influence and one allowed node (PLC-59)."""
-    if not has_influence(c):
-        return False
-    return sum(1 for score in c.dependent.table.scores.values() if score >= 0) == 1
 
 
 def _best_scores(
@@ -240,9 +218,31 @@ def _scores_with_group(w: World, source: Resource, c: Colocation) -> Scores:
     return scores
 
 
-def _note(resource: Resource, before: Scores, after: Scores, c: Colocation) -> None:
-    text = f"colocation of {c.dependent.id}"
-    for node, score in after.items():
-        if score != before[node]:
-            added = score if score <= -INFINITY else score - before[node]
-            resource.score_parts.append((node, text, added, c.id))
+def _has_one_allowed_node(c: Colocation) -> bool:
+    """Return whether the dependent has influence and one allowed node (PLC-59)."""
+    if not has_influence(c):
+        return False
+    return sum(1 for score in c.dependent.table.scores.values() if score >= 0) == 1
+
+
+def weighted(factor: float, score: int) -> int:
+    """Return `score` times `factor`, rounded half away from zero (PLC-60).
+
+    A non-zero score never gives 0: it gives 1 with the sign of the factor.
+    """
+    if factor == 1.0:
+        return score
+    product = f32(factor * score)
+    delta = trunc(product - 0.5) if product < 0 else trunc(product + 0.5)
+    if delta == 0 and score != 0:
+        return 1 if factor > 0 else -1
+    return delta
+
+
+def _finish(merge: Merge, work: Scores) -> Scores:
+    """Turn markers into the smallest positive score."""
+    if MergeMode.NONNEG in merge.mode:
+        for node, score in work.items():
+            if score == _MARKER:
+                work[node] = 1
+    return work

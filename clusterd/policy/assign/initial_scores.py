@@ -13,6 +13,21 @@ from clusterd.policy.world.scores import add_node_score
 from clusterd.policy.world.world import World
 
 
+def apply_initial_scores(w: World) -> None:
+    """Apply all scores that do not depend on other resources."""
+    apply_locks(w)
+    for location in reversed(w.locations):
+        apply_location(w, location.resource, location)
+    for resource in w.resources:
+        _apply_stickiness(w, resource)
+    for node in w.nodes:
+        has_failures = has_fail_counts(node)
+        for resource in w.resources:
+            if has_failures:
+                ban_where_failed(w, resource, node)
+            _ban_undiscovered(w, resource, node)
+
+
 def apply_locks(w: World) -> None:
     """Update shutdown locks, and ban locked resources from all other nodes."""
     if not w.options.shutdown_lock:
@@ -58,21 +73,6 @@ def _ban_elsewhere(w: World, leaf: Resource, lock_node: Node) -> None:
     limit = w.options.shutdown_lock_limit
     if limit > 0:
         w.note_recheck(leaf.lock_time + limit / 1000 + 1)
-
-
-def apply_initial_scores(w: World) -> None:
-    """Apply all scores that do not depend on other resources."""
-    apply_locks(w)
-    for location in reversed(w.locations):
-        apply_location(w, location.resource, location)
-    for resource in w.resources:
-        _apply_stickiness(w, resource)
-    for node in w.nodes:
-        has_failures = has_fail_counts(node)
-        for resource in w.resources:
-            if has_failures:
-                ban_where_failed(w, resource, node)
-            _ban_undiscovered(w, resource, node)
 
 
 def _apply_stickiness(w: World, resource: Resource) -> None:

@@ -18,6 +18,86 @@ from clusterd.policy.world.scores import add_score_everywhere
 from clusterd.policy.world.world import World
 
 
+def assign_primitive(
+    w: World,
+    resource: Resource,
+    prefer: Node | None,
+    *,
+    final: bool,
+) -> Node | None:
+    """Assign the primitive, after its parent and its primaries (PLC-31)."""
+    parent = resource.parent
+    if parent is not None and not parent.assigning:
+        assign(w, parent, None, final=True)
+    if resource.assigned:
+        return resource.assigned_node
+    if resource.assigning:
+        return None
+    resource.assigning = True
+    _apply_colocations(w, resource)
+    _apply_next_role(w, resource)
+    print_scores(w, "pcmk__primitive_assign", resource)
+    _assign_or_keep(w, resource, prefer, final=final)
+    resource.assigning = False
+    if resource.remote_connection:
+        _update_remote_node(w, resource)
+    return resource.assigned_node
+
+
+def _apply_colocations(w: World, resource: Resource) -> None:
+    """Apply mandatory colocations, then optional ones; primaries before dependents."""
+    depends, supports = this_with(resource), with_this(resource)
+    for mandatory in (True, False):
+        for c in depends:
+            if (abs(c.score) >= INFINITY) is mandatory:
+                apply_this_with(w, c, resource)
+        for c in supports:
+            if (abs(c.score) >= INFINITY) is mandatory:
+                merge_dependent(w, c, resource)
+
+
+def apply_this_with(w: World, c: Colocation, resource: Resource) -> None:
+    """Assign the primary of `c`, then apply `c` to the dependent (PLC-45).
+
+    A promoted-role or finite negative colocation is undone if it leaves no node.
+    """
+    revocable = c.dependent_role is Role.PROMOTED or -INFINITY < c.score < 0
+    backup = dict(resource.table.scores) if revocable else None
+    if not c.primary.assigned:
+        assign(w, c.primary, None, final=True)
+    parts = len(resource.score_parts)
+    apply_colocation(w, resource, c.primary, c)
+    if backup is not None and not any_avail(resource.table.scores):
+        resource.table.scores = backup
+        del resource.score_parts[parts:]
+
+
+def _apply_next_role(w: World, resource: Resource) -> None:
+    """Ban a resource that must stop; under quorum freeze, keep its role (PLC-31.8)."""
+    freeze = w.options.no_quorum_policy is QuorumPolicy.FREEZE
+    if resource.next_role is Role.STOPPED:
+        add_score_everywhere(w, resource, -INFINITY, "must be stopped")
+    elif resource.next_role > resource.role and not w.quorate and freeze:
+        resource.next_role = resource.role
+
+
+def _assign_or_keep(
+    w: World, resource: Resource, prefer: Node | None, *, final: bool
+) -> None:
+    """Choose a node, or keep an unmanaged resource in place (PLC-31.10, 31.11)."""
+    if w.options.fencing_enabled and not w.fencing_possible:
+        resource.managed = False
+    if not resource.managed:
+        resource.next_role = resource.role
+        set_assigned_node(
+            w, resource, current_node(w, resource), forced=True, final=final
+        )
+    elif w.options.stop_all:
+        set_assigned_node(w, resource, None, forced=True, final=final)
+    else:
+        choose_node(w, resource, prefer, final=final)
+
+
 def choose_node(
     w: World, resource: Resource, prefer: Node | None, *, final: bool
 ) -> Node | None:
@@ -69,86 +149,6 @@ def _in_tie(order: list[Node], scores: dict[Node, int], current: Node) -> bool:
         if node is current:
             return True
     return False
-
-
-def apply_this_with(w: World, c: Colocation, resource: Resource) -> None:
-    """Assign the primary of `c`, then apply `c` to the dependent (PLC-45).
-
-    A promoted-role or finite negative colocation is undone if it leaves no node.
-    """
-    revocable = c.dependent_role is Role.PROMOTED or -INFINITY < c.score < 0
-    backup = dict(resource.table.scores) if revocable else None
-    if not c.primary.assigned:
-        assign(w, c.primary, None, final=True)
-    parts = len(resource.score_parts)
-    apply_colocation(w, resource, c.primary, c)
-    if backup is not None and not any_avail(resource.table.scores):
-        resource.table.scores = backup
-        del resource.score_parts[parts:]
-
-
-def assign_primitive(
-    w: World,
-    resource: Resource,
-    prefer: Node | None,
-    *,
-    final: bool,
-) -> Node | None:
-    """Assign the primitive, after its parent and its primaries (PLC-31)."""
-    parent = resource.parent
-    if parent is not None and not parent.assigning:
-        assign(w, parent, None, final=True)
-    if resource.assigned:
-        return resource.assigned_node
-    if resource.assigning:
-        return None
-    resource.assigning = True
-    _apply_colocations(w, resource)
-    _apply_next_role(w, resource)
-    print_scores(w, "pcmk__primitive_assign", resource)
-    _assign_or_keep(w, resource, prefer, final=final)
-    resource.assigning = False
-    if resource.remote_connection:
-        _update_remote_node(w, resource)
-    return resource.assigned_node
-
-
-def _apply_colocations(w: World, resource: Resource) -> None:
-    """Apply mandatory colocations, then optional ones; primaries before dependents."""
-    depends, supports = this_with(resource), with_this(resource)
-    for mandatory in (True, False):
-        for c in depends:
-            if (abs(c.score) >= INFINITY) is mandatory:
-                apply_this_with(w, c, resource)
-        for c in supports:
-            if (abs(c.score) >= INFINITY) is mandatory:
-                merge_dependent(w, c, resource)
-
-
-def _apply_next_role(w: World, resource: Resource) -> None:
-    """Ban a resource that must stop; under quorum freeze, keep its role (PLC-31.8)."""
-    freeze = w.options.no_quorum_policy is QuorumPolicy.FREEZE
-    if resource.next_role is Role.STOPPED:
-        add_score_everywhere(w, resource, -INFINITY, "must be stopped")
-    elif resource.next_role > resource.role and not w.quorate and freeze:
-        resource.next_role = resource.role
-
-
-def _assign_or_keep(
-    w: World, resource: Resource, prefer: Node | None, *, final: bool
-) -> None:
-    """Choose a node, or keep an unmanaged resource in place (PLC-31.10, 31.11)."""
-    if w.options.fencing_enabled and not w.fencing_possible:
-        resource.managed = False
-    if not resource.managed:
-        resource.next_role = resource.role
-        set_assigned_node(
-            w, resource, current_node(w, resource), forced=True, final=final
-        )
-    elif w.options.stop_all:
-        set_assigned_node(w, resource, None, forced=True, final=final)
-    else:
-        choose_node(w, resource, prefer, final=final)
 
 
 def _update_remote_node(w: World, connection: Resource) -> None:

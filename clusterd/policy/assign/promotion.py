@@ -157,8 +157,8 @@ def _can_be_promoted(clone: Resource, instance: Resource) -> bool:
         return instance.role is Role.PROMOTED and node in clone.table.scores
     if instance.priority < 0 or not avail_guest(node):
         return False
-    room = clone.table.count(node) < clone.promoted_node_max
-    return node in clone.table.scores and room
+    below_limit = clone.table.count(node) < clone.promoted_node_max
+    return node in clone.table.scores and below_limit
 
 
 def avail_guest(node: Node) -> bool:

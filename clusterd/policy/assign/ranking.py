@@ -20,41 +20,44 @@ _FIRST_HASH = 2
 Compare = Callable[[Node, Node], int]
 
 
-def hash_order(nodes: Iterable[Node]) -> list[Node]:
-    """Return `nodes` in the iteration order of a GLib hash table keyed by id."""
-    power = _SMALLEST
-    slots: list[Node | None] = [None] * (1 << power)
-    for count, node in enumerate(nodes, 1):
-        _place(slots, power, node)
-        if len(slots) <= count + count // 16:
-            power = max(_SMALLEST, int(count * 1.333).bit_length())
-            slots = _grown(slots, power)
-    return [node for node in slots if node is not None]
+def ranked(
+    w: World, scores: dict[Node, int], preferred: Node | None = None
+) -> list[Node]:
+    """Return the nodes of a table, the best first (PLC-33)."""
+    strategy = w.options.placement_strategy
+    if strategy == "balanced":
+        return _by_capacity(scores, preferred)
+    if strategy == "minimal":
+        return sorted(scores, key=lambda node: (-effective(scores, node), node.name))
+    return sorted(
+        scores,
+        key=lambda node: (
+            -effective(scores, node),
+            node.assigned_count,
+            node is not preferred,
+            node.name,
+        ),
+    )
 
 
-def _grown(old: list[Node | None], power: int) -> list[Node | None]:
-    slots: list[Node | None] = [None] * (1 << power)
-    for node in old:
-        if node is not None:
-            _place(slots, power, node)
-    return slots
+def _by_capacity(scores: dict[Node, int], preferred: Node | None) -> list[Node]:
+    """Rank for the `balanced` strategy: by score, then by free capacity.
 
+    The sort starts from reverse hash table order, as Pacemaker's does.
+    """
 
-def _place(slots: list[Node | None], power: int, node: Node) -> None:
-    """Put the node into the first free slot of its probe sequence."""
-    index = _hash(node.id) * 11 % 2**32 % _PRIMES[power]
-    step = 0
-    while slots[index] is not None:
-        step += 1
-        index = (index + step) % len(slots)
-    slots[index] = node
+    def compare(first: Node, second: Node) -> int:
+        mine, others = effective(scores, first), effective(scores, second)
+        if mine != others:
+            return -1 if mine > others else 1
+        tally = compare_capacity(first, second)
+        if tally:
+            return -tally
+        key = (first.assigned_count, first is not preferred, first.name)
+        other = (second.assigned_count, second is not preferred, second.name)
+        return -1 if key < other else int(key > other)
 
-
-def _hash(text: str) -> int:
-    value = 0
-    for byte in text.encode():
-        value = (31 * value + byte - (256 if byte > 127 else 0)) % 2**32
-    return max(value, _FIRST_HASH)
+    return merge_sorted(hash_order(scores)[::-1], compare)
 
 
 def merge_sorted(nodes: Sequence[Node], compare: Compare) -> list[Node]:
@@ -80,24 +83,41 @@ def _merged(first: list[Node], second: list[Node], compare: Compare) -> list[Nod
     return merged + first[i:] + second[j:]
 
 
-def ranked(
-    w: World, scores: dict[Node, int], preferred: Node | None = None
-) -> list[Node]:
-    """Return the nodes of a table, the best first (PLC-33)."""
-    strategy = w.options.placement_strategy
-    if strategy == "balanced":
-        return _by_capacity(scores, preferred)
-    if strategy == "minimal":
-        return sorted(scores, key=lambda node: (-effective(scores, node), node.name))
-    return sorted(
-        scores,
-        key=lambda node: (
-            -effective(scores, node),
-            node.assigned_count,
-            node is not preferred,
-            node.name,
-        ),
-    )
+def hash_order(nodes: Iterable[Node]) -> list[Node]:
+    """Return `nodes` in the iteration order of a GLib hash table keyed by id."""
+    power = _SMALLEST
+    slots: list[Node | None] = [None] * (1 << power)
+    for count, node in enumerate(nodes, 1):
+        _place(slots, power, node)
+        if len(slots) <= count + count // 16:
+            power = max(_SMALLEST, int(count * 1.333).bit_length())
+            slots = _grown(slots, power)
+    return [node for node in slots if node is not None]
+
+
+def _place(slots: list[Node | None], power: int, node: Node) -> None:
+    """Put the node into the first free slot of its probe sequence."""
+    index = _hash(node.id) * 11 % 2**32 % _PRIMES[power]
+    step = 0
+    while slots[index] is not None:
+        step += 1
+        index = (index + step) % len(slots)
+    slots[index] = node
+
+
+def _hash(text: str) -> int:
+    value = 0
+    for byte in text.encode():
+        value = (31 * value + byte - (256 if byte > 127 else 0)) % 2**32
+    return max(value, _FIRST_HASH)
+
+
+def _grown(old: list[Node | None], power: int) -> list[Node | None]:
+    slots: list[Node | None] = [None] * (1 << power)
+    for node in old:
+        if node is not None:
+            _place(slots, power, node)
+    return slots
 
 
 def tied(scores: dict[Node, int], nodes: Sequence[Node]) -> bool:
@@ -118,23 +138,3 @@ def compare_capacity(first: Node, second: Node) -> int:
         mine, others = first.free.get(name, 0), second.free.get(name, 0)
         tally += (mine > others) - (mine < others)
     return tally
-
-
-def _by_capacity(scores: dict[Node, int], preferred: Node | None) -> list[Node]:
-    """Rank for the `balanced` strategy: by score, then by free capacity.
-
-    The sort starts from reverse hash table order, as Pacemaker's does.
-    """
-
-    def compare(first: Node, second: Node) -> int:
-        mine, others = effective(scores, first), effective(scores, second)
-        if mine != others:
-            return -1 if mine > others else 1
-        tally = compare_capacity(first, second)
-        if tally:
-            return -tally
-        key = (first.assigned_count, first is not preferred, first.name)
-        other = (second.assigned_count, second is not preferred, second.name)
-        return -1 if key < other else int(key > other)
-
-    return merge_sorted(hash_order(scores)[::-1], compare)

@@ -38,6 +38,112 @@ _COMPARED = frozenset({"monitor", "start", "promote", "migrate_from"})
 """Operations that are compared even if they do not recur (HIS-102)."""
 
 
+def process_changes(w: World) -> None:
+    """Compare the recorded operations with the configuration (HIS-100)."""
+    for node in w.nodes:
+        state = w.states.get(node)
+        if state is None or not (node.avail or node.maintenance):
+            continue
+        for entry in state.resources:
+            if not entry.operations:
+                continue
+            for resource in _primitives_named(w, entry.id):
+                _process_entry(w, resource, node, entry)
+
+
+def _primitives_named(w: World, name: str) -> list[Resource]:
+    """Return the primitives with that id or history name."""
+    by_id = w.by_id.get(name)
+    found = [] if by_id is None else [by_id]
+    found += [each for each in w.by_history.get(name, ()) if each is not by_id]
+    return [each for each in found if not each.is_collective]
+
+
+def _process_entry(
+    w: World, resource: Resource, node: Node, entry: HistoryResource
+) -> None:
+    """Check one resource on one node (HIS-101, HIS-102)."""
+    if resource.removed:
+        clone = resource.top_below_bundle
+        if not clone.is_clone or clone.unique:
+            schedule_cleanup(w, resource, node)
+        return
+    is_active = node in resource.active
+    if _agent_changed(resource, entry):
+        unfence_required(w, node, "Device definition changed", resource)
+        if is_active:
+            required_stop(w, resource, node)
+            resource.start_pending = True
+        schedule_cleanup(w, resource, node)
+    if is_active:
+        _process_operations(w, resource, node, entry)
+
+
+def schedule_cleanup(w: World, resource: Resource, node: Node) -> None:
+    """Delete the resource's history on the node, between stop and start (HIS-108)."""
+    if resource.failed or node.unclean or not node.online:
+        return
+    ensure_action(
+        w, resource, op_key(resource.id, "delete"), "delete", node, optional=False
+    )
+    order_resources(w, resource, "stop", resource, "delete", ORDERED, "HIS-108")
+    order_resources(w, resource, "delete", resource, "start", ORDERED, "HIS-108")
+
+
+def _agent_changed(resource: Resource, entry: HistoryResource) -> bool:
+    """Return whether the history was written with another agent."""
+    get = entry.attributes.get
+    return (
+        (get("type") or "") != resource.type
+        or (get("provider") or "") != resource.provider
+        or (get("class") or "") != resource.standard
+    )
+
+
+def _process_operations(
+    w: World, resource: Resource, node: Node, entry: HistoryResource
+) -> None:
+    """Check the operations since the resource was last started (HIS-102)."""
+    records = oldest_first(entry.operations)
+    start, stop = start_and_stop(records)
+    if start < stop:
+        return
+    for record in records[max(start, 0) :]:
+        _process_operation(w, resource, node, record)
+
+
+def _process_operation(
+    w: World, resource: Resource, node: Node, record: Record
+) -> None:
+    """Cancel a recurring operation in maintenance; otherwise check for changes."""
+    recurs = record.interval > 0
+    if recurs and (resource.in_maintenance or node.maintenance):
+        call_id = record.entry.get("call-id") or ""
+        cancel_recorded(
+            w,
+            resource,
+            record.task,
+            record.interval,
+            node,
+            call_id,
+            "maintenance mode",
+        )
+    elif recurs or record.task in _COMPARED:
+        if has_uname_address(resource, parameters(w, resource, node)):
+            deferred = DeferredCheck(record.entry, DeferredCheckKind.ACTIVE)
+            w.deferred_digests.append((resource, node, deferred))
+        else:
+            _check_definition(w, resource, node, record.entry)
+
+
+def _check_definition(
+    w: World, resource: Resource, node: Node, entry: HistoryOp
+) -> None:
+    """Handle a changed operation, and clear the resource's fail count if it changed."""
+    if was_redefined(w, resource, node, entry) and fail_count(w, resource, node) != 0:
+        clear_failcount(w, resource, node, "action definition changed")
+
+
 def was_redefined(w: World, resource: Resource, node: Node, entry: HistoryOp) -> bool:
     """Schedule whatever a changed operation needs; return whether it changed.
 
@@ -110,30 +216,6 @@ def _reload(w: World, resource: Resource, node: Node) -> None:
         order(w, None, action, "", resource, None, undone_by, flags, "HIS-106")
 
 
-def schedule_cleanup(w: World, resource: Resource, node: Node) -> None:
-    """Delete the resource's history on the node, between stop and start (HIS-108)."""
-    if resource.failed or node.unclean or not node.online:
-        return
-    ensure_action(
-        w, resource, op_key(resource.id, "delete"), "delete", node, optional=False
-    )
-    order_resources(w, resource, "stop", resource, "delete", ORDERED, "HIS-108")
-    order_resources(w, resource, "delete", resource, "start", ORDERED, "HIS-108")
-
-
-def process_changes(w: World) -> None:
-    """Compare the recorded operations with the configuration (HIS-100)."""
-    for node in w.nodes:
-        state = w.states.get(node)
-        if state is None or not (node.avail or node.maintenance):
-            continue
-        for entry in state.resources:
-            if not entry.operations:
-                continue
-            for resource in _primitives_named(w, entry.id):
-                _process_entry(w, resource, node, entry)
-
-
 def process_deferred(w: World) -> None:
     """Run the digest checks that had to wait for assignment (ACT-10.1)."""
     for resource, node, deferred in w.deferred_digests:
@@ -152,85 +234,3 @@ def _last_failure_outdated(
     task = entry.get("operation") or ""
     match = compare_digests(w, resource, node, entry, task, interval_of(entry))
     return match in {DigestMatch.MISMATCH, DigestMatch.RESTART}
-
-
-def _primitives_named(w: World, name: str) -> list[Resource]:
-    """Return the primitives with that id or history name."""
-    by_id = w.by_id.get(name)
-    found = [] if by_id is None else [by_id]
-    found += [each for each in w.by_history.get(name, ()) if each is not by_id]
-    return [each for each in found if not each.is_collective]
-
-
-def _process_entry(
-    w: World, resource: Resource, node: Node, entry: HistoryResource
-) -> None:
-    """Check one resource on one node (HIS-101, HIS-102)."""
-    if resource.removed:
-        clone = resource.top_below_bundle
-        if not clone.is_clone or clone.unique:
-            schedule_cleanup(w, resource, node)
-        return
-    is_active = node in resource.active
-    if _agent_changed(resource, entry):
-        unfence_required(w, node, "Device definition changed", resource)
-        if is_active:
-            required_stop(w, resource, node)
-            resource.start_pending = True
-        schedule_cleanup(w, resource, node)
-    if is_active:
-        _process_operations(w, resource, node, entry)
-
-
-def _agent_changed(resource: Resource, entry: HistoryResource) -> bool:
-    """Return whether the history was written with another agent."""
-    get = entry.attributes.get
-    return (
-        (get("type") or "") != resource.type
-        or (get("provider") or "") != resource.provider
-        or (get("class") or "") != resource.standard
-    )
-
-
-def _process_operations(
-    w: World, resource: Resource, node: Node, entry: HistoryResource
-) -> None:
-    """Check the operations since the resource was last started (HIS-102)."""
-    records = oldest_first(entry.operations)
-    start, stop = start_and_stop(records)
-    if start < stop:
-        return
-    for record in records[max(start, 0) :]:
-        _process_operation(w, resource, node, record)
-
-
-def _process_operation(
-    w: World, resource: Resource, node: Node, record: Record
-) -> None:
-    """Cancel a recurring operation in maintenance; otherwise check for changes."""
-    recurs = record.interval > 0
-    if recurs and (resource.in_maintenance or node.maintenance):
-        call_id = record.entry.get("call-id") or ""
-        cancel_recorded(
-            w,
-            resource,
-            record.task,
-            record.interval,
-            node,
-            call_id,
-            "maintenance mode",
-        )
-    elif recurs or record.task in _COMPARED:
-        if has_uname_address(resource, parameters(w, resource, node)):
-            deferred = DeferredCheck(record.entry, DeferredCheckKind.ACTIVE)
-            w.deferred_digests.append((resource, node, deferred))
-        else:
-            _check_definition(w, resource, node, record.entry)
-
-
-def _check_definition(
-    w: World, resource: Resource, node: Node, entry: HistoryOp
-) -> None:
-    """Handle a changed operation, and clear the resource's fail count if it changed."""
-    if was_redefined(w, resource, node, entry) and fail_count(w, resource, node) != 0:
-        clear_failcount(w, resource, node, "action definition changed")

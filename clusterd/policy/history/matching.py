@@ -13,9 +13,44 @@ from clusterd.policy.world.world import World
 _INSTANCE = re.compile(r":[0-9]+$")
 
 
+def match_resource(w: World, node: Node, entry: HistoryResource) -> Resource | None:
+    """Return the entry's primitive; None if it is unknown and has no operations."""
+    found = _find(w, node, entry.id)
+    if found is None:
+        return new_removed(w, entry) if entry.operations else None
+    if entry.id not in {found.id, found.history_id}:
+        _set_history_name(w, found, entry.id)
+    return found
+
+
+def _find(w: World, node: Node, entry_id: str) -> Resource | None:
+    """Find the primitive by id or history name (HIS-11, HIS-12)."""
+    found = find_resource(w, entry_id)
+    if found is None:
+        found = find_resource(w, f"{base_id(entry_id)}:0")
+        if found is None or found.unique:
+            return None
+    if found.is_collective:
+        return None
+    clone = found.top_below_bundle
+    if not clone.is_clone or clone.unique:
+        return found
+    if clone.parent is not None:
+        return _of_replica(clone.parent, node)
+    return instance_for(w, clone, base_id(entry_id), node)
+
+
 def base_id(entry_id: str) -> str:
     """Return the id without an instance number."""
     return _INSTANCE.sub("", entry_id)
+
+
+def _of_replica(bundle: Resource, node: Node) -> Resource | None:
+    """Return the bundled instance that runs on that bundle node."""
+    for replica in bundle.replicas:
+        if replica.node is node:
+            return replica.child
+    return None
 
 
 def instance_for(w: World, clone: Resource, name: str, node: Node) -> Resource | None:
@@ -51,6 +86,14 @@ def _locations(instance: Resource) -> set[Node]:
     return nodes | {node for node in pending if node is not None}
 
 
+def _member(instance: Resource, name: str) -> Resource | None:
+    """Return the primitive of that configured name in the instance."""
+    for leaf in instance.leaves():
+        if base_id(leaf.id) == name:
+            return leaf
+    return None
+
+
 def _unless_pending_elsewhere(member: Resource | None, node: Node) -> Resource | None:
     """Return the member unless it has a pending operation on another node."""
     if member is None or member.pending_node not in {None, node}:
@@ -66,49 +109,6 @@ def _wastes_number(w: World, clone: Resource, chosen: Resource, node: Node) -> b
         and not node.is_guest
         and clone.clone_max != len(w.nodes)
     )
-
-
-def _member(instance: Resource, name: str) -> Resource | None:
-    """Return the primitive of that configured name in the instance."""
-    for leaf in instance.leaves():
-        if base_id(leaf.id) == name:
-            return leaf
-    return None
-
-
-def match_resource(w: World, node: Node, entry: HistoryResource) -> Resource | None:
-    """Return the entry's primitive; None if it is unknown and has no operations."""
-    found = _find(w, node, entry.id)
-    if found is None:
-        return new_removed(w, entry) if entry.operations else None
-    if entry.id not in {found.id, found.history_id}:
-        _set_history_name(w, found, entry.id)
-    return found
-
-
-def _find(w: World, node: Node, entry_id: str) -> Resource | None:
-    """Find the primitive by id or history name (HIS-11, HIS-12)."""
-    found = find_resource(w, entry_id)
-    if found is None:
-        found = find_resource(w, f"{base_id(entry_id)}:0")
-        if found is None or found.unique:
-            return None
-    if found.is_collective:
-        return None
-    clone = found.top_below_bundle
-    if not clone.is_clone or clone.unique:
-        return found
-    if clone.parent is not None:
-        return _of_replica(clone.parent, node)
-    return instance_for(w, clone, base_id(entry_id), node)
-
-
-def _of_replica(bundle: Resource, node: Node) -> Resource | None:
-    """Return the bundled instance that runs on that bundle node."""
-    for replica in bundle.replicas:
-        if replica.node is node:
-            return replica.child
-    return None
 
 
 def _set_history_name(w: World, resource: Resource, name: str) -> None:

@@ -16,54 +16,6 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 
-def is_only_negative_probe(resource: Resource, entry: HistoryResource) -> bool:
-    """Return whether the only operation is a probe that found it stopped (HIS-51).
-
-    About nine tenths of a large cluster's entries are like this, so they get a fast
-    path that compares the raw strings. It does not apply with a failure timeout, where
-    an entry's age matters (HIS-44).
-    """
-    return (
-        len(entry.operations) == 1
-        and resource.failure_timeout <= 0
-        and _found_nothing(entry.operations[0])
-    )
-
-
-def apply_negative_probe(resource: Resource) -> None:
-    """Mark the resource as stopped, without a failure (HIS-51, HIS-58)."""
-    resource.role = Role.STOPPED
-    resource.next_role = Role.UNKNOWN
-
-
-def _found_nothing(operation: HistoryOp) -> bool:
-    get = operation.attributes.get
-    name = get("id")
-    return (
-        get("rc-code") == "7"
-        and get("operation") == "monitor"
-        and get("interval") == "0"
-        and get("op-status") == "0"
-        and bool(name)
-        and not (name or "").endswith("_last_failure_0")
-    )
-
-
-def apply_shutdown_lock(
-    w: World, resource: Resource, node: Node, entry: HistoryResource
-) -> None:
-    """Restore a recorded shutdown lock, or delete it if it has expired (HIS-95)."""
-    locked_at = parse_int(entry.get("shutdown-lock")) or 0
-    if not w.options.shutdown_lock or locked_at == 0:
-        return
-    limit = seconds(w.options.shutdown_lock_limit)
-    if limit > 0 and w.now > locked_at + limit:
-        lrm_delete(w, resource, node)
-    else:
-        resource.lock_node = node
-        resource.lock_time = locked_at
-
-
 def unpack_node_history(w: World, node: Node, state: NodeState) -> None:
     """Read the history entries of a node in document order."""
     launched: list[HistoryResource] = []
@@ -79,6 +31,21 @@ def unpack_node_history(w: World, node: Node, state: NodeState) -> None:
             launched.append(entry)
     for entry in launched:
         link_launched(w, entry)
+
+
+def apply_shutdown_lock(
+    w: World, resource: Resource, node: Node, entry: HistoryResource
+) -> None:
+    """Restore a recorded shutdown lock, or delete it if it has expired (HIS-95)."""
+    locked_at = parse_int(entry.get("shutdown-lock")) or 0
+    if not w.options.shutdown_lock or locked_at == 0:
+        return
+    limit = seconds(w.options.shutdown_lock_limit)
+    if limit > 0 and w.now > locked_at + limit:
+        lrm_delete(w, resource, node)
+    else:
+        resource.lock_node = node
+        resource.lock_time = locked_at
 
 
 def _unpack_resource(
@@ -98,6 +65,39 @@ def _unpack_resource(
     finalize_resource_state(replay)
     _apply_target_role(w, resource)
     resource.role = max(resource.role, remembered)
+
+
+def is_only_negative_probe(resource: Resource, entry: HistoryResource) -> bool:
+    """Return whether the only operation is a probe that found it stopped (HIS-51).
+
+    About nine tenths of a large cluster's entries are like this, so they get a fast
+    path that compares the raw strings. It does not apply with a failure timeout, where
+    an entry's age matters (HIS-44).
+    """
+    return (
+        len(entry.operations) == 1
+        and resource.failure_timeout <= 0
+        and _found_nothing(entry.operations[0])
+    )
+
+
+def _found_nothing(operation: HistoryOp) -> bool:
+    get = operation.attributes.get
+    name = get("id")
+    return (
+        get("rc-code") == "7"
+        and get("operation") == "monitor"
+        and get("interval") == "0"
+        and get("op-status") == "0"
+        and bool(name)
+        and not (name or "").endswith("_last_failure_0")
+    )
+
+
+def apply_negative_probe(resource: Resource) -> None:
+    """Mark the resource as stopped, without a failure (HIS-51, HIS-58)."""
+    resource.role = Role.STOPPED
+    resource.next_role = Role.UNKNOWN
 
 
 def _apply_target_role(w: World, resource: Resource) -> None:

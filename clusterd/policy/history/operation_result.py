@@ -15,6 +15,27 @@ _PERMANENT_POLICIES = frozenset({OnFail.STOP, OnFail.BAN, OnFail.STANDBY, OnFail
 """On-fail policies that a later success does not cancel."""
 
 
+def apply_operation(replay: Replay, record: Record) -> None:
+    """Update the resource's state from one operation. Call it oldest first."""
+    if not record.usable:
+        return
+    outcome = remap(replay, record, expired=is_expired(replay, record))
+    if is_ignored_as_expired(replay, outcome):
+        return
+    if record.is_masked and not replay.in_bundle:
+        _apply_masked_probe(replay, record)
+    else:
+        _apply_outcome(replay, outcome)
+
+
+def _apply_masked_probe(replay: Replay, record: Record) -> None:
+    """Treat the resource as stopped and ban it from the node (HIS-53)."""
+    _apply_success(replay, record, record.expected)
+    replay.note(f"probe returned {record.rc}", "HIS-53")
+    banned = ban_target(replay.resource)
+    ban(replay.w, banned, replay.node, "probe: not installed or invalid (HIS-53)")
+
+
 def _apply_success(replay: Replay, record: Record, rc: int) -> None:
     """Set the role after a success, which may cancel earlier failures (HIS-58)."""
     if rc == Rc.NOT_INSTALLED or (record.is_masked and not replay.in_bundle):
@@ -66,21 +87,49 @@ def _clear_failure(replay: Replay) -> None:
     replay.resource.next_role = Role.UNKNOWN
 
 
-def _apply_failure(replay: Replay, outcome: Outcome) -> None:
-    """Apply a failure, or treat it as a success if it is ignored (HIS-56)."""
-    on_fail = resolve_on_fail(replay.w, replay.resource, outcome.record)
-    stop_for_launcher = (
-        on_fail is OnFail.RESTART_CONTAINER and outcome.record.task == "stop"
-    )
-    if on_fail is OnFail.IGNORE or stop_for_launcher:
-        _ignore_failure(replay, outcome, on_fail)
+def _apply_outcome(replay: Replay, outcome: Outcome) -> None:
+    """Dispatch on the remapped execution status."""
+    match outcome.status:
+        case Status.PENDING:
+            _apply_pending(replay, outcome.record)
+        case Status.DONE:
+            _apply_success(replay, outcome.record, outcome.rc)
+        case Status.NOT_INSTALLED:
+            _apply_not_installed(replay, outcome)
+        case Status.NOT_CONNECTED:
+            _fail_connection(replay)
+            _apply_failure(replay, outcome)
+        case _:
+            _apply_failure(replay, outcome)
+
+
+def _apply_pending(replay: Replay, record: Record) -> None:
+    """Assume that a pending operation may have taken effect (HIS-54)."""
+    if _failed_since(replay, record):
         return
-    _record_failure(replay, outcome, on_fail)
-    if outcome.status == Status.HARD_ERROR:
-        banned = ban_target(replay.resource)
-        ban(replay.w, banned, replay.node, "hard error (HIS-56)")
-    elif outcome.status == Status.FATAL_ERROR:
-        ban_all(replay.w, ban_target(replay.resource), "fatal error (HIS-56)")
+    resource = replay.resource
+    if record.task == "start":
+        resource.start_pending = True
+        replay.set_active()
+    elif record.task == "promote":
+        resource.role = Role.PROMOTED
+    elif record.task == "migrate_to" and replay.node.unclean:
+        target = replay.w.node(record.entry.get("migrate_target") or "")
+        if target is not None:
+            required_stop(replay.w, resource, target)
+    if not resource.pending_task and not record.is_probe:
+        resource.pending_task = record.task
+        resource.pending_node = replay.node
+
+
+def _failed_since(replay: Replay, record: Record) -> bool:
+    """Return whether a failure of the same operation is at least as recent."""
+    failure = replay.last_failure
+    return (
+        failure is not None
+        and (failure.task, failure.interval) == (record.task, record.interval)
+        and 0 <= record.changed_at <= failure.changed_at
+    )
 
 
 def _apply_not_installed(replay: Replay, outcome: Outcome) -> None:
@@ -91,15 +140,6 @@ def _apply_not_installed(replay: Replay, outcome: Outcome) -> None:
     banned = ban_target(replay.resource)
     ban(replay.w, banned, replay.node, "agent not installed (HIS-55)")
     _record_failure(replay, outcome, on_fail)
-
-
-def _ignore_failure(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:
-    """Treat the failure as the expected result."""
-    _apply_success(replay, outcome.record, outcome.record.expected)
-    replay.resource.failures_ignored = True
-    replay.note(f"failure of {outcome.record.key} ignored", "HIS-56")
-    if on_fail is OnFail.RESTART_CONTAINER and replay.on_fail <= OnFail.RESTART:
-        replay.on_fail = on_fail
 
 
 def _record_failure(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:
@@ -155,43 +195,6 @@ def _limit_next_role(replay: Replay, record: Record, on_fail: OnFail) -> None:
         reset_to_banned(replay.w, stopped, "on-fail keeps it stopped (HIS-56)")
 
 
-def apply_operation(replay: Replay, record: Record) -> None:
-    """Update the resource's state from one operation. Call it oldest first."""
-    if not record.usable:
-        return
-    outcome = remap(replay, record, expired=is_expired(replay, record))
-    if is_ignored_as_expired(replay, outcome):
-        return
-    if record.is_masked and not replay.in_bundle:
-        _apply_masked_probe(replay, record)
-    else:
-        _apply_outcome(replay, outcome)
-
-
-def _apply_masked_probe(replay: Replay, record: Record) -> None:
-    """Treat the resource as stopped and ban it from the node (HIS-53)."""
-    _apply_success(replay, record, record.expected)
-    replay.note(f"probe returned {record.rc}", "HIS-53")
-    banned = ban_target(replay.resource)
-    ban(replay.w, banned, replay.node, "probe: not installed or invalid (HIS-53)")
-
-
-def _apply_outcome(replay: Replay, outcome: Outcome) -> None:
-    """Dispatch on the remapped execution status."""
-    match outcome.status:
-        case Status.PENDING:
-            _apply_pending(replay, outcome.record)
-        case Status.DONE:
-            _apply_success(replay, outcome.record, outcome.rc)
-        case Status.NOT_INSTALLED:
-            _apply_not_installed(replay, outcome)
-        case Status.NOT_CONNECTED:
-            _fail_connection(replay)
-            _apply_failure(replay, outcome)
-        case _:
-            _apply_failure(replay, outcome)
-
-
 def _fail_connection(replay: Replay) -> None:
     """Fail the managed connection of a node that was unreachable (HIS-55)."""
     connection = replay.node.connection
@@ -199,30 +202,27 @@ def _fail_connection(replay: Replay) -> None:
         connection.failed = connection.must_stop = True
 
 
-def _apply_pending(replay: Replay, record: Record) -> None:
-    """Assume that a pending operation may have taken effect (HIS-54)."""
-    if _failed_since(replay, record):
-        return
-    resource = replay.resource
-    if record.task == "start":
-        resource.start_pending = True
-        replay.set_active()
-    elif record.task == "promote":
-        resource.role = Role.PROMOTED
-    elif record.task == "migrate_to" and replay.node.unclean:
-        target = replay.w.node(record.entry.get("migrate_target") or "")
-        if target is not None:
-            required_stop(replay.w, resource, target)
-    if not resource.pending_task and not record.is_probe:
-        resource.pending_task = record.task
-        resource.pending_node = replay.node
-
-
-def _failed_since(replay: Replay, record: Record) -> bool:
-    """Return whether a failure of the same operation is at least as recent."""
-    failure = replay.last_failure
-    return (
-        failure is not None
-        and (failure.task, failure.interval) == (record.task, record.interval)
-        and 0 <= record.changed_at <= failure.changed_at
+def _apply_failure(replay: Replay, outcome: Outcome) -> None:
+    """Apply a failure, or treat it as a success if it is ignored (HIS-56)."""
+    on_fail = resolve_on_fail(replay.w, replay.resource, outcome.record)
+    stop_for_launcher = (
+        on_fail is OnFail.RESTART_CONTAINER and outcome.record.task == "stop"
     )
+    if on_fail is OnFail.IGNORE or stop_for_launcher:
+        _ignore_failure(replay, outcome, on_fail)
+        return
+    _record_failure(replay, outcome, on_fail)
+    if outcome.status == Status.HARD_ERROR:
+        banned = ban_target(replay.resource)
+        ban(replay.w, banned, replay.node, "hard error (HIS-56)")
+    elif outcome.status == Status.FATAL_ERROR:
+        ban_all(replay.w, ban_target(replay.resource), "fatal error (HIS-56)")
+
+
+def _ignore_failure(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:
+    """Treat the failure as the expected result."""
+    _apply_success(replay, outcome.record, outcome.record.expected)
+    replay.resource.failures_ignored = True
+    replay.note(f"failure of {outcome.record.key} ignored", "HIS-56")
+    if on_fail is OnFail.RESTART_CONTAINER and replay.on_fail <= OnFail.RESTART:
+        replay.on_fail = on_fail

@@ -42,7 +42,7 @@ def decide_incrementally(
     trail: bool = True,
     sanitized: bool = False,
 ) -> IncrementalDecision:
-    """Recompute what has changed since `memory`, or everything if that is unsafe.
+    """Recompute what has changed since `cache`, or everything if that is unsafe.
 
     The actions, their order, the summary and the recheck time equal those of
     `decide(cib, now)`.
@@ -68,12 +68,12 @@ def _build_cache(decision: Decision) -> DecisionCache | None:
         dependencies = find_dependencies(w.cib)
     except FullDecisionRequiredError:
         return None
-    rest = dict(stable_resources(decision, dependencies))
-    return _new_cache(w, w.cib, dependencies, rest) if rest else None
+    stable = dict(stable_resources(decision, dependencies))
+    return _new_cache(w, w.cib, dependencies, stable) if stable else None
 
 
 def _new_cache(
-    w: World, cib: Cib, dependencies: Dependencies, rest: dict[str, StableResource]
+    w: World, cib: Cib, dependencies: Dependencies, stable: dict[str, StableResource]
 ) -> DecisionCache:
     return DecisionCache(
         cib=cib,
@@ -82,7 +82,7 @@ def _new_cache(
         dependencies=dependencies,
         nodes=node_facts(w),
         fencing=(w.fence_devices, w.unfencing),
-        stable=rest,
+        stable=stable,
     )
 
 
@@ -99,7 +99,7 @@ def _decide_partially(
     changed = changed_tops(old, cib, cache.dependencies, dependencies)
     unstable = {r.id for r in cib.resources if r.id not in cache.stable}
     tops = dependencies.with_connected(changed | unstable | dependencies.fencing)
-    rest = skipped_resources(cib, tops, dependencies, cache.stable)
+    others = skipped_resources(cib, tops, dependencies, cache.stable)
     w = World(
         cib=partial_cib(cib, tops, dependencies),
         now=now,
@@ -107,15 +107,15 @@ def _decide_partially(
         sanitized=cache.sanitized,
     )
     with deep_recursion(), gc_paused(collect_first=False):
-        decision = run_phases(w, rest.assign)
-    _check(w, cache, order_ambiguous=rest.order_ambiguous)
-    left_out = frozenset(r.id for r in cib.resources if r.id not in tops)
-    stays = {name: cache.stable[name] for name in left_out}
-    stays.update(stable_resources(decision, dependencies))
+        decision = run_phases(w, others.assign)
+    _check(w, cache, order_ambiguous=others.order_ambiguous)
+    skipped = frozenset(r.id for r in cib.resources if r.id not in tops)
+    stable = {name: cache.stable[name] for name in skipped}
+    stable.update(stable_resources(decision, dependencies))
     return IncrementalDecision(
         decision=decision,
-        cache=_new_cache(w, cib, dependencies, stays),
-        skipped=left_out,
+        cache=_new_cache(w, cib, dependencies, stable),
+        skipped=skipped,
     )
 
 

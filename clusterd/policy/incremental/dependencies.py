@@ -62,15 +62,15 @@ def find_dependencies(cib: Cib) -> Dependencies:
 
 
 def _components(cib: Cib, top_of: dict[str, str]) -> dict[str, frozenset[str]]:
-    whole_of: dict[str, frozenset[str]] = {}
+    component_of: dict[str, frozenset[str]] = {}
     for constraint in cib.constraints:
         tops = tops_of(constraint, top_of)
-        dependencies = [whole_of[top] for top in tops if top in whole_of]
-        if len(tops) == 1 or any(tops <= whole for whole in dependencies):
+        existing = [component_of[top] for top in tops if top in component_of]
+        if len(tops) == 1 or any(tops <= component for component in existing):
             continue
-        whole = tops.union(*dependencies)
-        whole_of.update(dict.fromkeys(whole, whole))
-    return whole_of
+        component = tops.union(*existing)
+        component_of.update(dict.fromkeys(component, component))
+    return component_of
 
 
 def tops_of(constraint: CibConstraint, top_of: dict[str, str]) -> frozenset[str]:

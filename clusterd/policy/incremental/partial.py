@@ -99,8 +99,8 @@ def skipped_resources(
         ((turn, stable[name]) for name, turn in turn_of.items()),
         key=lambda each: each[0],
     )
-    for whole in {*dependencies.component_of.values()}:
-        turns = [turn_of[name] for name in whole if name in turn_of]
+    for component in {*dependencies.component_of.values()}:
+        turns = [turn_of[name] for name in component if name in turn_of]
         if turns:
             result.spans.append((min(turns), max(turns)))
     return result

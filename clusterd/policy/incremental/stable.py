@@ -25,6 +25,49 @@ _PLAIN = frozenset({"0", "7", "8"})
 _OF_CONSTRAINTS = ("one-or-more:", "clone-one-or-more:")
 
 
+def stable_resources(
+    decision: Decision, dependencies: Dependencies
+) -> Iterator[tuple[str, StableResource]]:
+    """Yield the top-level resources that the next decision can skip.
+
+    None of them needs a recheck: failed resources are not stable, and date rules,
+    pending nodes and shutdown locks prevent skipping altogether.
+    """
+    w = decision.world
+    if w.time_dependent:
+        return
+    busy = _unstable(decision, dependencies)
+    if busy is None:
+        return
+    busy |= _with_expiring_history(w, dependencies)
+    for resource in w.resources:
+        if resource.id not in busy:
+            yield resource.id, _as_stable(resource)
+
+
+def _unstable(decision: Decision, dependencies: Dependencies) -> set[str] | None:
+    """Return the ids of the unstable top-level resources; None if that is unknown."""
+    w = decision.world
+    busy = {resource.id for resource in w.balanced}
+    for synapse in decision.graph.synapses:
+        if synapse.action.resource is None:
+            return None
+        busy.add(synapse.action.resource.top.id)
+    for line in decision.summary:
+        if not isinstance(line, ResourceLine):
+            return None
+        busy.add(dependencies.top_of[line.resource.partition(":")[0]])
+    for node in w.nodes:
+        for attribute in node.attributes:
+            busy.add(_failed_top(attribute, dependencies))
+    return busy
+
+
+def _failed_top(attribute: str, dependencies: Dependencies) -> str:
+    name = failed_resource(attribute) or ""
+    return dependencies.top_of.get(name.partition(":")[0], "")
+
+
 def _with_expiring_history(w: World, dependencies: Dependencies) -> set[str]:
     """Return the top-level ids whose history can still expire (HIS-44).
 
@@ -61,6 +104,19 @@ def _is_plain(operation: HistoryOp) -> bool:
     if get("operation") == "monitor" and get("interval") == "0":
         return True
     return int(code) == expected_rc(operation)
+
+
+def _as_stable(resource: Resource) -> StableResource:
+    if not resource.children:
+        node = resource.assigned_node
+        counts = Counter() if node is None else Counter((node.name,))
+    else:
+        counts = Counter(
+            leaf.assigned_node.name
+            for leaf in resource.leaves()
+            if leaf.assigned_node is not None
+        )
+    return StableResource(priority=resource.priority, counts=tuple(counts.items()))
 
 
 def is_local(w: World) -> bool:
@@ -115,59 +171,3 @@ def _facts(node: Node) -> NodeFacts:
         node.is_dc,
         [each for each in node.attributes.items() if not failed_resource(each[0])],
     )
-
-
-def stable_resources(
-    decision: Decision, dependencies: Dependencies
-) -> Iterator[tuple[str, StableResource]]:
-    """Yield the top-level resources that the next decision can skip.
-
-    None of them needs a recheck: failed resources are not stable, and date rules,
-    pending nodes and shutdown locks prevent skipping altogether.
-    """
-    w = decision.world
-    if w.time_dependent:
-        return
-    busy = _unstable(decision, dependencies)
-    if busy is None:
-        return
-    busy |= _with_expiring_history(w, dependencies)
-    for resource in w.resources:
-        if resource.id not in busy:
-            yield resource.id, _as_stable(resource)
-
-
-def _unstable(decision: Decision, dependencies: Dependencies) -> set[str] | None:
-    """Return the ids of the unstable top-level resources; None if that is unknown."""
-    w = decision.world
-    busy = {resource.id for resource in w.balanced}
-    for synapse in decision.graph.synapses:
-        if synapse.action.resource is None:
-            return None
-        busy.add(synapse.action.resource.top.id)
-    for line in decision.summary:
-        if not isinstance(line, ResourceLine):
-            return None
-        busy.add(dependencies.top_of[line.resource.partition(":")[0]])
-    for node in w.nodes:
-        for attribute in node.attributes:
-            busy.add(_failed_top(attribute, dependencies))
-    return busy
-
-
-def _failed_top(attribute: str, dependencies: Dependencies) -> str:
-    name = failed_resource(attribute) or ""
-    return dependencies.top_of.get(name.partition(":")[0], "")
-
-
-def _as_stable(resource: Resource) -> StableResource:
-    if not resource.children:
-        node = resource.assigned_node
-        counts = Counter() if node is None else Counter((node.name,))
-    else:
-        counts = Counter(
-            leaf.assigned_node.name
-            for leaf in resource.leaves()
-            if leaf.assigned_node is not None
-        )
-    return StableResource(priority=resource.priority, counts=tuple(counts.items()))

@@ -15,10 +15,10 @@ def block_colocated(p: Propagation, action: Action) -> None:
     resource = action.resource
     if action.runnable or resource is None or action.task not in {"start", "promote"}:
         return
-    whole = resource.top
-    if not _is_fully_blocked(whole, action.task):
+    top = resource.top
+    if not _is_fully_blocked(top, action.task):
         return
-    for colocation in whole.with_this:
+    for colocation in top.with_this:
         if colocation.score < INFINITY:
             continue
         if action.task == "promote" and colocation.primary_role is not Role.PROMOTED:
@@ -26,9 +26,9 @@ def block_colocated(p: Propagation, action: Action) -> None:
         _block(p, colocation.dependent, _task(colocation), resource)
 
 
-def _is_fully_blocked(whole: Resource, task: str) -> bool:
+def _is_fully_blocked(top: Resource, task: str) -> bool:
     """Return whether the task is unrunnable for every child."""
-    for child in whole.children:
+    for child in top.children:
         part = find_first(child, task, None)
         if part is None or part.runnable:
             return False

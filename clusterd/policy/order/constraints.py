@@ -76,94 +76,22 @@ class _Simple:
     symmetric: bool
 
 
-def order_kind(w: World, get: Getter) -> OrderKind:
-    """Read `kind`, falling back to the legacy `score` (ORD-1)."""
-    written = get("kind")
-    if written is not None:
-        return _named_kind(w, written)
-    score = get("score")
-    if score is not None and parse_score(w, score) == 0:
-        return OrderKind.OPTIONAL
-    return OrderKind.MANDATORY
-
-
-def kind_of_set(w: World, get: Getter, default: OrderKind) -> OrderKind:
-    """Read a set's own `kind` (ORD-6)."""
-    written = get("kind")
-    return default if written is None else _named_kind(w, written)
-
-
-def _named_kind(w: World, written: str) -> OrderKind:
-    for kind in OrderKind:
-        if written.lower() == kind.value.lower():
-            return kind
-    w.notices.append(
-        f"ordering kind '{written}' is not Optional, Mandatory or Serialize;"
-        " using Mandatory"
-    )
-    return OrderKind.MANDATORY
-
-
-def is_symmetric(kind: OrderKind, *written: str | None) -> bool:
-    """Return whether the inverse ordering also applies (ORD-2).
-
-    `written` holds the applicable `symmetrical` values, the most specific first.
-    """
-    if kind is OrderKind.SERIALIZE:
-        return False
-    for text in written:
-        if text is not None and (value := parse_bool(text)) is not None:
-            return value
-    return True
-
-
-def forward_flags(kind: OrderKind, first_task: str, *, symmetric: bool) -> int:
-    """Return the flags for the ordering's configured direction (ORD-3)."""
-    match kind:
-        case OrderKind.OPTIONAL:
-            return ORDERED
-        case OrderKind.SERIALIZE:
-            return ORDERED | SERIALIZE
-        case OrderKind.MANDATORY:
-            if not symmetric:
-                return ORDERED | ASYMMETRIC
-            if first_task in {"start", "promote", "migrate_from"}:
-                return ORDERED | FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
-            return ORDERED | FIRST_FORCES_THEN
-
-
-def inverse_flags(kind: OrderKind) -> int:
-    """Return the flags of the inverse of a symmetric ordering (ORD-3)."""
-    if kind is OrderKind.MANDATORY:
-        return ORDERED | THEN_FORCES_FIRST
-    return ORDERED
-
-
-def inverse_task(w: World, task: str, constraint_id: str) -> str | None:
-    """Return the task that undoes `task`; None, with a notice, if there is none."""
-    found = INVERSE.get(task)
-    if found is None:
-        w.notices.append(
-            f"ordering '{constraint_id}': action '{task}' has no inverse,"
-            " so the reverse ordering is skipped"
-        )
-    return found
-
-
-def _find_constrained(
-    w: World, constraint: CibConstraint, name: str | None
-) -> Resource | None:
-    """Find the named resource; an instance stands for its clone (ORD-9).
-
-    If there is none, add a notice and return None.
-    """
-    found = find_referenced(w, name) if name else None
-    if found is None:
-        w.notices.append(
-            f"ordering '{constraint.id}' (line {constraint.line}) ignored:"
-            f" there is no resource '{name or ''}'"
-        )
-    return found
+def unpack_order(w: World, constraint: CibConstraint) -> None:
+    """Queue the orderings of one `rsc_order` (ORD-1..9)."""
+    constraint = _expand_tags(w, constraint)
+    if constraint.sets:
+        unpack_sets(w, constraint)
+        return
+    simple = _read_simple(w, constraint)
+    if simple is None:
+        return
+    needed = _needed_instances(constraint, simple.first)
+    if needed:
+        _order_after_some(w, simple, needed)
+    else:
+        _order_forward(w, simple)
+    if simple.symmetric:
+        _order_backward(w, simple)
 
 
 def _expand_tags(w: World, constraint: CibConstraint) -> CibConstraint:
@@ -220,6 +148,28 @@ def unpack_sets(w: World, constraint: CibConstraint) -> None:
         previous = one
 
 
+def order_kind(w: World, get: Getter) -> OrderKind:
+    """Read `kind`, falling back to the legacy `score` (ORD-1)."""
+    written = get("kind")
+    if written is not None:
+        return _named_kind(w, written)
+    score = get("score")
+    if score is not None and parse_score(w, score) == 0:
+        return OrderKind.OPTIONAL
+    return OrderKind.MANDATORY
+
+
+def _named_kind(w: World, written: str) -> OrderKind:
+    for kind in OrderKind:
+        if written.lower() == kind.value.lower():
+            return kind
+    w.notices.append(
+        f"ordering kind '{written}' is not Optional, Mandatory or Serialize;"
+        " using Mandatory"
+    )
+    return OrderKind.MANDATORY
+
+
 def _read_set(
     w: World, constraint: CibConstraint, one: ResourceSet, kind: OrderKind
 ) -> _Set | None:
@@ -243,9 +193,44 @@ def _read_set(
     )
 
 
+def _find_constrained(
+    w: World, constraint: CibConstraint, name: str | None
+) -> Resource | None:
+    """Find the named resource; an instance stands for its clone (ORD-9).
+
+    If there is none, add a notice and return None.
+    """
+    found = find_referenced(w, name) if name else None
+    if found is None:
+        w.notices.append(
+            f"ordering '{constraint.id}' (line {constraint.line}) ignored:"
+            f" there is no resource '{name or ''}'"
+        )
+    return found
+
+
+def kind_of_set(w: World, get: Getter, default: OrderKind) -> OrderKind:
+    """Read a set's own `kind` (ORD-6)."""
+    written = get("kind")
+    return default if written is None else _named_kind(w, written)
+
+
 def _flag(one: ResourceSet, name: str) -> bool | None:
     written = one.get(name)
     return None if written is None else parse_bool(written)
+
+
+def is_symmetric(kind: OrderKind, *written: str | None) -> bool:
+    """Return whether the inverse ordering also applies (ORD-2).
+
+    `written` holds the applicable `symmetrical` values, the most specific first.
+    """
+    if kind is OrderKind.SERIALIZE:
+        return False
+    for text in written:
+        if text is not None and (value := parse_bool(text)) is not None:
+            return value
+    return True
 
 
 def _order_within(w: World, constraint_id: str, one: _Set) -> None:
@@ -266,6 +251,39 @@ def _order_within(w: World, constraint_id: str, one: _Set) -> None:
         if inverse is not None:
             backward = inverse_flags(one.kind)
             order_resources(w, then, inverse, first, inverse, backward, constraint_id)
+
+
+def forward_flags(kind: OrderKind, first_task: str, *, symmetric: bool) -> int:
+    """Return the flags for the ordering's configured direction (ORD-3)."""
+    match kind:
+        case OrderKind.OPTIONAL:
+            return ORDERED
+        case OrderKind.SERIALIZE:
+            return ORDERED | SERIALIZE
+        case OrderKind.MANDATORY:
+            if not symmetric:
+                return ORDERED | ASYMMETRIC
+            if first_task in {"start", "promote", "migrate_from"}:
+                return ORDERED | FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
+            return ORDERED | FIRST_FORCES_THEN
+
+
+def inverse_task(w: World, task: str, constraint_id: str) -> str | None:
+    """Return the task that undoes `task`; None, with a notice, if there is none."""
+    found = INVERSE.get(task)
+    if found is None:
+        w.notices.append(
+            f"ordering '{constraint_id}': action '{task}' has no inverse,"
+            " so the reverse ordering is skipped"
+        )
+    return found
+
+
+def inverse_flags(kind: OrderKind) -> int:
+    """Return the flags of the inverse of a symmetric ordering (ORD-3)."""
+    if kind is OrderKind.MANDATORY:
+        return ORDERED | THEN_FORCES_FIRST
+    return ORDERED
 
 
 def _order_between(
@@ -349,24 +367,6 @@ def _following(pair: _Pair) -> tuple[Resource, ...]:
     return members[-1:] if pair.inverted else members[:1]
 
 
-def unpack_order(w: World, constraint: CibConstraint) -> None:
-    """Queue the orderings of one `rsc_order` (ORD-1..9)."""
-    constraint = _expand_tags(w, constraint)
-    if constraint.sets:
-        unpack_sets(w, constraint)
-        return
-    simple = _read_simple(w, constraint)
-    if simple is None:
-        return
-    needed = _needed_instances(constraint, simple.first)
-    if needed:
-        _order_after_some(w, simple, needed)
-    else:
-        _order_forward(w, simple)
-    if simple.symmetric:
-        _order_backward(w, simple)
-
-
 def _read_simple(w: World, constraint: CibConstraint) -> _Simple | None:
     first = _find_constrained(w, constraint, constraint.get("first"))
     then = _find_constrained(w, constraint, constraint.get("then"))
@@ -382,31 +382,6 @@ def _read_simple(w: World, constraint: CibConstraint) -> _Simple | None:
         then_task=constraint.get("then-action") or first_task,
         kind=kind,
         symmetric=is_symmetric(kind, constraint.get("symmetrical")),
-    )
-
-
-def _order_forward(w: World, simple: _Simple) -> None:
-    flags = forward_flags(simple.kind, simple.first_task, symmetric=simple.symmetric)
-    order_resources(
-        w,
-        simple.first,
-        simple.first_task,
-        simple.then,
-        simple.then_task,
-        flags,
-        simple.id,
-    )
-
-
-def _order_backward(w: World, simple: _Simple) -> None:
-    """ORD-4: the inverse actions in the inverse order."""
-    first_task = inverse_task(w, simple.then_task, simple.id)
-    then_task = inverse_task(w, simple.first_task, simple.id)
-    if first_task is None or then_task is None:
-        return
-    flags = inverse_flags(simple.kind)
-    order_resources(
-        w, simple.then, first_task, simple.first, then_task, flags, simple.id
     )
 
 
@@ -435,3 +410,28 @@ def _order_after_some(w: World, simple: _Simple, needed: int) -> None:
     key = task_key(simple.then, simple.then_task)
     flags |= FIRST_BLOCKS_THEN
     order(w, None, enough, "", simple.then, None, key, flags, simple.id)
+
+
+def _order_forward(w: World, simple: _Simple) -> None:
+    flags = forward_flags(simple.kind, simple.first_task, symmetric=simple.symmetric)
+    order_resources(
+        w,
+        simple.first,
+        simple.first_task,
+        simple.then,
+        simple.then_task,
+        flags,
+        simple.id,
+    )
+
+
+def _order_backward(w: World, simple: _Simple) -> None:
+    """ORD-4: the inverse actions in the inverse order."""
+    first_task = inverse_task(w, simple.then_task, simple.id)
+    then_task = inverse_task(w, simple.first_task, simple.id)
+    if first_task is None or then_task is None:
+        return
+    flags = inverse_flags(simple.kind)
+    order_resources(
+        w, simple.then, first_task, simple.first, then_task, flags, simple.id
+    )

@@ -147,6 +147,6 @@ def _waits_for(w: World, action: Action, wanted: Action) -> bool:
 def _would_be_input(edge: Edge) -> bool:
     """Like `_is_input`, but without disabling the edge."""
     flags = edge.flags
-    answer = _is_input(edge)
+    result = _is_input(edge)
     edge.flags = flags
-    return answer
+    return result

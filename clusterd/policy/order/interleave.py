@@ -74,9 +74,9 @@ def _pair(
 
 
 def _first_action(
-    instance: Resource, whole: Action, node: Node | None
+    instance: Resource, outer: Action, node: Node | None
 ) -> Action | None:
-    task = notified_task(whole)
+    task = notified_task(outer)
     if instance.kind is not Kind.PRIMITIVE:
         return find_first(instance, task, node)
     task = uncompleted(task)
@@ -86,8 +86,8 @@ def _first_action(
     return find_first(instance, task, node)
 
 
-def _then_action(instance: Resource, whole: Action, node: Node | None) -> Action | None:
-    task = notified_task(whole)
+def _then_action(instance: Resource, outer: Action, node: Node | None) -> Action | None:
+    task = notified_task(outer)
     if instance.kind is not Kind.PRIMITIVE:
         return find_first(instance, task, node)
     inside = _bundled(instance)

@@ -26,33 +26,6 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 
-def order_load(w: World, resource: Resource) -> None:
-    """With a placement strategy, free capacity before it is used (ORD-78)."""
-    if w.options.placement_strategy == "default" or not resource.utilization:
-        return
-    stop = task_key(resource, "stop")
-    for node in resource.active:
-        stopped = _load_stopped(w, node)
-        order(w, resource, None, stop, None, stopped, "", LOAD_SAME_NODE, "ORD-78")
-    for node in w.nodes:
-        if node in resource.table.scores:
-            _order_arrival(w, resource, _load_stopped(w, node))
-
-
-def _order_arrival(w: World, resource: Resource, stopped: Action) -> None:
-    for task in ("start", "migrate_to"):
-        key = task_key(resource, task)
-        order(w, None, stopped, "", resource, None, key, LOAD_SAME_NODE, "ORD-78")
-
-
-def _load_stopped(w: World, node: Node) -> Action:
-    """Return the pseudo-action that follows all capacity-freeing stops on `node`."""
-    action = named_pseudo(w, f"load_stopped_{node.name}")
-    action.node = node
-    action.optional = False
-    return action
-
-
 def internal_constraints(w: World) -> None:
     """Add the implicit constraints of all resources, in list order (PLC-14.7)."""
     for resource in w.resources:
@@ -111,3 +84,30 @@ def _order_unfencing_of(w: World, resource: Resource, node: Node) -> None:
     order(w, resource, None, stop, None, unfence, "", before, "ACT-98")
     after = UNFENCE_SAME_NODE | SAME_NODE_ONLY
     order(w, None, unfence, "", resource, None, start, after, "ACT-98")
+
+
+def order_load(w: World, resource: Resource) -> None:
+    """With a placement strategy, free capacity before it is used (ORD-78)."""
+    if w.options.placement_strategy == "default" or not resource.utilization:
+        return
+    stop = task_key(resource, "stop")
+    for node in resource.active:
+        stopped = _load_stopped(w, node)
+        order(w, resource, None, stop, None, stopped, "", LOAD_SAME_NODE, "ORD-78")
+    for node in w.nodes:
+        if node in resource.table.scores:
+            _order_arrival(w, resource, _load_stopped(w, node))
+
+
+def _load_stopped(w: World, node: Node) -> Action:
+    """Return the pseudo-action that follows all capacity-freeing stops on `node`."""
+    action = named_pseudo(w, f"load_stopped_{node.name}")
+    action.node = node
+    action.optional = False
+    return action
+
+
+def _order_arrival(w: World, resource: Resource, stopped: Action) -> None:
+    for task in ("start", "migrate_to"):
+        key = task_key(resource, task)
+        order(w, None, stopped, "", resource, None, key, LOAD_SAME_NODE, "ORD-78")

@@ -40,6 +40,52 @@ def order(
         _order_migrations(w, (rsc1, key1), (rsc2, key2), origin)
 
 
+def _queue(w: World, first: _Side, then: _Side, flags: int, origin: str) -> None:
+    number = len(w.orderings) + 1
+    w.orderings.append(Ordering(*first, *then, flags, origin, number))
+
+
+def _order_migrations(
+    w: World, first: tuple[Resource, str], then: tuple[Resource, str], origin: str
+) -> None:
+    """Add the migration orderings that an ordering implies (ORD-70)."""
+    a, b = first[0], then[0]
+    if a.is_ancestor_of(b) or b.is_ancestor_of(a):
+        return
+    tasks = (split_key(first[1], a)[0], split_key(then[1], b)[0])
+    for task1, task2, flags in _migration_orderings(a, b, tasks):
+        side1, side2 = (a, None, task_key(a, task1)), (b, None, task_key(b, task2))
+        _queue(w, side1, side2, flags, origin)
+
+
+def _migration_orderings(
+    a: Resource, b: Resource, tasks: tuple[str, str]
+) -> list[tuple[str, str, int]]:
+    """Return (task of a, task of b, flags) of each ordering to add (ORD-70)."""
+    unless = ORDERED | (UNLESS_MIGRATING if a.migratable else 0)
+    partial = b.partial_target is not None
+    found: list[tuple[str, str, int]] = []
+    match tasks:
+        case ("start", "start"):
+            if a.migratable and b.migratable:
+                found.append(("migrate_from", "migrate_to", ORDERED))
+            if b.migratable:
+                found.append(("start", "migrate_to", unless))
+        case ("stop", "stop") if b.migratable:
+            found.append(("stop", "migrate_to", unless))
+            if partial:
+                found.append(("stop", "migrate_from", ORDERED))
+        case ("promote", "start") if b.migratable:
+            found.append(("promote", "migrate_to", ORDERED))
+        case ("demote", "stop") if b.migratable:
+            found.append(("demote", "migrate_to", ORDERED))
+            if partial:
+                found.append(("demote", "migrate_from", ORDERED))
+        case _:
+            pass
+    return found
+
+
 def order_actions(
     w: World, first: Action, then: Action, flags: int, origin: str = ""
 ) -> None:
@@ -88,52 +134,6 @@ def _gaining(role: Role) -> tuple[str, ...]:
     if role is Role.PROMOTED:
         return ("promote",)
     return ("start", "demote") if role is Role.UNPROMOTED else ("start",)
-
-
-def _queue(w: World, first: _Side, then: _Side, flags: int, origin: str) -> None:
-    number = len(w.orderings) + 1
-    w.orderings.append(Ordering(*first, *then, flags, origin, number))
-
-
-def _order_migrations(
-    w: World, first: tuple[Resource, str], then: tuple[Resource, str], origin: str
-) -> None:
-    """Add the migration orderings that an ordering implies (ORD-70)."""
-    a, b = first[0], then[0]
-    if a.is_ancestor_of(b) or b.is_ancestor_of(a):
-        return
-    tasks = (split_key(first[1], a)[0], split_key(then[1], b)[0])
-    for task1, task2, flags in _migration_orderings(a, b, tasks):
-        side1, side2 = (a, None, task_key(a, task1)), (b, None, task_key(b, task2))
-        _queue(w, side1, side2, flags, origin)
-
-
-def _migration_orderings(
-    a: Resource, b: Resource, tasks: tuple[str, str]
-) -> list[tuple[str, str, int]]:
-    """Return (task of a, task of b, flags) of each ordering to add (ORD-70)."""
-    unless = ORDERED | (UNLESS_MIGRATING if a.migratable else 0)
-    partial = b.partial_target is not None
-    found: list[tuple[str, str, int]] = []
-    match tasks:
-        case ("start", "start"):
-            if a.migratable and b.migratable:
-                found.append(("migrate_from", "migrate_to", ORDERED))
-            if b.migratable:
-                found.append(("start", "migrate_to", unless))
-        case ("stop", "stop") if b.migratable:
-            found.append(("stop", "migrate_to", unless))
-            if partial:
-                found.append(("stop", "migrate_from", ORDERED))
-        case ("promote", "start") if b.migratable:
-            found.append(("promote", "migrate_to", ORDERED))
-        case ("demote", "stop") if b.migratable:
-            found.append(("demote", "migrate_to", ORDERED))
-            if partial:
-                found.append(("demote", "migrate_from", ORDERED))
-        case _:
-            pass
-    return found
 
 
 def side_actions(

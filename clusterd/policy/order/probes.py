@@ -51,10 +51,10 @@ def _order_probe(w: World, probe: Action, leaf: Resource) -> None:
 
 
 def _is_unrunnable_probe(edge: Edge, leaf: Resource) -> bool:
-    whole = leaf.top
+    collective = leaf.top
     return (
-        whole.kind >= Kind.CLONE
-        and edge.then.resource is whole
+        collective.kind >= Kind.CLONE
+        and edge.then.resource is collective
         and edge.then.task == "start"
         and not edge.first.runnable
         and not edge.flags & FIRST_BLOCKS_THEN
@@ -66,10 +66,10 @@ def _block_idle_instances(w: World, probe: Action, start: Action) -> None:
     after = start.after
     for index in range(len(after) - 1, -1, -1):
         then = after[index].then
-        whole, part = start.resource, then.resource
-        if whole is None or part is None or then.task != "start":
+        collective, part = start.resource, then.resource
+        if collective is None or part is None or then.task != "start":
             continue
-        if whole.is_ancestor_of(part) and not any(x.active for x in part.leaves()):
+        if collective.is_ancestor_of(part) and not any(x.active for x in part.leaves()):
             add_edge(w, probe, then, ORDERED | FIRST_BLOCKS_THEN, "ORD-75")
 
 
@@ -105,14 +105,18 @@ def _order_before_restart(
 
 def _is_part(w: World, leaf: Resource, action: Action, then: Action) -> bool:
     """Return whether `then` belongs to a child that `leaf` can affect."""
-    whole, part = action.resource, then.resource
-    if whole is None or part is None or not whole.is_collective:
+    collective, part = action.resource, then.resource
+    if collective is None or part is None or not collective.is_collective:
         return False
-    if whole is leaf.parent or part.parent is not whole or part.kind >= Kind.CLONE:
+    if (
+        collective is leaf.parent
+        or part.parent is not collective
+        or part.kind >= Kind.CLONE
+    ):
         return False
-    if not (whole.is_clone and whole.interleave):
+    if not (collective.is_clone and collective.interleave):
         return True
-    partner = compatible_instance(w, leaf, whole, Role.UNKNOWN, current=False)
+    partner = compatible_instance(w, leaf, collective, Role.UNKNOWN, current=False)
     return partner is part
 
 

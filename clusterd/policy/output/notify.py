@@ -80,80 +80,6 @@ class Boundaries:
         return tuple(each for each in every if each is not None)
 
 
-def collect_lists(resource: Resource, lists: NotifyLists, *, activity: bool) -> None:
-    """Add the primitives to the lists by role and scheduled action (ACT-101).
-
-    Without `activity`, only the roles are collected.
-    """
-    for leaf in resource.leaves():
-        where = leaf.active[0] if leaf.active else None
-        for word in _STATES.get(leaf.role, ()):
-            lists.note(word, leaf, None if word in _NODELESS else where)
-        if not activity:
-            continue
-        for action in reversed(leaf.actions):
-            if action.task in _CHANGES and _announced(action):
-                lists.note(action.task, leaf, action.node)
-
-
-def _announced(action: Action) -> bool:
-    """Return whether the action will happen; fencing implies a stop."""
-    if action.optional or action.node is None:
-        return False
-    return action.runnable or (action.task == "stop" and action.node.unclean)
-
-
-def set_notify_meta(
-    w: World, resource: Resource, lists: NotifyLists, actions: Iterable[Action]
-) -> None:
-    """Attach the `notify_*` meta-attributes to `actions` (ACT-105)."""
-    actions = tuple(actions)
-    if not actions:
-        return
-    table = lists_text(w, resource, lists)
-    for each in actions:
-        each.notify_tables = table
-
-
-def lists_text(w: World, resource: Resource, lists: NotifyLists) -> dict[str, str]:
-    """Return the `notify_*` values: space-separated names, or one space if empty."""
-    table: dict[str, str] = {}
-    for word in (*_CHANGES, "active", "promoted", "unpromoted", "inactive"):
-        chosen = _unique_by_resource(lists.of(word))
-        for name in (word, *([_LEGACY[word]] if word in _LEGACY else [])):
-            table[f"notify_{name}_resource"] = _joined(r.id for r, _ in chosen)
-            if word not in _NODELESS:
-                table[f"notify_{name}_uname"] = _joined(
-                    n.name for _, n in chosen if n is not None
-                )
-    allowed = resource.top_below_bundle.table.scores
-    table["notify_available_uname"] = _joined(n.name for n in w.nodes if n in allowed)
-    table["notify_all_uname"] = _joined(n.name for n in w.nodes)
-    if resource.meta.get("container-attribute-target") == "host":
-        table["notify_all_hosts"] = _joined(_host(n).name for n in w.nodes)
-    return table
-
-
-def _unique_by_resource(entries: list[Entry]) -> list[Entry]:
-    ordered = sorted(entries, key=lambda e: (e[0].id, e[1].id if e[1] else ""))
-    first: dict[Resource, Entry] = {}
-    for entry in ordered:
-        first.setdefault(entry[0], entry)
-    return list(first.values())
-
-
-def _joined(names: Iterable[str]) -> str:
-    return " ".join(names) or " "
-
-
-def _host(node: Node) -> Node:
-    """Return the machine a guest node runs on, or the node itself."""
-    launcher = node.connection.launcher if node.connection is not None else None
-    if launcher is None or not launcher.active:
-        return node
-    return launcher.active[0]
-
-
 def order_notifications(
     w: World, clone: Resource, kind: str, action: Action, complete: Action
 ) -> None:
@@ -169,35 +95,6 @@ def order_notifications(
     _follow(w, complete, post, post_done)
     add_edge(w, pre_done, post, ORDERED, "ACT-100")
     _order_kinds(w, clone, kind)
-
-
-def fence_notifications(w: World, stop: Action, fence_op: Action) -> None:
-    """Create the post-notifications for a stop that fencing implies (ACT-106)."""
-    resource = stop.resource
-    assert resource is not None, "stops belong to resources"
-    post, post_done = _pair(w, resource, "post", "stop", "stonith", fence_op)
-    _follow(w, fence_op, post, post_done)
-    around = Boundaries(kind="stop", post=post, post_done=post_done)
-    lists = NotifyLists()
-    collect_lists(resource, lists, activity=False)
-    _notify_leaves(w, resource.top_below_bundle, around, lists)
-
-
-def create_notifications(w: World, clone: Resource) -> None:
-    """Create the notify actions of a clone with `notify` (ACT-101 to ACT-105)."""
-    if not clone.notify:
-        return
-    for kind in KINDS:
-        around = _boundaries(clone, kind)
-        if around is None:
-            continue
-        lists = NotifyLists()
-        collect_lists(clone, lists, activity=True)
-        if lists.of(kind):
-            for each in around.actions:
-                each.optional = False
-        set_notify_meta(w, clone, lists, around.actions)
-        _notify_leaves(w, clone, around, lists)
 
 
 def _pair(
@@ -257,6 +154,41 @@ def _named(resource: Resource, name: str) -> Action | None:
     return found[-1] if found else None
 
 
+def fence_notifications(w: World, stop: Action, fence_op: Action) -> None:
+    """Create the post-notifications for a stop that fencing implies (ACT-106)."""
+    resource = stop.resource
+    assert resource is not None, "stops belong to resources"
+    post, post_done = _pair(w, resource, "post", "stop", "stonith", fence_op)
+    _follow(w, fence_op, post, post_done)
+    around = Boundaries(kind="stop", post=post, post_done=post_done)
+    lists = NotifyLists()
+    collect_lists(resource, lists, activity=False)
+    _notify_leaves(w, resource.top_below_bundle, around, lists)
+
+
+def collect_lists(resource: Resource, lists: NotifyLists, *, activity: bool) -> None:
+    """Add the primitives to the lists by role and scheduled action (ACT-101).
+
+    Without `activity`, only the roles are collected.
+    """
+    for leaf in resource.leaves():
+        where = leaf.active[0] if leaf.active else None
+        for word in _STATES.get(leaf.role, ()):
+            lists.note(word, leaf, None if word in _NODELESS else where)
+        if not activity:
+            continue
+        for action in reversed(leaf.actions):
+            if action.task in _CHANGES and _announced(action):
+                lists.note(action.task, leaf, action.node)
+
+
+def _announced(action: Action) -> bool:
+    """Return whether the action will happen; fencing implies a stop."""
+    if action.optional or action.node is None:
+        return False
+    return action.runnable or (action.task == "stop" and action.node.unclean)
+
+
 def _notify_leaves(
     w: World, top: Resource, around: Boundaries, lists: NotifyLists
 ) -> None:
@@ -282,6 +214,57 @@ def _mark(w: World, leaf: Resource, lists: NotifyLists) -> None:
     set_notify_meta(w, leaf, lists, own)
 
 
+def set_notify_meta(
+    w: World, resource: Resource, lists: NotifyLists, actions: Iterable[Action]
+) -> None:
+    """Attach the `notify_*` meta-attributes to `actions` (ACT-105)."""
+    actions = tuple(actions)
+    if not actions:
+        return
+    table = lists_text(w, resource, lists)
+    for each in actions:
+        each.notify_tables = table
+
+
+def lists_text(w: World, resource: Resource, lists: NotifyLists) -> dict[str, str]:
+    """Return the `notify_*` values: space-separated names, or one space if empty."""
+    table: dict[str, str] = {}
+    for word in (*_CHANGES, "active", "promoted", "unpromoted", "inactive"):
+        chosen = _unique_by_resource(lists.of(word))
+        for name in (word, *([_LEGACY[word]] if word in _LEGACY else [])):
+            table[f"notify_{name}_resource"] = _joined(r.id for r, _ in chosen)
+            if word not in _NODELESS:
+                table[f"notify_{name}_uname"] = _joined(
+                    n.name for _, n in chosen if n is not None
+                )
+    allowed = resource.top_below_bundle.table.scores
+    table["notify_available_uname"] = _joined(n.name for n in w.nodes if n in allowed)
+    table["notify_all_uname"] = _joined(n.name for n in w.nodes)
+    if resource.meta.get("container-attribute-target") == "host":
+        table["notify_all_hosts"] = _joined(_host(n).name for n in w.nodes)
+    return table
+
+
+def _unique_by_resource(entries: list[Entry]) -> list[Entry]:
+    ordered = sorted(entries, key=lambda e: (e[0].id, e[1].id if e[1] else ""))
+    first: dict[Resource, Entry] = {}
+    for entry in ordered:
+        first.setdefault(entry[0], entry)
+    return list(first.values())
+
+
+def _joined(names: Iterable[str]) -> str:
+    return " ".join(names) or " "
+
+
+def _host(node: Node) -> Node:
+    """Return the machine a guest node runs on, or the node itself."""
+    launcher = node.connection.launcher if node.connection is not None else None
+    if launcher is None or not launcher.active:
+        return node
+    return launcher.active[0]
+
+
 def _notify_stop_or_demote(w: World, leaf: Resource, around: Boundaries) -> None:
     """Notify the instance on each of its active nodes (ACT-103)."""
     if leaf.role is Role.STOPPED:
@@ -293,6 +276,46 @@ def _notify_stop_or_demote(w: World, leaf: Resource, around: Boundaries) -> None
         _pre(w, leaf, node, around)
         if around.kind == "demote" or stop is None or stop.optional:
             _post(w, leaf, node, around)
+
+
+def _newest(resource: Resource, task: str) -> Action | None:
+    return next((a for a in reversed(resource.actions) if a.task == task), None)
+
+
+def _pre(w: World, leaf: Resource, node: Node, around: Boundaries) -> None:
+    if around.pre is not None and around.pre_done is not None:
+        _notify(w, leaf, node, (around.pre, around.pre_done))
+
+
+def _notify(
+    w: World, leaf: Resource, node: Node, pair: tuple[Action, Action]
+) -> Action | None:
+    """Create one notify action between the two pseudo-actions (ACT-104).
+
+    An existing action keeps its `notify_key_*` values.
+    """
+    parent, done = pair
+    if not node.online or not parent.runnable:
+        return None
+    type_, kind = parent.meta["notify_type"], parent.meta["notify_operation"]
+    key = f"{leaf.id}_{type_}_notify_{kind}_0"
+    action = ensure_action(w, leaf, key, "notify", node, parent.optional)
+    for name in _META:
+        action.meta.setdefault(name, parent.meta[name])
+    action.notify_tables = parent.notify_tables
+    add_edge(w, parent, action, ORDERED, "ACT-104")
+    add_edge(w, action, done, ORDERED, "ACT-104")
+    return action
+
+
+def _post(w: World, leaf: Resource, node: Node, around: Boundaries) -> None:
+    notify = _notify(w, leaf, node, (around.post, around.post_done))
+    if notify is not None:
+        notify.priority = INFINITY
+    # Monitors wait for the confirmation even if this instance is not notified.
+    for each in leaf.actions:
+        if each.interval and each.task == "monitor":
+            add_edge(w, around.post_done, each, ORDERED, "ACT-104")
 
 
 def _notify_start_or_promote(w: World, leaf: Resource, around: Boundaries) -> None:
@@ -319,41 +342,18 @@ def _unreachable(start: Action) -> bool:
     return first is not None and not first.runnable
 
 
-def _newest(resource: Resource, task: str) -> Action | None:
-    return next((a for a in reversed(resource.actions) if a.task == task), None)
-
-
-def _pre(w: World, leaf: Resource, node: Node, around: Boundaries) -> None:
-    if around.pre is not None and around.pre_done is not None:
-        _notify(w, leaf, node, (around.pre, around.pre_done))
-
-
-def _post(w: World, leaf: Resource, node: Node, around: Boundaries) -> None:
-    notify = _notify(w, leaf, node, (around.post, around.post_done))
-    if notify is not None:
-        notify.priority = INFINITY
-    # Monitors wait for the confirmation even if this instance is not notified.
-    for each in leaf.actions:
-        if each.interval and each.task == "monitor":
-            add_edge(w, around.post_done, each, ORDERED, "ACT-104")
-
-
-def _notify(
-    w: World, leaf: Resource, node: Node, pair: tuple[Action, Action]
-) -> Action | None:
-    """Create one notify action between the two pseudo-actions (ACT-104).
-
-    An existing action keeps its `notify_key_*` values.
-    """
-    parent, done = pair
-    if not node.online or not parent.runnable:
-        return None
-    type_, kind = parent.meta["notify_type"], parent.meta["notify_operation"]
-    key = f"{leaf.id}_{type_}_notify_{kind}_0"
-    action = ensure_action(w, leaf, key, "notify", node, parent.optional)
-    for name in _META:
-        action.meta.setdefault(name, parent.meta[name])
-    action.notify_tables = parent.notify_tables
-    add_edge(w, parent, action, ORDERED, "ACT-104")
-    add_edge(w, action, done, ORDERED, "ACT-104")
-    return action
+def create_notifications(w: World, clone: Resource) -> None:
+    """Create the notify actions of a clone with `notify` (ACT-101 to ACT-105)."""
+    if not clone.notify:
+        return
+    for kind in KINDS:
+        around = _boundaries(clone, kind)
+        if around is None:
+            continue
+        lists = NotifyLists()
+        collect_lists(clone, lists, activity=True)
+        if lists.of(kind):
+            for each in around.actions:
+                each.optional = False
+        set_notify_meta(w, clone, lists, around.actions)
+        _notify_leaves(w, clone, around, lists)

@@ -38,18 +38,18 @@ def execute(graph: Graph, failing: AbstractSet[Action] = frozenset()) -> Executi
     The actions in `failing` fail. After the first failure, only pseudo-actions and
     actions of priority INFINITY are fired (OUT-20, OUT-21).
     """
-    course = _Run(failing)
+    run = _Run(failing)
     waiting = list(graph.synapses)
     while waiting:
-        still = [each for each in waiting if not course.fire(each)]
+        still = [each for each in waiting if not run.fire(each)]
         if len(still) == len(waiting):
             break
         waiting = still
     return Execution(
-        fired=tuple(course.fired),
-        failed=frozenset(each for each in failing if each in course.ended),
+        fired=tuple(run.fired),
+        failed=frozenset(each for each in failing if each in run.ended),
         stuck=tuple(waiting),
-        waves={each.id: max(course.ended[each.action], 1) for each in course.fired},
+        waves={each.id: max(run.ended[each.action], 1) for each in run.fired},
     )
 
 

@@ -51,52 +51,6 @@ class _Cause:
     because: Action | None
 
 
-def change_of(w: World, resource: Resource) -> Change | None:
-    """Return the resource's change, or None if it gets no line (ACT-121)."""
-    current, assigned = current_node(w, resource), resource.assigned_node
-    role = resource.role
-    if current is not None and role is Role.STOPPED:
-        role = Role.STARTED
-    nowhere = current is None and assigned is None
-    gone = resource.removed and role <= Role.STOPPED
-    if nowhere or gone or not resource.managed:
-        return None
-    start = newest_on(resource, "start", assigned)
-    migrate = newest_on(resource, "migrate_from", assigned)
-    return Change(
-        resource=resource,
-        current=current,
-        assigned=assigned,
-        role=role,
-        next_role=resource.next_role,
-        start=start,
-        promote=newest_on(resource, "promote", assigned),
-        demote=newest_on(resource, "demote", assigned),
-        stop=_stop(resource, current, start),
-        migrates=current is not None and migrate is not None and migrate.runnable,
-    )
-
-
-def _stop(
-    resource: Resource, current: Node | None, start: Action | None
-) -> Action | None:
-    """ACT-122: the stop on the current node, or any if it will not start again."""
-    runs_again = start is not None and start.runnable
-    stop = newest_on(resource, "stop", current if runs_again else None)
-    if stop is None and resource.stop_unexpected:
-        return newest_on(resource, "stop", None)
-    return stop
-
-
-def newest_on(resource: Resource, task: str, node: Node | None) -> Action | None:
-    """Return the newest action for `task` on `node`, or on any node if it is None.
-
-    As a side effect, an action without a node is assigned to `node` (OUT-56).
-    """
-    found = find_actions(resource, f"{resource.id}_{task}_0", node)
-    return found[0] if found else None
-
-
 def summarize(w: World) -> Iterator[Line]:
     """Yield the node lines, newest action first, and then the resource lines."""
     for action in reversed(w.actions):
@@ -170,6 +124,52 @@ def _leaf_lines(w: World, resource: Resource) -> Iterator[ResourceLine]:
             yield line
 
 
+def change_of(w: World, resource: Resource) -> Change | None:
+    """Return the resource's change, or None if it gets no line (ACT-121)."""
+    current, assigned = current_node(w, resource), resource.assigned_node
+    role = resource.role
+    if current is not None and role is Role.STOPPED:
+        role = Role.STARTED
+    nowhere = current is None and assigned is None
+    gone = resource.removed and role <= Role.STOPPED
+    if nowhere or gone or not resource.managed:
+        return None
+    start = newest_on(resource, "start", assigned)
+    migrate = newest_on(resource, "migrate_from", assigned)
+    return Change(
+        resource=resource,
+        current=current,
+        assigned=assigned,
+        role=role,
+        next_role=resource.next_role,
+        start=start,
+        promote=newest_on(resource, "promote", assigned),
+        demote=newest_on(resource, "demote", assigned),
+        stop=_stop(resource, current, start),
+        migrates=current is not None and migrate is not None and migrate.runnable,
+    )
+
+
+def newest_on(resource: Resource, task: str, node: Node | None) -> Action | None:
+    """Return the newest action for `task` on `node`, or on any node if it is None.
+
+    As a side effect, an action without a node is assigned to `node` (OUT-56).
+    """
+    found = find_actions(resource, f"{resource.id}_{task}_0", node)
+    return found[0] if found else None
+
+
+def _stop(
+    resource: Resource, current: Node | None, start: Action | None
+) -> Action | None:
+    """ACT-122: the stop on the current node, or any if it will not start again."""
+    runs_again = start is not None and start.runnable
+    stop = newest_on(resource, "stop", current if runs_again else None)
+    if stop is None and resource.stop_unexpected:
+        return newest_on(resource, "stop", None)
+    return stop
+
+
 def _same_role(c: Change) -> ResourceLine | None:
     """Return the line for a resource that keeps its role (ACT-123)."""
     if c.migrates:
@@ -182,6 +182,33 @@ def _same_role(c: Change) -> ResourceLine | None:
     return _restart_line(c, c.start)
 
 
+def _between(
+    c: Change, verb: Verb, action: Action | None, because: Action | None
+) -> ResourceLine:
+    return _line(c, verb, c.current, c.assigned, _Cause(action, because))
+
+
+def _line(
+    c: Change, verb: Verb, source: Node | None, target: Node | None, grounds: _Cause
+) -> ResourceLine:
+    action, because = grounds.action, grounds.because
+    return ResourceLine(
+        verb=verb,
+        resource=c.resource.id,
+        source=source.name if source is not None else None,
+        target=target.name if target is not None else None,
+        role=c.role,
+        next_role=c.next_role if target is not None else Role.STOPPED,
+        role_matters=c.role > Role.STARTED or c.next_role > Role.UNPROMOTED,
+        reason=because.reason if because is not None else "",
+        blocked=action is not None and not action.runnable,
+    )
+
+
+def _required(action: Action | None) -> bool:
+    return action is not None and action.required
+
+
 def _restart_line(c: Change, start: Action) -> ResourceLine:
     """Return the line for a resource whose start is required (ACT-123.4 to 123.7)."""
     if not start.runnable:
@@ -191,6 +218,17 @@ def _restart_line(c: Change, start: Action) -> ResourceLine:
     if c.moving:
         return _between(c, Verb.MOVE, c.stop, c.stop)
     return _between(c, Verb.RESTART, start, start)
+
+
+def _leaving(
+    c: Change, node: Node | None, action: Action | None, because: Action | None
+) -> ResourceLine:
+    return _line(c, Verb.STOP, node, None, _Cause(action, because))
+
+
+def _reasoned(stop: Action | None, start: Action | None) -> Action | None:
+    """Return the stop if it has a reason, else the start."""
+    return stop if stop is not None and stop.reason else start
 
 
 def _must_stop(c: Change) -> bool:
@@ -227,41 +265,3 @@ def _role_alone(c: Change) -> ResourceLine | None:
     if c.role is Role.STOPPED and c.next_role > Role.STOPPED:
         return _between(c, Verb.START, c.start, c.start)
     return None
-
-
-def _required(action: Action | None) -> bool:
-    return action is not None and action.required
-
-
-def _reasoned(stop: Action | None, start: Action | None) -> Action | None:
-    """Return the stop if it has a reason, else the start."""
-    return stop if stop is not None and stop.reason else start
-
-
-def _between(
-    c: Change, verb: Verb, action: Action | None, because: Action | None
-) -> ResourceLine:
-    return _line(c, verb, c.current, c.assigned, _Cause(action, because))
-
-
-def _leaving(
-    c: Change, node: Node | None, action: Action | None, because: Action | None
-) -> ResourceLine:
-    return _line(c, Verb.STOP, node, None, _Cause(action, because))
-
-
-def _line(
-    c: Change, verb: Verb, source: Node | None, target: Node | None, grounds: _Cause
-) -> ResourceLine:
-    action, because = grounds.action, grounds.because
-    return ResourceLine(
-        verb=verb,
-        resource=c.resource.id,
-        source=source.name if source is not None else None,
-        target=target.name if target is not None else None,
-        role=c.role,
-        next_role=c.next_role if target is not None else Role.STOPPED,
-        role_matters=c.role > Role.STARTED or c.next_role > Role.UNPROMOTED,
-        reason=because.reason if because is not None else "",
-        blocked=action is not None and not action.runnable,
-    )

@@ -18,30 +18,6 @@ from clusterd.policy.world.world import World
 _REMOTE_AGENT = ("ocf", "pacemaker", "remote")
 
 
-def init_score_table(w: World, resource: Resource) -> None:
-    """Allow every node known so far, if the cluster is symmetric (PLC-5).
-
-    In an asymmetric cluster only guest connections get default scores (PLC-7).
-    """
-    is_guest = resource.remote_connection and "container" in resource.meta
-    if w.options.symmetric or is_guest:
-        nodes = [node for node in w.nodes if node.probe_mode is not ProbeMode.NEVER]
-        _allow(w, resource, nodes)
-
-
-def _allow(w: World, resource: Resource, nodes: Iterable[Node]) -> None:
-    """Add the missing nodes, keeping existing scores (PLC-5, PLC-6)."""
-    if resource.exclusive_probes:
-        return
-    for child in resource.children:
-        _allow(w, child, nodes)
-    scores = resource.table.scores
-    for node in nodes:
-        if node not in scores:
-            scores[node] = node.score
-            record_node_score(w, resource, node)
-
-
 def build_primitive(
     w: World, cib: CibPrimitive, parent: Resource | None, suffix: str = ""
 ) -> Resource:
@@ -65,6 +41,57 @@ def build_primitive(
         link_connection(w, resource)
     init_score_table(w, resource)
     return resource
+
+
+def _new_resource(
+    cib: CibResource, kind: Kind, parent: Resource | None, suffix: str
+) -> Resource:
+    resource = Resource(
+        id=cib.id + suffix,
+        kind=kind,
+        cib=cib,
+        base_id=cib.id,
+        parent=parent,
+        param_blocks=cib.params,
+    )
+    # A bundled instance may run only on its own bundle node (INP-71).
+    if parent is not None and parent.is_clone and parent.parent is not None:
+        resource.exclusive_probes = True
+    return resource
+
+
+def _apply_meta(w: World, resource: Resource) -> None:
+    """Compute the effective meta-attributes and the fields derived from them."""
+    resource.meta = final_meta(w, resource)
+    top = resource.top_below_bundle
+    if top.is_clone:
+        resource.unique = top.unique
+        resource.promotable = top.promotable
+    apply_meta_attributes(w, resource)
+
+
+def init_score_table(w: World, resource: Resource) -> None:
+    """Allow every node known so far, if the cluster is symmetric (PLC-5).
+
+    In an asymmetric cluster only guest connections get default scores (PLC-7).
+    """
+    is_guest = resource.remote_connection and "container" in resource.meta
+    if w.options.symmetric or is_guest:
+        nodes = [node for node in w.nodes if node.probe_mode is not ProbeMode.NEVER]
+        _allow(w, resource, nodes)
+
+
+def _allow(w: World, resource: Resource, nodes: Iterable[Node]) -> None:
+    """Add the missing nodes, keeping existing scores (PLC-5, PLC-6)."""
+    if resource.exclusive_probes:
+        return
+    for child in resource.children:
+        _allow(w, child, nodes)
+    scores = resource.table.scores
+    for node in nodes:
+        if node not in scores:
+            scores[node] = node.score
+            record_node_score(w, resource, node)
 
 
 def build_group(
@@ -117,41 +144,14 @@ def add_instance(w: World, clone: Resource) -> Resource:
     return instance
 
 
-def register(w: World, resource: Resource) -> None:
-    """Index a resource and its descendants by id."""
-    for each in resource.subtree():
-        w.by_id[each.id] = each
-
-
-def _new_resource(
-    cib: CibResource, kind: Kind, parent: Resource | None, suffix: str
-) -> Resource:
-    resource = Resource(
-        id=cib.id + suffix,
-        kind=kind,
-        cib=cib,
-        base_id=cib.id,
-        parent=parent,
-        param_blocks=cib.params,
-    )
-    # A bundled instance may run only on its own bundle node (INP-71).
-    if parent is not None and parent.is_clone and parent.parent is not None:
-        resource.exclusive_probes = True
-    return resource
-
-
-def _apply_meta(w: World, resource: Resource) -> None:
-    """Compute the effective meta-attributes and the fields derived from them."""
-    resource.meta = final_meta(w, resource)
-    top = resource.top_below_bundle
-    if top.is_clone:
-        resource.unique = top.unique
-        resource.promotable = top.promotable
-    apply_meta_attributes(w, resource)
-
-
 def new_instance(w: World, clone: Resource) -> Resource:
     """Add and index an instance that only the history needs (HIS-22)."""
     instance = add_instance(w, clone)
     register(w, instance)
     return instance
+
+
+def register(w: World, resource: Resource) -> None:
+    """Index a resource and its descendants by id."""
+    for each in resource.subtree():
+        w.by_id[each.id] = each

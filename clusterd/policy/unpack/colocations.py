@@ -29,68 +29,6 @@ class _ResolvedSet:
     """Legacy `ordering` other than "group": each member depends on the next."""
 
 
-def add_colocation(
-    w: World,
-    *,
-    id: str,  # noqa: A002  # Named as in the XML.
-    dependent: Resource,
-    primary: Resource,
-    score: int,
-    dependent_role: Role = Role.UNKNOWN,
-    primary_role: Role = Role.UNKNOWN,
-    attribute: str = "#uname",
-    influence: bool = True,
-    explicit: bool = False,
-) -> None:
-    """Colocate `dependent` with `primary`; a score of 0 is dropped (PLC-42).
-
-    The role STARTED means any role. `explicit` marks a constraint from the CIB. A score
-    of -INFINITY also orders the stop of each before the start of the other (ORD-60).
-    """
-    if score == 0:
-        return
-    colocation = Colocation(
-        id=id,
-        dependent=dependent,
-        primary=primary,
-        score=score,
-        dependent_role=_filter(dependent_role),
-        primary_role=_filter(primary_role),
-        attribute=attribute,
-        influence=influence,
-        explicit=explicit,
-    )
-    w.colocations.append(colocation)
-    insert_by_primary(dependent.this_with, colocation)
-    insert_by_dependent(primary.with_this, colocation)
-    if score <= -INFINITY:
-        order_anti_colocation(w, colocation)
-
-
-def insert_by_primary(colocations: list[Colocation], new: Colocation) -> None:
-    """Keep a this-with list sorted by the primaries (PLC-44a)."""
-    at = bisect_left(colocations, _rank(new.primary), key=lambda c: _rank(c.primary))
-    colocations.insert(at, new)
-
-
-def insert_by_dependent(colocations: list[Colocation], new: Colocation) -> None:
-    """Keep a with-this list sorted by the dependents (PLC-44a)."""
-    at = bisect_left(
-        colocations, _rank(new.dependent), key=lambda c: _rank(c.dependent)
-    )
-    colocations.insert(at, new)
-
-
-def _filter(role: Role) -> Role:
-    return Role.UNKNOWN if role is Role.STARTED else role
-
-
-def _rank(resource: Resource) -> tuple[int, int, bool, str]:
-    """Order of PLC-44a: smaller ranks come first."""
-    plain_clone = resource.is_clone and not resource.promotable
-    return (-resource.priority, -resource.kind, plain_clone, resource.id)
-
-
 def unpack_colocation(w: World, constraint: CibConstraint) -> None:
     """Read one `rsc_colocation`. Raises ValueError if it is invalid."""
     constraint = _with_sets_for_tags(w, constraint)
@@ -155,6 +93,41 @@ def _side(
     )
 
 
+def _colocate(
+    w: World,
+    constraint: CibConstraint,
+    dependent: tuple[Resource, Role],
+    primary: tuple[Resource, Role],
+    score: int,
+) -> None:
+    """Add one colocation; `influence` defaults to `critical` (INP-113, PLC-43)."""
+    influence = parse_bool(constraint.get("influence"))
+    add_colocation(
+        w,
+        id=constraint.id,
+        dependent=dependent[0],
+        primary=primary[0],
+        score=score,
+        dependent_role=dependent[1],
+        primary_role=primary[1],
+        attribute=constraint.get("node-attribute") or "#uname",
+        influence=dependent[0].critical if influence is None else influence,
+        explicit=True,
+    )
+
+
+def _end(w: World, constraint: CibConstraint, name: str) -> tuple[Resource, Role]:
+    role = parse_role(constraint.get(f"{name}-role"))
+    return _resource(w, constraint.get(name)), role
+
+
+def _resource(w: World, name: str | None) -> Resource:
+    resource = find_referenced(w, name) if name else None
+    if resource is None:
+        raise ValueError(f"there is no resource {name or '(no name)'}")
+    return resource
+
+
 def _resolve_set(w: World, one: ResourceSet, default: int) -> _ResolvedSet:
     """Resolve a set. Raises ValueError before any colocation is created."""
     return _ResolvedSet(
@@ -200,36 +173,63 @@ def _colocate_between(
             )
 
 
-def _resource(w: World, name: str | None) -> Resource:
-    resource = find_referenced(w, name) if name else None
-    if resource is None:
-        raise ValueError(f"there is no resource {name or '(no name)'}")
-    return resource
-
-
-def _end(w: World, constraint: CibConstraint, name: str) -> tuple[Resource, Role]:
-    role = parse_role(constraint.get(f"{name}-role"))
-    return _resource(w, constraint.get(name)), role
-
-
-def _colocate(
+def add_colocation(
     w: World,
-    constraint: CibConstraint,
-    dependent: tuple[Resource, Role],
-    primary: tuple[Resource, Role],
+    *,
+    id: str,  # noqa: A002  # Named as in the XML.
+    dependent: Resource,
+    primary: Resource,
     score: int,
+    dependent_role: Role = Role.UNKNOWN,
+    primary_role: Role = Role.UNKNOWN,
+    attribute: str = "#uname",
+    influence: bool = True,
+    explicit: bool = False,
 ) -> None:
-    """Add one colocation; `influence` defaults to `critical` (INP-113, PLC-43)."""
-    influence = parse_bool(constraint.get("influence"))
-    add_colocation(
-        w,
-        id=constraint.id,
-        dependent=dependent[0],
-        primary=primary[0],
+    """Colocate `dependent` with `primary`; a score of 0 is dropped (PLC-42).
+
+    The role STARTED means any role. `explicit` marks a constraint from the CIB. A score
+    of -INFINITY also orders the stop of each before the start of the other (ORD-60).
+    """
+    if score == 0:
+        return
+    colocation = Colocation(
+        id=id,
+        dependent=dependent,
+        primary=primary,
         score=score,
-        dependent_role=dependent[1],
-        primary_role=primary[1],
-        attribute=constraint.get("node-attribute") or "#uname",
-        influence=dependent[0].critical if influence is None else influence,
-        explicit=True,
+        dependent_role=_filter(dependent_role),
+        primary_role=_filter(primary_role),
+        attribute=attribute,
+        influence=influence,
+        explicit=explicit,
     )
+    w.colocations.append(colocation)
+    insert_by_primary(dependent.this_with, colocation)
+    insert_by_dependent(primary.with_this, colocation)
+    if score <= -INFINITY:
+        order_anti_colocation(w, colocation)
+
+
+def _filter(role: Role) -> Role:
+    return Role.UNKNOWN if role is Role.STARTED else role
+
+
+def insert_by_primary(colocations: list[Colocation], new: Colocation) -> None:
+    """Keep a this-with list sorted by the primaries (PLC-44a)."""
+    at = bisect_left(colocations, _rank(new.primary), key=lambda c: _rank(c.primary))
+    colocations.insert(at, new)
+
+
+def _rank(resource: Resource) -> tuple[int, int, bool, str]:
+    """Order of PLC-44a: smaller ranks come first."""
+    plain_clone = resource.is_clone and not resource.promotable
+    return (-resource.priority, -resource.kind, plain_clone, resource.id)
+
+
+def insert_by_dependent(colocations: list[Colocation], new: Colocation) -> None:
+    """Keep a with-this list sorted by the dependents (PLC-44a)."""
+    at = bisect_left(
+        colocations, _rank(new.dependent), key=lambda c: _rank(c.dependent)
+    )
+    colocations.insert(at, new)

@@ -25,6 +25,60 @@ class _Mount:
     """The source is a per-replica directory under `source-dir-root`."""
 
 
+def connection_element(
+    name: str,
+    launcher: str,
+    params: Mapping[str, str],
+    *,
+    meta: Mapping[str, str],
+    connect_timeout: str = "60s",
+) -> CibPrimitive:
+    """Return the connection resource for the guest node that `launcher` runs.
+
+    `meta` holds additional meta-attributes; `connect_timeout` is the start timeout.
+    """
+    own = {"internal_rsc": "true", "container": launcher, **meta}
+    return CibPrimitive(
+        id=name,
+        standard="ocf",
+        provider="pacemaker",
+        type="remote",
+        meta=(_block(f"{name}-meta_attributes", own),),
+        params=(_block(f"{name}-instance_attributes", params),) if params else (),
+        operations=(
+            _op(name, "monitor", interval="30s", timeout="30s"),
+            _op(name, "start", interval="0", timeout=connect_timeout),
+        ),
+    )
+
+
+def _block(name: str, pairs: Mapping[str, str]) -> Block:
+    return Block(id=name, pairs=tuple(pairs.items()))
+
+
+def _op(resource: str, name: str, **attributes: str) -> Op:
+    return Op(
+        id=f"{resource}-{name}-{attributes['interval']}",
+        attributes={"name": name, **attributes},
+    )
+
+
+def container_element(bundle: BundleSettings, number: int) -> CibPrimitive:
+    """Return a replica's container, with the child's utilization (PLC-147)."""
+    engine, child = bundle.cib.engine, bundle.cib.child
+    name = f"{bundle.id}-{engine}-{number}"
+    params = container_parameters(bundle, number)
+    return CibPrimitive(
+        id=name,
+        standard="ocf",
+        provider="heartbeat",
+        type=engine,
+        params=(_block(f"{name}-instance_attributes", params),),
+        operations=(_op(name, "monitor", interval="60s"),),
+        utilization=() if child is None else child.utilization,
+    )
+
+
 def container_parameters(bundle: BundleSettings, number: int) -> dict[str, str]:
     """Return the parameters of one replica's container."""
     mounts = list(_mounts(bundle, number))
@@ -44,6 +98,29 @@ def container_parameters(bundle: BundleSettings, number: int) -> dict[str, str]:
     if command is not None:
         table["run_cmd"] = command
     return table
+
+
+def _mounts(bundle: BundleSettings, number: int) -> Iterator[_Mount]:
+    """Yield the configured mounts, then those that a bundled primitive needs."""
+    name = bundle.node_name(number)
+    for each in bundle.cib.storage:
+        if each.target_dir is None:
+            continue
+        if each.source_dir is not None:
+            yield _Mount(
+                source=each.source_dir, target=each.target_dir, options=each.options
+            )
+        elif each.source_dir_root is not None:
+            yield _own_mount(each.source_dir_root, name, each.target_dir, each.options)
+    if bundle.cib.child is None:
+        return
+    yield _Mount(source=_AUTHKEY, target=_AUTHKEY)
+    if all(each.target_dir != _LOG_TARGET for each in bundle.cib.storage):
+        yield _own_mount(_LOG_ROOT, name, _LOG_TARGET, None)
+
+
+def _own_mount(root: str, name: str, target: str, options: str | None) -> _Mount:
+    return _Mount(source=f"{root}/{name}", target=target, options=options, is_own=True)
 
 
 def _options(
@@ -72,40 +149,6 @@ def _options(
         yield options_given
 
 
-def _host_options(bundle: BundleSettings) -> str:
-    """Return the options that map the replicas' names to their addresses."""
-    pieces = [
-        f" --add-host={bundle.node_name(number)}:{address}"
-        if bundle.add_host
-        else f" --hosts-entry={address}={bundle.node_name(number)}"
-        for number, address in enumerate(bundle.addresses)
-    ]
-    return "".join(pieces)
-
-
-def _mounts(bundle: BundleSettings, number: int) -> Iterator[_Mount]:
-    """Yield the configured mounts, then those that a bundled primitive needs."""
-    name = bundle.node_name(number)
-    for each in bundle.cib.storage:
-        if each.target_dir is None:
-            continue
-        if each.source_dir is not None:
-            yield _Mount(
-                source=each.source_dir, target=each.target_dir, options=each.options
-            )
-        elif each.source_dir_root is not None:
-            yield _own_mount(each.source_dir_root, name, each.target_dir, each.options)
-    if bundle.cib.child is None:
-        return
-    yield _Mount(source=_AUTHKEY, target=_AUTHKEY)
-    if all(each.target_dir != _LOG_TARGET for each in bundle.cib.storage):
-        yield _own_mount(_LOG_ROOT, name, _LOG_TARGET, None)
-
-
-def _own_mount(root: str, name: str, target: str, options: str | None) -> _Mount:
-    return _Mount(source=f"{root}/{name}", target=target, options=options, is_own=True)
-
-
 def _ports(bundle: BundleSettings) -> Iterator[tuple[str, str]]:
     """Yield (host port, container port) pairs, the control port last."""
     for each in bundle.cib.ports:
@@ -117,47 +160,15 @@ def _ports(bundle: BundleSettings) -> Iterator[tuple[str, str]]:
         yield bundle.port, bundle.port
 
 
-def connection_element(
-    name: str,
-    launcher: str,
-    params: Mapping[str, str],
-    *,
-    meta: Mapping[str, str],
-    connect_timeout: str = "60s",
-) -> CibPrimitive:
-    """Return the connection resource for the guest node that `launcher` runs.
-
-    `meta` holds additional meta-attributes; `connect_timeout` is the start timeout.
-    """
-    own = {"internal_rsc": "true", "container": launcher, **meta}
-    return CibPrimitive(
-        id=name,
-        standard="ocf",
-        provider="pacemaker",
-        type="remote",
-        meta=(_block(f"{name}-meta_attributes", own),),
-        params=(_block(f"{name}-instance_attributes", params),) if params else (),
-        operations=(
-            _op(name, "monitor", interval="30s", timeout="30s"),
-            _op(name, "start", interval="0", timeout=connect_timeout),
-        ),
-    )
-
-
-def container_element(bundle: BundleSettings, number: int) -> CibPrimitive:
-    """Return a replica's container, with the child's utilization (PLC-147)."""
-    engine, child = bundle.cib.engine, bundle.cib.child
-    name = f"{bundle.id}-{engine}-{number}"
-    params = container_parameters(bundle, number)
-    return CibPrimitive(
-        id=name,
-        standard="ocf",
-        provider="heartbeat",
-        type=engine,
-        params=(_block(f"{name}-instance_attributes", params),),
-        operations=(_op(name, "monitor", interval="60s"),),
-        utilization=() if child is None else child.utilization,
-    )
+def _host_options(bundle: BundleSettings) -> str:
+    """Return the options that map the replicas' names to their addresses."""
+    pieces = [
+        f" --add-host={bundle.node_name(number)}:{address}"
+        if bundle.add_host
+        else f" --hosts-entry={address}={bundle.node_name(number)}"
+        for number, address in enumerate(bundle.addresses)
+    ]
+    return "".join(pieces)
 
 
 def address_element(bundle: BundleSettings, number: int) -> CibPrimitive:
@@ -211,15 +222,4 @@ def bundled_clone_element(bundle: BundleSettings, child: CibPrimitive) -> CibClo
         meta=(_block(f"{name}-meta_attributes", meta),),
         child=replace(child, utilization=()),
         line=bundle.cib.line,
-    )
-
-
-def _block(name: str, pairs: Mapping[str, str]) -> Block:
-    return Block(id=name, pairs=tuple(pairs.items()))
-
-
-def _op(resource: str, name: str, **attributes: str) -> Op:
-    return Op(
-        id=f"{resource}-{name}-{attributes['interval']}",
-        attributes={"name": name, **attributes},
     )

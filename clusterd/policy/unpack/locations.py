@@ -33,34 +33,6 @@ _PROBE_MODES = {
 }
 
 
-def match_resources(
-    w: World, pattern: str
-) -> Iterator[tuple[Resource, tuple[str, ...]]]:
-    """Yield the top-level resources matching `rsc-pattern`, with submatches.
-
-    A leading "!" inverts the match. Raises ValueError for an invalid regular
-    expression.
-    """
-    inverted = pattern.startswith("!")
-    try:
-        expression = re.compile(_translate_posix_classes(pattern.removeprefix("!")))
-    except re.error as error:
-        raise ValueError(f"`{pattern}` is not a regular expression: {error}") from error
-    for resource in w.resources:
-        match = expression.search(resource.id)
-        if inverted and match is None:
-            yield resource, ()
-        elif match is not None and not inverted:
-            yield resource, (match[0], *(part or "" for part in match.groups()))
-
-
-def _translate_posix_classes(pattern: str) -> str:
-    """Replace POSIX character classes with their Python equivalents."""
-    for name, members in _CLASSES.items():
-        pattern = pattern.replace(name, members)
-    return pattern
-
-
 def unpack_location(w: World, constraint: CibConstraint) -> None:
     """Read one `rsc_location`. Raises ValueError if it is invalid (INP-108)."""
     if constraint.sets:
@@ -76,24 +48,6 @@ def unpack_location(w: World, constraint: CibConstraint) -> None:
     if pattern is not None:
         for resource, submatches in match_resources(w, pattern):
             _constrain(w, constraint, resource, submatches=submatches)
-
-
-def add_location(
-    w: World,
-    name: str,
-    resource: Resource,
-    role: Role,
-    probe_mode: ProbeMode,
-    scores: list[tuple[Node, int]],
-) -> None:
-    """Create a location constraint; only Promoted and Stopped filter (PLC-15)."""
-    if role in (Role.STARTED, Role.UNPROMOTED):
-        role = Role.UNKNOWN
-    if probe_mode is ProbeMode.EXCLUSIVE:
-        resource.exclusive_probes = True
-    location = Location(name, resource, role, probe_mode, scores)
-    resource.locations.append(location)
-    w.locations.append(location)
 
 
 def _constrain_named(
@@ -177,6 +131,52 @@ def _rule_score(
     return valid_score(w, node.attributes.get(name))
 
 
+def match_resources(
+    w: World, pattern: str
+) -> Iterator[tuple[Resource, tuple[str, ...]]]:
+    """Yield the top-level resources matching `rsc-pattern`, with submatches.
+
+    A leading "!" inverts the match. Raises ValueError for an invalid regular
+    expression.
+    """
+    inverted = pattern.startswith("!")
+    try:
+        expression = re.compile(_translate_posix_classes(pattern.removeprefix("!")))
+    except re.error as error:
+        raise ValueError(f"`{pattern}` is not a regular expression: {error}") from error
+    for resource in w.resources:
+        match = expression.search(resource.id)
+        if inverted and match is None:
+            yield resource, ()
+        elif match is not None and not inverted:
+            yield resource, (match[0], *(part or "" for part in match.groups()))
+
+
+def _translate_posix_classes(pattern: str) -> str:
+    """Replace POSIX character classes with their Python equivalents."""
+    for name, members in _CLASSES.items():
+        pattern = pattern.replace(name, members)
+    return pattern
+
+
+def add_location(
+    w: World,
+    name: str,
+    resource: Resource,
+    role: Role,
+    probe_mode: ProbeMode,
+    scores: list[tuple[Node, int]],
+) -> None:
+    """Create a location constraint; only Promoted and Stopped filter (PLC-15)."""
+    if role in (Role.STARTED, Role.UNPROMOTED):
+        role = Role.UNKNOWN
+    if probe_mode is ProbeMode.EXCLUSIVE:
+        resource.exclusive_probes = True
+    location = Location(name, resource, role, probe_mode, scores)
+    resource.locations.append(location)
+    w.locations.append(location)
+
+
 def apply_location(w: World, resource: Resource, location: Location) -> None:
     """Add a constraint's scores to the tables it concerns (PLC-18, PLC-19)."""
     _apply_to_table(w, resource, location)
@@ -187,6 +187,28 @@ def apply_location(w: World, resource: Resource, location: Location) -> None:
             apply_location(w, instance, location)
     elif resource.is_bundle:
         _apply_to_parts(w, resource, location)
+
+
+def _apply_to_table(w: World, resource: Resource, location: Location) -> None:
+    """Add the scores; a missing entry starts at exactly the score (PLC-17).
+
+    A constraint for a role other than the next role is skipped (PLC-16).
+    """
+    if location.role is not Role.UNKNOWN and location.role != resource.next_role:
+        return
+    table = resource.table
+    for node, score in location.scores:
+        old = table.scores.get(node)
+        if old is None:
+            table.add_node(node)
+        table.scores[node] = score if old is None else add_scores(old, score)
+        if location.probe_mode > table.mode(node):
+            table.modes[node] = location.probe_mode
+            if location.probe_mode is ProbeMode.EXCLUSIVE:
+                resource.exclusive_probes = True
+        if w.trail and score != 0:
+            what = "banned here" if score <= -INFINITY else "location"
+            resource.score_parts.append((node, what, score, location.id))
 
 
 def _apply_to_members(w: World, group: Resource, location: Location) -> None:
@@ -214,25 +236,3 @@ def _apply_to_parts(w: World, bundle: Resource, location: Location) -> None:
     if inside is not None and location.role is Role.PROMOTED:
         apply_location(w, inside, location)
         inside.locations.append(location)
-
-
-def _apply_to_table(w: World, resource: Resource, location: Location) -> None:
-    """Add the scores; a missing entry starts at exactly the score (PLC-17).
-
-    A constraint for a role other than the next role is skipped (PLC-16).
-    """
-    if location.role is not Role.UNKNOWN and location.role != resource.next_role:
-        return
-    table = resource.table
-    for node, score in location.scores:
-        old = table.scores.get(node)
-        if old is None:
-            table.add_node(node)
-        table.scores[node] = score if old is None else add_scores(old, score)
-        if location.probe_mode > table.mode(node):
-            table.modes[node] = location.probe_mode
-            if location.probe_mode is ProbeMode.EXCLUSIVE:
-                resource.exclusive_probes = True
-        if w.trail and score != 0:
-            what = "banned here" if score <= -INFINITY else "location"
-            resource.score_parts.append((node, what, score, location.id))

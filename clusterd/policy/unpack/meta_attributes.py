@@ -77,24 +77,6 @@ def apply_meta_attributes(w: World, resource: Resource) -> None:
     resource.next_role = max(resource.next_role, target_role(w, resource))
 
 
-def target_role(w: World, resource: Resource) -> Role:
-    """Return the role limit set by `target-role`, or UNKNOWN for none (INP-41)."""
-    text = resource.meta.get("target-role")
-    if text is None or text.lower() == "default":
-        return Role.UNKNOWN
-    try:
-        role = parse_role(text)
-    except ValueError as error:
-        w.notices.append(f"{resource.id}: target-role ignored: {error}")
-        return Role.UNKNOWN
-    if role is Role.STOPPED:
-        return role
-    if role > Role.STARTED and not resource.top_below_bundle.promotable:
-        w.notices.append(f"{resource.id}: target-role `{text}` ignored: not promotable")
-        return Role.UNKNOWN
-    return role if role is Role.UNPROMOTED else Role.UNKNOWN
-
-
 def _threshold(w: World, resource: Resource) -> int:
     """INP-42: negative or invalid is INFINITY; 0 never bans."""
     score = valid_score(w, meta_value(resource, "migration-threshold"))
@@ -150,3 +132,21 @@ def _requires_by_default(w: World, resource: Resource) -> Requires:
     if w.options.no_quorum_policy is QuorumPolicy.IGNORE:
         return Requires.NOTHING
     return Requires.QUORUM
+
+
+def target_role(w: World, resource: Resource) -> Role:
+    """Return the role limit set by `target-role`, or UNKNOWN for none (INP-41)."""
+    text = resource.meta.get("target-role")
+    if text is None or text.lower() == "default":
+        return Role.UNKNOWN
+    try:
+        role = parse_role(text)
+    except ValueError as error:
+        w.notices.append(f"{resource.id}: target-role ignored: {error}")
+        return Role.UNKNOWN
+    if role is Role.STOPPED:
+        return role
+    if role > Role.STARTED and not resource.top_below_bundle.promotable:
+        w.notices.append(f"{resource.id}: target-role `{text}` ignored: not promotable")
+        return Role.UNKNOWN
+    return role if role is Role.UNPROMOTED else Role.UNKNOWN

@@ -16,20 +16,6 @@ _RUN = re.compile(r"(\d+)", re.ASCII)
 _KINDS = {"member": NodeKind.CLUSTER, "remote": NodeKind.REMOTE}
 
 
-def node_rank(name: str) -> tuple[tuple[int, int, int, str], ...]:
-    """Return a sort key: case-insensitive, digit runs compared as numbers.
-
-    Equal numbers: fewer digits first. A proper prefix first.
-    """
-    ranks: list[tuple[int, int, int, str]] = []
-    for part in _RUN.split(name.lower()):
-        if part.isdecimal():
-            ranks.append((ord("0"), int(part), len(part), ""))
-        else:
-            ranks.extend((ord(letter), 0, 0, letter) for letter in part)
-    return tuple(ranks)
-
-
 def unpack_nodes(w: World) -> None:
     """Read the nodes section, stopping at a node of unknown type (INP-21)."""
     for cib_node in w.cib.nodes:
@@ -43,6 +29,14 @@ def unpack_nodes(w: World) -> None:
             )
             return
         _unpack_node(w, cib_node, kind)
+
+
+def _unpack_node(w: World, cib_node: CibNode, kind: NodeKind) -> None:
+    score = parse_score(w, cib_node.score)
+    node = add_node(w, cib_node.id, cib_node.name, kind, score)
+    node.attributes.update(flatten(w, cib_node.attributes))
+    set_builtin_attributes(w, node)
+    set_capacity(w, node, cib_node.utilization)
 
 
 def add_node(
@@ -70,6 +64,20 @@ def add_node(
     w.has_remote_nodes = w.has_remote_nodes or node.is_remote
     set_builtin_attributes(w, node)
     return node
+
+
+def node_rank(name: str) -> tuple[tuple[int, int, int, str], ...]:
+    """Return a sort key: case-insensitive, digit runs compared as numbers.
+
+    Equal numbers: fewer digits first. A proper prefix first.
+    """
+    ranks: list[tuple[int, int, int, str]] = []
+    for part in _RUN.split(name.lower()):
+        if part.isdecimal():
+            ranks.append((ord("0"), int(part), len(part), ""))
+        else:
+            ranks.extend((ord(letter), 0, 0, letter) for letter in part)
+    return tuple(ranks)
 
 
 def remote_node(w: World, name: str) -> Node:
@@ -105,11 +113,3 @@ def set_builtin_attributes(w: World, node: Node) -> None:
         builtin["#cluster-name"] = w.options.cluster_name
     if site:
         builtin["#site-name"] = site
-
-
-def _unpack_node(w: World, cib_node: CibNode, kind: NodeKind) -> None:
-    score = parse_score(w, cib_node.score)
-    node = add_node(w, cib_node.id, cib_node.name, kind, score)
-    node.attributes.update(flatten(w, cib_node.attributes))
-    set_builtin_attributes(w, node)
-    set_capacity(w, node, cib_node.utilization)

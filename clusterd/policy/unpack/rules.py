@@ -72,6 +72,42 @@ class RuleInput(TypedDict, total=False):
     submatches: Sequence[str]
 
 
+def rules_pass(w: World, rules: Iterable[Rule], **given: Unpack[RuleInput]) -> bool:
+    """Return whether all rules pass; true if there are none."""
+    context = RuleContext(**given)
+    return all(_rule_passes(w, rule, context) for rule in rules)
+
+
+def _rule_passes(w: World, rule: Rule, context: RuleContext) -> bool:
+    """INP-100: "and" fails on the first failure, "or" passes on the first pass."""
+    boolean_op = (rule.boolean_op or "and").lower()
+    if boolean_op not in ("and", "or"):
+        return False
+    wanted = boolean_op == "or"
+    for condition in rule.conditions:
+        if _condition_passes(w, condition, context) is wanted:
+            return wanted
+    return not wanted or not rule.conditions
+
+
+def _condition_passes(w: World, condition: Condition, context: RuleContext) -> bool:
+    match condition:
+        case Expression():
+            return expression_passes(condition, context)
+        case DateExpression():
+            return date_expression_passes(w, condition)
+        case ResourceExpression():
+            return resource_passes(condition, context.resource)
+        case OperationExpression():
+            return operation_passes(condition, context.op)
+        case Rule():
+            return _rule_passes(w, condition, context)
+        case Malformed():
+            return False
+        case _:
+            assert_never(condition)
+
+
 def expression_passes(expression: Expression, context: RuleContext) -> bool:
     """INP-101: compare a node attribute with a value; malformed fails."""
     name, operation = expression.attribute, expression.operation
@@ -92,27 +128,6 @@ def expression_passes(expression: Expression, context: RuleContext) -> bool:
     return _compares(expression, operation, actual, _reference(expression, context))
 
 
-def resource_passes(expression: ResourceExpression, resource: Resource | None) -> bool:
-    """INP-105: each given part must equal exactly."""
-    if resource is None:
-        return False
-    pairs = (
-        (expression.standard, resource.standard),
-        (expression.provider, resource.provider),
-        (expression.type, resource.type),
-    )
-    return all(wanted is None or wanted == found for wanted, found in pairs)
-
-
-def operation_passes(
-    expression: OperationExpression, op: tuple[str, int] | None
-) -> bool:
-    """INP-105: name and, if given, interval must equal."""
-    if op is None or expression.name is None or expression.name != op[0]:
-        return False
-    return expression.interval is None or parse_interval(expression.interval) == op[1]
-
-
 def with_submatches(name: str, submatches: Sequence[str]) -> str:
     """Replace %0 to %9 by what the resource pattern matched."""
     if not submatches or "%" not in name:
@@ -123,19 +138,6 @@ def with_submatches(name: str, submatches: Sequence[str]) -> str:
         return submatches[index] if index < len(submatches) else ""
 
     return _SUBMATCH.sub(found, name)
-
-
-def _reference(expression: Expression, context: RuleContext) -> str | None:
-    """Return the value that the attribute is compared with."""
-    value = expression.value
-    assert value is not None
-    match expression.value_source:
-        case "param":
-            return (context.params or {}).get(value)
-        case "meta":
-            return context.resource.meta.get(value) if context.resource else None
-        case _:
-            return value
 
 
 def _compares(
@@ -177,9 +179,19 @@ def _numeric(one: float | None, other: float | None, left: str, right: str) -> i
     return (one > other) - (one < other)
 
 
+def _textual(left: str, right: str) -> int:
+    """Compare as text, without regard to case."""
+    one, other = left.lower(), right.lower()
+    return (one > other) - (one < other)
+
+
 def _parse_number(text: str) -> float | None:
     match = _NUMBER.match(text)
     return float(match[1]) if match else None
+
+
+def _sign(left: tuple[int, ...], right: tuple[int, ...]) -> int:
+    return (left > right) - (left < right)
 
 
 def _version(text: str) -> tuple[int, ...]:
@@ -191,14 +203,17 @@ def _version(text: str) -> tuple[int, ...]:
     return tuple(parts)
 
 
-def _sign(left: tuple[int, ...], right: tuple[int, ...]) -> int:
-    return (left > right) - (left < right)
-
-
-def _textual(left: str, right: str) -> int:
-    """Compare as text, without regard to case."""
-    one, other = left.lower(), right.lower()
-    return (one > other) - (one < other)
+def _reference(expression: Expression, context: RuleContext) -> str | None:
+    """Return the value that the attribute is compared with."""
+    value = expression.value
+    assert value is not None
+    match expression.value_source:
+        case "param":
+            return (context.params or {}).get(value)
+        case "meta":
+            return context.resource.meta.get(value) if context.resource else None
+        case _:
+            return value
 
 
 def date_expression_passes(w: World, expression: DateExpression) -> bool:
@@ -216,27 +231,6 @@ def date_expression_passes(w: World, expression: DateExpression) -> bool:
             return date_spec_passes(expression.spec or {}, now)
         case _:
             return False
-
-
-def date_spec_passes(spec: Mapping[str, str], now: datetime) -> bool:
-    """Return whether every field of a date_spec contains `now` (INP-103)."""
-    return all(
-        _range_contains(text, _PARTS[name](now))
-        for name, text in spec.items()
-        if name in _PARTS
-    )
-
-
-def _range_contains(text: str, value: int) -> bool:
-    """Test an inclusive range "n", "a-b", "a-" or "-b"; an invalid one fails."""
-    low, dash, high = text.strip().partition("-")
-    if not dash:
-        return low.isdecimal() and int(low) == value
-    if not (low or high):
-        return False
-    if any(end and not end.isdecimal() for end in (low, high)):
-        return False
-    return (not low or int(low) <= value) and (not high or value <= int(high))
 
 
 def _in_range(w: World, expression: DateExpression, now: datetime) -> bool:
@@ -296,37 +290,43 @@ def _before_end(w: World, expression: DateExpression, now: datetime) -> bool:
     return now < end
 
 
-def rules_pass(w: World, rules: Iterable[Rule], **given: Unpack[RuleInput]) -> bool:
-    """Return whether all rules pass; true if there are none."""
-    context = RuleContext(**given)
-    return all(_rule_passes(w, rule, context) for rule in rules)
+def date_spec_passes(spec: Mapping[str, str], now: datetime) -> bool:
+    """Return whether every field of a date_spec contains `now` (INP-103)."""
+    return all(
+        _range_contains(text, _PARTS[name](now))
+        for name, text in spec.items()
+        if name in _PARTS
+    )
 
 
-def _rule_passes(w: World, rule: Rule, context: RuleContext) -> bool:
-    """INP-100: "and" fails on the first failure, "or" passes on the first pass."""
-    boolean_op = (rule.boolean_op or "and").lower()
-    if boolean_op not in ("and", "or"):
+def _range_contains(text: str, value: int) -> bool:
+    """Test an inclusive range "n", "a-b", "a-" or "-b"; an invalid one fails."""
+    low, dash, high = text.strip().partition("-")
+    if not dash:
+        return low.isdecimal() and int(low) == value
+    if not (low or high):
         return False
-    wanted = boolean_op == "or"
-    for condition in rule.conditions:
-        if _condition_passes(w, condition, context) is wanted:
-            return wanted
-    return not wanted or not rule.conditions
+    if any(end and not end.isdecimal() for end in (low, high)):
+        return False
+    return (not low or int(low) <= value) and (not high or value <= int(high))
 
 
-def _condition_passes(w: World, condition: Condition, context: RuleContext) -> bool:
-    match condition:
-        case Expression():
-            return expression_passes(condition, context)
-        case DateExpression():
-            return date_expression_passes(w, condition)
-        case ResourceExpression():
-            return resource_passes(condition, context.resource)
-        case OperationExpression():
-            return operation_passes(condition, context.op)
-        case Rule():
-            return _rule_passes(w, condition, context)
-        case Malformed():
-            return False
-        case _:
-            assert_never(condition)
+def resource_passes(expression: ResourceExpression, resource: Resource | None) -> bool:
+    """INP-105: each given part must equal exactly."""
+    if resource is None:
+        return False
+    pairs = (
+        (expression.standard, resource.standard),
+        (expression.provider, resource.provider),
+        (expression.type, resource.type),
+    )
+    return all(wanted is None or wanted == found for wanted, found in pairs)
+
+
+def operation_passes(
+    expression: OperationExpression, op: tuple[str, int] | None
+) -> bool:
+    """INP-105: name and, if given, interval must equal."""
+    if op is None or expression.name is None or expression.name != op[0]:
+        return False
+    return expression.interval is None or parse_interval(expression.interval) == op[1]

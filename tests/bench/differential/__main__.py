@@ -28,8 +28,8 @@ def main(arguments: list[str] | None = None) -> int:
         return 2
     report, began = Report(), time.monotonic()
     files = tuple(sorted(options.cibs.glob("*.xml"))) if options.cibs else ()
-    judge = partial(compare, rare=options.rare, files=files)
-    for outcome in _outcomes(judge, options.seeds, options.jobs):
+    run_seed = partial(compare, rare=options.rare, files=files)
+    for outcome in _outcomes(run_seed, options.seeds, options.jobs):
         report.add(outcome)
         _tell(outcome, report, len(options.seeds))
         if options.keep is not None and outcome.unexplained:
@@ -69,21 +69,21 @@ def _seeds(text: str) -> range:
 
 
 def _outcomes(
-    judge: Callable[[int], Outcome], seeds: Iterable[int], jobs: int
+    run_seed: Callable[[int], Outcome], seeds: Iterable[int], jobs: int
 ) -> Iterator[Outcome]:
     if jobs < 2:
-        yield from map(judge, seeds)
+        yield from map(run_seed, seeds)
         return
     with ProcessPoolExecutor(jobs) as pool:
-        yield from pool.map(judge, seeds, chunksize=4)
+        yield from pool.map(run_seed, seeds, chunksize=4)
 
 
 def _tell(outcome: Outcome, report: Report, total: int) -> None:
     if outcome.error:
         _note(f"seed {outcome.seed}: oracle: {outcome.error}")
     elif outcome.unexplained:
-        told = "; ".join(outcome.edits)
-        _note(f"seed {outcome.seed}: {', '.join(sorted(outcome.differing))} ({told})")
+        edits = "; ".join(outcome.edits)
+        _note(f"seed {outcome.seed}: {', '.join(sorted(outcome.differing))} ({edits})")
     done = report.inputs + report.skipped
     if done % 100 == 0:
         _note(f"{done} of {total}: {100 * report.share:.2f} %")

@@ -34,10 +34,10 @@ from clusterd.policy.world.order_flags import (
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
-_early = distribution._try_current_node
+_try_current_node = distribution._try_current_node
 _rule_scores = locations._rule_scores
-_note_on_node = active_nodes._register_on_node
-_is_lost = colocation_blocking._is_fully_blocked
+_register_on_node = active_nodes._register_on_node
+_is_fully_blocked = colocation_blocking._is_fully_blocked
 _has_roles = colocation_effect._has_roles
 _effective = remap._effective
 
@@ -52,7 +52,7 @@ def one_attempt(
 ) -> bool:
     """Try once. A group that would go elsewhere was not taken back, nor counted."""
     if not instance.children:
-        return _early(w, collective, instance, node, min(slots, 1), limits)
+        return _try_current_node(w, collective, instance, node, min(slots, 1), limits)
     table = instance.table.copy()
     stays = _attempt(w, collective, instance, node, limits)
     if not stays:
@@ -168,18 +168,18 @@ def yes(*_: object) -> bool:
     return True
 
 
-def nobody(*_: object) -> list[Resource]:
+def no_members(*_: object) -> list[Resource]:
     return []
 
 
 def only_unmanaged(resource: Resource, node: Node, *, failed: bool) -> None:
     before = resource.in_maintenance
-    _note_on_node(resource, node, failed=failed)
+    _register_on_node(resource, node, failed=failed)
     resource.in_maintenance = before
 
 
-def blocked_if_primitive(whole: Resource, task: str) -> bool:
-    return not whole.children and _is_lost(whole, task)
+def blocked_if_primitive(top: Resource, task: str) -> bool:
+    return not top.children and _is_fully_blocked(top, task)
 
 
 def in_list_order(w: World, resource: Resource) -> None:

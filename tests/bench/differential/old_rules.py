@@ -210,6 +210,6 @@ OLD_RULES: tuple[OldRule, ...] = (
         rules="PLC-66",
         module=colocation_lists,
         function="_other_members",
-        before=old_behavior.nobody,
+        before=old_behavior.no_members,
     ),
 )

@@ -12,7 +12,7 @@ _PRESENCES = {
     "is off": ("false", "offline", "down", "down"),
     "has no manager": ("true", "offline", "member", "member"),
     "is joining": ("true", "online", "pending", "member"),
-    "joins anew": ("true", "online", "down", "member"),
+    "rejoins": ("true", "online", "down", "member"),
     "is refused": ("true", "online", "banned", "member"),
     "is not expected": ("true", "online", "member", "down"),
     "is there": ("true", "online", "member", "member"),

@@ -41,7 +41,7 @@ def primitive(
     ops: tuple[Op, ...] = (),
     requires: Requires = Requires.FENCING,
 ) -> Resource:
-    """Add a primitive that is in `role` on a node (else stopped) and shall go `to`."""
+    """Add a primitive in `role` on the node `on` (or stopped), assigned to `to`."""
     resource = Resource(
         id=name, kind=Kind.PRIMITIVE, cib=None, base_id=name, ops=ops, parent=parent
     )

@@ -59,8 +59,8 @@ def test_nothing_is_promoted_without_a_promotion_score() -> None:
 def test_promoted_role_location_is_enough_to_promote() -> None:
     """PLC-119."""
     w, _, n2, clone = _pair()
-    wish = Location("l", clone, Role.PROMOTED, ProbeMode.ALWAYS, [(n2, 1)])
-    clone.locations.append(wish)
+    preference = Location("l", clone, Role.PROMOTED, ProbeMode.ALWAYS, [(n2, 1)])
+    clone.locations.append(preference)
 
     assign(w, clone, None, final=True)
 

@@ -93,7 +93,7 @@ def test_unmanaged_does_not_imply_maintenance() -> None:
         pytest.param(
             {"fencing-enabled": "0", "no-quorum-policy": "ignore"},
             Requires.NOTHING,
-            id="nobody cares",
+            id="quorum ignored",
         ),
     ],
 )

@@ -142,9 +142,26 @@ def _preload(package: str) -> dict[str, int | None]:
         # h11 imports all its modules at once, so a fork cannot mix two versions and
         # its files need no freshness check. If it is missing, the agent reports that.
         with suppress(ImportError):
-            importlib.import_module("h11")
+            _warm_up_h11()
     files = [each.__file__ for each in modules if each.__file__]
     return {file: _changed_at(file) for file in files}
+
+
+def _warm_up_h11() -> None:
+    """Import h11 and run a few exchanges in memory.
+
+    Python specializes bytecode in place when it first runs. Doing that here saves each
+    fork from copying the pages that hold it.
+    """
+    import h11  # noqa: PLC0415  # The runner must start without it.
+
+    for _ in range(20):
+        client = h11.Connection(h11.CLIENT)
+        headers = [(b"Host", b"localhost"), (b"Connection", b"close")]
+        client.send(h11.Request(method="GET", target="/", headers=headers))
+        client.receive_data(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+        while not isinstance(client.next_event(), h11.EndOfMessage):
+            continue
 
 
 def _import_tree(name: str) -> Iterator[ModuleType]:
@@ -218,8 +235,7 @@ def _await_next_request(channel: socket.socket, status: int) -> None:
         os._exit(0)  # The runner closed the channel.
     _redirect(*pipes)
     argv, environment = json.loads(told)
-    os.environ.clear()
-    os.environ.update(environment)
+    _replace_environment(environment)
     sys.argv[:] = argv
 
 
@@ -250,17 +266,23 @@ def _reset_process_state(argv: Sequence[str], environment: Mapping[str, str]) ->
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    os.environ.clear()
-    os.environ.update(environment)
+    _replace_environment(environment)
     sys.argv[:] = argv
-    sys.path[0] = str(Path(argv[0]).resolve().parent)
+    # No pathlib here: in a fork, its first use copies many pages.
+    sys.path[0] = os.path.dirname(os.path.realpath(argv[0]))  # noqa: PTH120
     sys.stdin = _stream(0, "r", "surrogateescape")
     sys.stdout = _stream(1, "w", "surrogateescape")
     sys.stderr = _stream(2, "w", "backslashreplace")
     for name in ("stdin", "stdout", "stderr"):
         setattr(sys, f"__{name}__", getattr(sys, name))
-    with open("/proc/self/comm", "w", encoding="utf-8") as comm:  # noqa: PTH123  # Not a regular file.
-        comm.write(Path(argv[0]).name)
+    with open("/proc/self/comm", "wb", buffering=0) as comm:  # noqa: PTH123
+        comm.write(os.fsencode(argv[0].rpartition("/")[2]))
+
+
+def _replace_environment(environment: Mapping[str, str]) -> None:
+    for name in list(os.environb):  # `clear` takes quadratic time.
+        del os.environb[name]
+    os.environ.update(environment)
 
 
 def _stream(descriptor: int, mode: str, errors: str) -> io.TextIOWrapper:

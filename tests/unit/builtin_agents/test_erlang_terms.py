@@ -49,5 +49,5 @@ def test_pids_and_references_are_passed_through() -> None:
 def test_truncated_or_unsupported_term_is_an_error() -> None:
     with pytest.raises(ValueError, match="truncated"):
         decode(b"")
-    with pytest.raises(ValueError, match="kind 1"):
+    with pytest.raises(ValueError, match="tag 1"):
         decode(b"\1")

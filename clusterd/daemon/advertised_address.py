@@ -50,7 +50,7 @@ def _only_address() -> str:
         return usable[0]
     known = f" (candidates: {', '.join(usable)})" if usable else ""
     raise AddressError(
-        f"cannot determine this node's address from its routes{known}; specify"
+        f"cannot determine this node's address from its routes{known}; specify "
         "--address HOST[:PORT]"
     )
 

@@ -141,7 +141,7 @@ async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> N
     elif engine is not None and not engine.identity.is_witness:
         name, cluster = engine.identity.name, engine.identity.cluster
         raise NotAWitnessError(
-            f"node {name} is a full member of cluster {cluster}, not a witness;"
+            f"node {name} is a full member of cluster {cluster}, not a witness; "
             "run `clusterctl cluster leave`, then start it as a witness"
         )
 
@@ -204,7 +204,7 @@ def _log_api_error(request: str, error: BaseException) -> None:
 def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd",
-        description="The cluster daemon. It replicates the cluster state, runs the"
+        description="The cluster daemon. It replicates the cluster state, runs the "
         "resources assigned to this node, and releases its exclusive resources when "
         "it loses quorum.",
         epilog="Manage it with clusterctl. A new node waits for `clusterctl cluster "
@@ -271,7 +271,7 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         nargs="?",
         const="",
         metavar="DIR",
-        help="run each resource in its own cgroup (v2) under DIR, so that all its"
+        help="run each resource in its own cgroup (v2) under DIR, so that all its "
         "processes are tracked, measured and killed together (without DIR: under the "
         "daemon's cgroup)",
     )

@@ -44,29 +44,29 @@ SERVICES = {
 """What tests run in their own namespaces, and the Debian package that has it."""
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 SOURCES = ("clusterd", "resource_agents")
-FREEDOM = {"PIP_ROOT_USER_ACTION": "ignore", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
+QUIET_PIP = {"PIP_ROOT_USER_ACTION": "ignore", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
 
 
 def main() -> None:
     """Prepare for `run` or `dev`."""
     if sys.argv[1:] not in (["run"], ["dev"]):
-        _give_up("usage: scripts/prepare run|dev", status=64)
+        _fail("usage: scripts/prepare run|dev", status=64)
     extras = "[dev]" if sys.argv[1] == "dev" else ""
-    folder = os.open(ROOT / "scripts", os.O_RDONLY)
+    directory = os.open(ROOT / "scripts", os.O_RDONLY)
     try:
         # Two at once would fight over one environment; the second one waits.
-        fcntl.flock(folder, fcntl.LOCK_EX)
+        fcntl.flock(directory, fcntl.LOCK_EX)
         if not extras:
-            _debian_packages({})
+            _install_debian_packages({})
         elif _may_install():  # Otherwise the tests that need them are skipped.
-            _debian_packages(SERVICES)
-        _environment()
+            _install_debian_packages(SERVICES)
+        _create_venv()
         _install(extras)
     finally:
-        os.close(folder)
+        os.close(directory)
 
 
-def _debian_packages(files: dict[str, str]) -> None:
+def _install_debian_packages(files: dict[str, str]) -> None:
     """Install the packages of `PROGRAMS` and of these files where they are missing."""
     missing = sorted(
         {
@@ -79,11 +79,11 @@ def _debian_packages(files: dict[str, str]) -> None:
         return
     words = " ".join(missing)
     if not _may_install():
-        _give_up(
+        _fail(
             f"missing here: {words} (Debian packages; installing them needs root "
             f"and apt-get)\nhint: sudo apt-get install {words}"
         )
-    _say(f"installing Debian packages: {words}")
+    _log(f"installing Debian packages: {words}")
     _apt("update")
     _apt("install", "--yes", "--no-install-recommends", *missing)
 
@@ -98,17 +98,17 @@ def _apt(*words: str) -> None:
     _call(["apt-get", "--quiet", "--quiet", *words], quiet)
 
 
-def _environment() -> None:
+def _create_venv() -> None:
     python = VENV / "bin/python"
-    if python.exists() and _answers(python, "-m", "pip", "--version"):
+    if python.exists() and _succeeds(python, "-m", "pip", "--version"):
         return
-    _say(f"making the virtual environment .venv with Python {sys.version.split()[0]}")
+    _log(f"making the virtual environment .venv with Python {sys.version.split()[0]}")
     shutil.rmtree(VENV, ignore_errors=True)
-    if not _answers(sys.executable, "-c", "import ensurepip"):
+    if not _succeeds(sys.executable, "-c", "import ensurepip"):
         package = f"python{sys.version_info.major}.{sys.version_info.minor}-venv"
         if not _may_install():
-            _give_up(f"Python has no venv here\nhint: sudo apt-get install {package}")
-        _say(f"installing the Debian package {package}")
+            _fail(f"Python has no venv here\nhint: sudo apt-get install {package}")
+        _log(f"installing the Debian package {package}")
         _apt("update")
         _apt("install", "--yes", "--no-install-recommends", package)
     _call([sys.executable, "-m", "venv", str(VENV)])
@@ -126,21 +126,21 @@ def _install(extras: str) -> None:
     STAMP.unlink(missing_ok=True)
     pip = [str(VENV / "bin/python"), "-m", "pip", "install", "-qq"]
     if old[:1] == [wanted[0]] and extras in ("", old_extras):
-        _say("installing clusterd anew: its sources changed")
-        _call([*pip, "--no-deps", "--force-reinstall", str(ROOT)], FREEDOM)
+        _log("installing clusterd anew: its sources changed")
+        _call([*pip, "--no-deps", "--force-reinstall", str(ROOT)], QUIET_PIP)
     else:
         extras = extras or old_extras
         words = "clusterd and its tests' tools" if extras else "clusterd"
-        _say(f"installing {words} into .venv (the first time takes a minute)")
-        _call([*pip, "--upgrade", "pip", "setuptools"], FREEDOM)
-        _call([*pip, f"{ROOT}{extras}"], FREEDOM)
+        _log(f"installing {words} into .venv (the first time takes a minute)")
+        _call([*pip, "--upgrade", "pip", "setuptools"], QUIET_PIP)
+        _call([*pip, f"{ROOT}{extras}"], QUIET_PIP)
     shutil.rmtree(ROOT / "build", ignore_errors=True)
     STAMP.write_text(" ".join([*wanted, "dev" if extras or old_extras else "run"]))
 
 
 def _sources() -> Iterator[Path]:
-    for folder in SOURCES:
-        for path in sorted((ROOT / folder).rglob("*")):
+    for directory in SOURCES:
+        for path in sorted((ROOT / directory).rglob("*")):
             if path.is_file() and "__pycache__" not in path.parts:
                 yield path
 
@@ -153,7 +153,7 @@ def _digest(paths: Iterator[Path] | Sequence[Path]) -> str:
     return digest.hexdigest()
 
 
-def _answers(*words: str | Path) -> bool:
+def _succeeds(*words: str | Path) -> bool:
     done = subprocess.run([str(word) for word in words], capture_output=True)  # noqa: S603, PLW1510  # Our own words; a failure is the answer.
     return done.returncode == 0
 
@@ -168,15 +168,15 @@ def _call(words: Sequence[str], extra: dict[str, str] | None = None) -> None:
         check=False,
     )
     if done.returncode:
-        _give_up(f"failed with status {done.returncode}: {' '.join(words)}")
+        _fail(f"failed with status {done.returncode}: {' '.join(words)}")
 
 
-def _say(text: str) -> None:
+def _log(text: str) -> None:
     sys.stderr.write(f"prepare: {text}\n")
     sys.stderr.flush()
 
 
-def _give_up(text: str, status: int = 1) -> NoReturn:
+def _fail(text: str, status: int = 1) -> NoReturn:
     sys.stderr.write(f"{text}\n")
     sys.exit(status)
 

@@ -17,7 +17,7 @@ from scripts.native.plain import rewrite
 ROOT = Path(__file__).parents[2]
 SAMPLE = "0:6"
 """Seeds that are compared between both versions after each build."""
-AS_THEY_ARE = ("__init__.py", "__main__.py", "wire/reflect.py")
+NOT_COMPILED = ("__init__.py", "__main__.py", "wire/reflect.py")
 """Not compiled: code that runs once, and `reflect`, whose fields shadow types."""
 INTERPRETED = (
     "clusterd/host/",
@@ -77,7 +77,7 @@ def _copy(directory: Path) -> None:
     for path in _needed():
         source = (ROOT / path).read_text(encoding="utf-8")
         is_io = path.startswith(INTERPRETED) and not path.endswith(DECISION_LOGIC)
-        if not is_io and not path.endswith(AS_THEY_ARE):
+        if not is_io and not path.endswith(NOT_COMPILED):
             source = rewrite(source)
             packages.setdefault(Path(path).parts[1], []).append(path)
         _write(directory / path, source)

@@ -8,7 +8,7 @@ that no value is changed is checked by mypy, and by every interpreted run.
 import ast
 from dataclasses import dataclass
 
-_IMPORTS = "import typing as _t\nfrom clusterd._records import KEEP, disguise"
+_IMPORTS = "import typing as _t\nfrom clusterd._records import KEEP, mimic_dataclass"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -19,7 +19,7 @@ class _Field:
     kind: str
     default: str
     factory: str
-    is_given: bool
+    is_init: bool
     is_compared: bool
     source: str
 
@@ -35,7 +35,7 @@ def rewrite(source: str) -> str:
     for each in module.body:
         body.append(each)
         if isinstance(each, ast.ClassDef) and (call := _decorator(each)):
-            body.extend(_write_out(each, call, known))
+            body.extend(_expand_dataclass(each, call, known))
     futures = [each for each in body if _imports(each, "__future__", "annotations")]
     others = [each for each in body if each not in futures]
     module.body = [*futures, *ast.parse(_IMPORTS).body, *others]
@@ -107,56 +107,56 @@ def _hide_stars(module: ast.Module) -> None:
 
 def _field(line: ast.AnnAssign) -> _Field:
     if call := _call_of("field", line.value):
-        said = _keywords(call)
+        options = _keywords(call)
     else:
-        said = {"default": ast.unparse(line.value)} if line.value else {}
+        options = {"default": ast.unparse(line.value)} if line.value else {}
     return _Field(
         name=ast.unparse(line.target),
         kind=ast.unparse(line.annotation),
-        default=said.get("default", ""),
-        factory=said.get("default_factory", ""),
-        is_given=said.get("init") != "False",
-        is_compared=said.get("compare") != "False",
+        default=options.get("default", ""),
+        factory=options.get("default_factory", ""),
+        is_init=options.get("init") != "False",
+        is_compared=options.get("compare") != "False",
         source=ast.unparse(line),
     )
 
 
-def _write_out(
+def _expand_dataclass(
     kind: ast.ClassDef, decorator: ast.Call, known: dict[str, list[_Field]]
 ) -> list[ast.stmt]:
     """Give a class the methods of its decorator; return what has to follow it."""
-    said = _keywords(decorator)
+    options = _keywords(decorator)
     fields = [each for base in kind.bases for each in known.get(ast.unparse(base), ())]
     fields += [_field(each) for each in kind.body if isinstance(each, ast.AnnAssign)]
     known[kind.name] = fields
-    given = [each for each in fields if each.is_given]
+    init_fields = [each for each in fields if each.is_init]
     compared = [each.name for each in fields if each.is_compared]
     methods = [each for each in kind.body if isinstance(each, ast.FunctionDef)]
-    by_name = said.get("kw_only") == "True"
+    by_name = options.get("kw_only") == "True"
     lines = _constructor(fields, by_name=by_name)
     cached = [each for each in methods if _is_cached(each)]
     lines += [f"    self._kept_{each.name}: _t.Any = KEEP" for each in cached]
     if any(each.name == "__post_init__" for each in methods):
         lines.append("    self.__post_init__()")
-    lines += _replacer(kind, given)
+    lines += _replacer(kind, init_fields)
     for method in cached:
         lines += _cache(method)
-    if given and not by_name:
-        lines.append(f"__match_args__: _t.Final = {tuple(e.name for e in given)}")
-    if said.get("eq") != "False":
-        lines += _comparisons(kind.name, compared, said)
+    if init_fields and not by_name:
+        lines.append(f"__match_args__: _t.Final = {tuple(e.name for e in init_fields)}")
+    if options.get("eq") != "False":
+        lines += _comparisons(kind.name, compared, options)
     kind.decorator_list = []
     rest = [e for e in kind.body if not isinstance(e, ast.AnnAssign | ast.Expr)]
     kind.body = [*ast.parse("\n".join(lines)).body, *rest]
     model = "\n    ".join(["class Model:", "pass", *(each.source for each in fields)])
-    return ast.parse(f"disguise({kind.name}, {model!r})").body
+    return ast.parse(f"mimic_dataclass({kind.name}, {model!r})").body
 
 
 def _constructor(fields: list[_Field], *, by_name: bool) -> list[str]:
     arguments, lines = [], ["    pass"]
     for each in fields:
         name, made = each.name, each.factory and f"({each.factory})()"
-        if not each.is_given:
+        if not each.is_init:
             value = made or each.default
         elif made:
             arguments.append(f"{name}: _t.Optional[{each.kind}] = None")
@@ -173,10 +173,10 @@ def _assigned(value: str) -> str:
     return value and f" = {value}"
 
 
-def _replacer(kind: ast.ClassDef, given: list[_Field]) -> list[str]:
-    arguments = "".join(f", {each.name}: _t.Any = KEEP" for each in given)
+def _replacer(kind: ast.ClassDef, init_fields: list[_Field]) -> list[str]:
+    arguments = "".join(f", {each.name}: _t.Any = KEEP" for each in init_fields)
     values = ", ".join(
-        f"{e.name}=self.{e.name} if {e.name} is KEEP else {e.name}" for e in given
+        f"{e.name}=self.{e.name} if {e.name} is KEEP else {e.name}" for e in init_fields
     )
     return [
         f"def _replaced(self{arguments}) -> '{kind.name}':",
@@ -201,7 +201,7 @@ def _cache(method: ast.FunctionDef) -> list[str]:
 
 
 def _comparisons(
-    name: str, fields: list[str], said: dict[str | None, str]
+    name: str, fields: list[str], options: dict[str | None, str]
 ) -> list[str]:
     same = "".join(f" and self.{each} == other.{each}" for each in fields)
     ours = "".join(f"self.{each}, " for each in fields)
@@ -211,9 +211,9 @@ def _comparisons(
         "    if self is other: return True",
         f"    return isinstance(other, {name}){same}",
     ]
-    if said.get("frozen") == "True":
+    if options.get("frozen") == "True":
         lines.append(f"def __hash__(self) -> int: return hash(({ours}))")
-    if said.get("order") == "True":
+    if options.get("order") == "True":
         for method, sign in (("lt", "<"), ("le", "<="), ("gt", ">"), ("ge", ">=")):
             lines.append(f"def __{method}__(self, other: '{name}') -> bool:")
             lines.append(f"    return ({ours}) {sign} ({theirs})")

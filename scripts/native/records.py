@@ -13,7 +13,7 @@ KEEP: Final = object()
 setattr(Enum, "__hash__", object.__hash__)  # noqa: B010  # mypy forbids the plain way.
 
 
-def disguise(kind: Any, source: str) -> None:
+def mimic_dataclass(kind: Any, source: str) -> None:
     """Let `kind` look like a dataclass to the codec, to `repr`, `copy` and `pickle`.
 
     `source` defines a class `Model` that has its fields and nothing else.
@@ -25,9 +25,9 @@ def disguise(kind: Any, source: str) -> None:
     kind.__annotations__ = model.__annotations__
     if "__repr__" not in vars(kind):
         kind.__repr__ = model.__repr__
-    given = [each.name for each in dataclasses.fields(model) if each.init]
+    init_fields = [each.name for each in dataclasses.fields(model) if each.init]
 
     def reduce(value: object) -> object:
-        return partial(kind, **{each: getattr(value, each) for each in given}), ()
+        return partial(kind, **{each: getattr(value, each) for each in init_fields}), ()
 
     kind.__reduce__ = reduce

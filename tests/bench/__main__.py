@@ -21,7 +21,7 @@ from tests.bench import (
 from tests.bench.idle import Idle, observe
 from tests.bench.planning import measure
 
-OTHERS = {
+BENCHMARKS = {
     each.__name__.rpartition(".")[2]: each
     for each in (
         commits,
@@ -43,12 +43,12 @@ def main(arguments: list[str]) -> None:
     if arguments[:1] == ["policy"]:
         policy.main(arguments[1:])
         return
-    if other := _asked(arguments):
-        OTHERS[other].main()
+    if other := _selected_benchmark(arguments):
+        BENCHMARKS[other].main()
         return
-    _say("policy.plan, 100 resources on 3 nodes (median of 5)")
+    _print("policy.plan, 100 resources on 3 nodes (median of 5)")
     for what, seconds, actions in measure():
-        _say(f"  {what:28} {seconds * 1000:8.1f} ms  {actions:4} actions")
+        _print(f"  {what:28} {seconds * 1000:8.1f} ms  {actions:4} actions")
     with lab() as built:
         cluster = Cluster(built)
         cluster.prepare_services()
@@ -56,22 +56,22 @@ def main(arguments: list[str]) -> None:
             cluster.start(node)
         cluster.form()
         cluster.apply(ROOT / "examples/control-plane.yaml")
-        _say(f"\nidle for {SECONDS:g} s, examples/control-plane.yaml, 3 nodes")
-        _tell(observe(built.nodes, SECONDS))
+        _print(f"\nidle for {SECONDS:g} s, examples/control-plane.yaml, 3 nodes")
+        _report(observe(built.nodes, SECONDS))
         times = [_status_time(cluster) for _ in range(CALLS)]
-    _say(
+    _print(
         f"\nclusterctl status: median {median(times) * 1000:.0f} ms, "
         f"slowest {max(times) * 1000:.0f} ms of {CALLS}, nsenter included"
     )
 
 
-def _asked(arguments: list[str]) -> str | None:
+def _selected_benchmark(arguments: list[str]) -> str | None:
     parser = argparse.ArgumentParser(
         prog="scripts/bench",
         description="Without a word: what an idle cluster of three costs.",
     )
     kinds = parser.add_subparsers(dest="other", metavar="KIND")
-    for name, module in OTHERS.items():
+    for name, module in BENCHMARKS.items():
         about = module.__doc__ or ""
         kinds.add_parser(name, help=about.partition("\n")[0], description=about)
     kinds.add_parser("policy", help="What a decision costs, beside `crm_simulate`.")
@@ -85,16 +85,16 @@ def _status_time(cluster: Cluster) -> float:
     return time.perf_counter() - began
 
 
-def _tell(idle: Idle) -> None:
-    _say(f"  {'node':5} {'process':9} {'CPU':>8} {'RSS':>10} {'PSS':>10}")
+def _report(idle: Idle) -> None:
+    _print(f"  {'node':5} {'process':9} {'CPU':>8} {'RSS':>10} {'PSS':>10}")
     for cost in sorted(idle.costs, key=lambda each: (each.node, each.part)):
-        _say(
+        _print(
             f"  {cost.node:5} {cost.part:9} {cost.cpu:6.2f} % "
             f"{cost.rss:6.1f} MiB {cost.pss:6.1f} MiB"
         )
     for node, rate in idle.traffic.items():
-        own = [c for c in idle.costs if c.node == node and _is_ours(c.part)]
-        _say(
+        own = [c for c in idle.costs if c.node == node and _is_clusterd(c.part)]
+        _print(
             f"  {node}: clusterd in all {sum(c.cpu for c in own):.2f} % CPU, "
             f"{sum(c.rss for c in own):.0f} MiB RSS, "
             f"{sum(c.pss for c in own):.0f} MiB PSS; "
@@ -102,11 +102,11 @@ def _tell(idle: Idle) -> None:
         )
 
 
-def _is_ours(part: str) -> bool:
+def _is_clusterd(part: str) -> bool:
     return part in ("clusterd", "guard", "runner", "planner")
 
 
-def _say(line: str) -> None:
+def _print(line: str) -> None:
     sys.stdout.write(line + "\n")
     sys.stdout.flush()
 

@@ -46,10 +46,10 @@ def mutated(text: bytes, random: Random) -> bytes:
     for _ in range(random.choice((1, 1, 2, 3, 6))):
         random.choice(_MUTATIONS)(root, random)
     made = ET.tostring(root, encoding="utf-8")
-    return _torn(made, random) if random.random() < 0.03 else made
+    return _corrupt_bytes(made, random) if random.random() < 0.03 else made
 
 
-def _torn(text: bytes, random: Random) -> bytes:
+def _corrupt_bytes(text: bytes, random: Random) -> bytes:
     place = random.randrange(len(text))
     match random.randrange(3):
         case 0:
@@ -105,10 +105,10 @@ def _move(root: Element, random: Random) -> None:
         return
     parent, child = found
     inside = set(child.iter())
-    homes = [each for each in root.iter() if each not in inside]
+    parents = [each for each in root.iter() if each not in inside]
     parent.remove(child)
-    home = random.choice(homes)
-    home.insert(random.randrange(len(home) + 1), child)
+    new_parent = random.choice(parents)
+    new_parent.insert(random.randrange(len(new_parent) + 1), child)
 
 
 def _shuffle(root: Element, random: Random) -> None:
@@ -153,7 +153,7 @@ def _drop_attribute(root: Element, random: Random) -> None:
         del element.attrib[name]
 
 
-def _garble(root: Element, random: Random) -> None:
+def _set_odd_value(root: Element, random: Random) -> None:
     picked = _pick(root, random)
     if picked is not None:
         element, name = picked
@@ -197,6 +197,13 @@ def _new_value(root: Element, random: Random) -> None:
 
 _MUTATIONS: tuple[Mutation, ...] = (
     *(_delete, _duplicate, _rename_copy, _move, _shuffle, _retag, _wrap),
-    *(_drop_attribute, _garble, _garble, _garble, _swap_values, _new_value),
+    *(
+        _drop_attribute,
+        _set_odd_value,
+        _set_odd_value,
+        _set_odd_value,
+        _swap_values,
+        _new_value,
+    ),
     *(_same_name_value, _same_name_value, _same_name_value, _refer),
 )

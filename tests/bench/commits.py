@@ -35,12 +35,12 @@ Change = Callable[[int], None]
 
 def main() -> None:
     """Measure each in turn, twice, and print the figures."""
-    with _etcd() as theirs, _clusterd() as ours, _bare() as bare:
+    with _etcd() as theirs, _clusterd() as ours, _baseline() as baseline:
         both = [("etcd", theirs), ("clusterd", ours)]
-        for clients, measured in ((1, [*both, ("bare", bare)]), (CLIENTS, both)):
+        for clients, measured in ((1, [*both, ("bare", baseline)]), (CLIENTS, both)):
             for name, make in measured * 2:
                 times = _measure(make, clients)
-                _say(name, clients, times)
+                _print(name, clients, times)
 
 
 def _measure(make: Callable[[], Change], clients: int) -> list[float]:
@@ -62,7 +62,7 @@ def _measure(make: Callable[[], Change], clients: int) -> list[float]:
     return times
 
 
-def _say(name: str, clients: int, times: list[float]) -> None:
+def _print(name: str, clients: int, times: list[float]) -> None:
     slow = quantiles(times, n=100)[98]
     sys.stdout.write(
         f"{name:9} {clients:3} clients  median {median(times) * 1000:6.2f} ms"
@@ -89,8 +89,12 @@ def _clusterd() -> Iterator[Callable[[], Change]]:
                 text[0] += 1
                 value = f"{text[0]:0{SIZE}}"
                 # Private: the scheduler need not think about it.
-                wanted = {"name": f"bench-{number}", "kind": "private", "value": value}
-                client.request("attribute-set", {**wanted}, 10.0)
+                parameters = {
+                    "name": f"bench-{number}",
+                    "kind": "private",
+                    "value": value,
+                }
+                client.request("attribute-set", {**parameters}, 10.0)
 
             return change
 
@@ -98,13 +102,19 @@ def _clusterd() -> Iterator[Callable[[], Change]]:
 
 
 @contextlib.contextmanager
-def _bare() -> Iterator[Callable[[], Change]]:
+def _baseline() -> Iterator[Callable[[], Change]]:
     ports = [str(reserve_port()) for _ in range(2)]
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory())
 
         def start(*own: str) -> subprocess.Popen[bytes]:
-            words = [sys.executable, "-m", "tests.bench.bare", directory, *own]
+            words = [
+                sys.executable,
+                "-m",
+                "tests.bench.commit_baseline",
+                directory,
+                *own,
+            ]
             process = subprocess.Popen(words, stdout=subprocess.PIPE)
             stack.enter_context(process)
             stack.callback(process.kill)
@@ -117,11 +127,11 @@ def _bare() -> Iterator[Callable[[], Change]]:
         leader.stdout.readline()  # It says when it listens.
 
         def change(_: int) -> None:
-            with socket.socket(socket.AF_UNIX) as socket_path:
-                socket_path.settimeout(10.0)
-                socket_path.connect(f"{directory}/bare.sock")
-                socket_path.sendall(b"0" * SIZE + b"\n")
-                if not socket_path.recv(1):
+            with socket.socket(socket.AF_UNIX) as connection:
+                connection.settimeout(10.0)
+                connection.connect(f"{directory}/bare.sock")
+                connection.sendall(b"0" * SIZE + b"\n")
+                if not connection.recv(1):
                     raise ConnectionError("the bare leader gave no answer")
 
         yield lambda: change
@@ -132,7 +142,7 @@ def _etcd() -> Iterator[Callable[[], Change]]:
     ports = [(reserve_port(), reserve_port()) for _ in range(3)]
     names = [f"e{n}" for n in range(3)]
     peers = [f"http://127.0.0.1:{peer}" for _, peer in ports]
-    whole = ",".join(f"{n}={at}" for n, at in zip(names, peers, strict=True))
+    initial_cluster = ",".join(f"{n}={at}" for n, at in zip(names, peers, strict=True))
     with contextlib.ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         for name, (client, _), peer in zip(names, ports, peers, strict=True):
@@ -144,7 +154,7 @@ def _etcd() -> Iterator[Callable[[], Change]]:
                 "advertise-client-urls": own,
                 "listen-peer-urls": peer,
                 "initial-advertise-peer-urls": peer,
-                "initial-cluster": whole,
+                "initial-cluster": initial_cluster,
                 "log-level": "warn",
             }
             process = subprocess.Popen(

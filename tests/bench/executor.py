@@ -35,7 +35,7 @@ from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
-from tests.bench.process import cpu_of_children
+from tests.bench.process_cost import cpu_of_children
 
 ROUNDS = 200
 AT_ONCE = 16
@@ -62,22 +62,22 @@ class Executor:
     def __init__(self, settings: RunnerSettings) -> None:
         """Begin; `attach` connects."""
         self._machine = ExecutorMachine(NodeName("n1"))
-        self._client = RunnerClient(settings, self._take, lambda _: None)
+        self._client = RunnerClient(settings, self._handle, lambda _: None)
         self._waiting: dict[str, asyncio.Future[OperationResult]] = {}
         self._attached = asyncio.Event()
-        self.order: RunAgent | None = None
+        self.last_run: RunAgent | None = None
 
     async def attach(self) -> None:
         """Start the runner and wait for it."""
         self._client.start()
         await self._attached.wait()
 
-    async def carry_out(self, operation: Operation) -> OperationResult:
+    async def execute(self, operation: Operation) -> OperationResult:
         """Return the result of an operation."""
         done: asyncio.Future[OperationResult]
         done = asyncio.get_running_loop().create_future()
         self._waiting[operation.operation_id] = done
-        self._take(Begin(operation=operation))
+        self._handle(Begin(operation=operation))
         return await done
 
     async def close(self) -> None:
@@ -85,7 +85,7 @@ class Executor:
         self._client.shut_down_runner()
         await self._client.close()
 
-    def _take(self, what: Input) -> None:
+    def _handle(self, what: Input) -> None:
         if isinstance(what, RunnerAttached):
             self._attached.set()
         for effect in self._machine.handle(what, boot_time()):
@@ -93,13 +93,13 @@ class Executor:
 
     def _perform(self, effect: Effect) -> None:
         if isinstance(effect, RunAgent):
-            self.order = effect
+            self.last_run = effect
         if isinstance(effect, RunAgent | KillAgent | CollectedAgent | Unwatch):
             self._client.perform(effect)
         elif isinstance(effect, Report):
             name = effect.result.operation_id
             self._waiting.pop(name).set_result(effect.result)
-            self._take(Recorded(operation_id=name))
+            self._handle(Recorded(operation_id=name))
 
 
 @dataclass(slots=True, kw_only=True)
@@ -107,27 +107,27 @@ class _Subject:
     """One agent, started either way."""
 
     agent: str
-    folders: Sequence[Path]
+    directories: Sequence[Path]
     executor: Executor
     scratch: Path
     runner: int
     """The runner's pid."""
     _count: int = field(default=0)
 
-    def operation(self, what: str = "monitor", copy: int = 0) -> Operation:
+    def operation(self, what: str = "monitor", instance: int = 0) -> Operation:
         self._count += 1
         return Operation(
             operation_id=f"{self.agent}-{self._count}",
             node=NodeName("n1"),
             session=1,
-            instance=InstanceName(f"r{copy}"),
+            instance=InstanceName(f"r{instance}"),
             operation=what,
             agent=f"ocf:{self.agent}",
         )
 
-    async def ours(self, copy: int = 0) -> float:
+    async def ours(self, instance: int = 0) -> float:
         began = time.perf_counter()
-        result = await self.executor.carry_out(self.operation(copy=copy))
+        result = await self.executor.execute(self.operation(instance=instance))
         assert not result.is_failure, result
         return time.perf_counter() - began
 
@@ -138,20 +138,23 @@ class _Subject:
 
     def spawn(self) -> int:
         words = agent_argv(
-            AgentName.parse(f"ocf:{self.agent}"), self.folders, "monitor"
+            AgentName.parse(f"ocf:{self.agent}"), self.directories, "monitor"
         )
         assert words is not None
-        assert self.executor.order is not None
-        told = {**self.executor.order.environment, "HA_RSCTMP": str(self.scratch)}
-        return os.posix_spawn(words[0], words, told)
+        assert self.executor.last_run is not None
+        environment = {
+            **self.executor.last_run.environment,
+            "HA_RSCTMP": str(self.scratch),
+        }
+        return os.posix_spawn(words[0], words, environment)
 
 
 def main() -> None:
     """Measure and print."""
-    with _folders() as (own, folders):
+    with _agent_directories() as (own, directories):
         settings = RunnerSettings(
             socket=own / "runner.sock",
-            agent_directories=folders,
+            agent_directories=directories,
             scratch=own / "scratch",
             stderr=own / "stderr",
         )
@@ -162,7 +165,7 @@ def main() -> None:
 
 
 @contextmanager
-def _folders() -> Iterator[tuple[Path, Sequence[Path]]]:
+def _agent_directories() -> Iterator[tuple[Path, Sequence[Path]]]:
     with tempfile.TemporaryDirectory(prefix="clusterd-bench-") as name:
         own = Path(name)
         shell = own / "agents/bench/Shell"
@@ -174,8 +177,8 @@ def _folders() -> Iterator[tuple[Path, Sequence[Path]]]:
 
 
 async def _compare(settings: RunnerSettings, runner: int) -> None:
-    _say(f"a monitor, {ROUNDS} times each way in turn; then {AT_ONCE} at once")
-    _say(
+    _print(f"a monitor, {ROUNDS} times each way in turn; then {AT_ONCE} at once")
+    _print(
         f"  {'agent':16} {'plain':>9} {'ours':>9} {'added':>9} {'its CPU':>9}"
         f" {'plain/s':>9} {'ours/s':>9}"
     )
@@ -188,23 +191,23 @@ async def _compare(settings: RunnerSettings, runner: int) -> None:
                 find_agent(AgentName.parse(f"ocf:{agent}"), settings.agent_directories)
                 is None
             ):
-                _say(f"  {agent:16} is not installed")
+                _print(f"  {agent:16} is not installed")
                 continue
             subject = _Subject(
                 agent=agent,
-                folders=settings.agent_directories,
+                directories=settings.agent_directories,
                 executor=executor,
                 scratch=settings.scratch,
                 runner=runner,
             )
-            _tell(agent, await _measure(subject))
+            _report(agent, await _measure(subject))
     finally:
         await executor.close()
 
 
-def _tell(agent: str, found: Figures) -> None:
+def _report(agent: str, found: Figures) -> None:
     added = found.ours - found.plain
-    _say(
+    _print(
         f"  {agent:16} {found.plain:6.1f} ms {found.ours:6.1f} ms {added:+6.1f} ms"
         f" {found.cpu:6.1f} ms {found.plain_rate:9.0f} {found.our_rate:9.0f}"
     )
@@ -220,48 +223,48 @@ async def _measure(subject: _Subject) -> Figures:
     our_rate = await _our_rate(subject)
     cpu = cpu_of_children(subject.runner) - before
     return Figures(
-        plain=1000 * _undisturbed(plain),
-        ours=1000 * _undisturbed(ours),
+        plain=1000 * _first_decile(plain),
+        ours=1000 * _first_decile(ours),
         cpu=1000 * cpu / (ROUNDS // AT_ONCE * AT_ONCE),
         plain_rate=_plain_rate(subject),
         our_rate=our_rate,
     )
 
 
-def _undisturbed(times: list[float]) -> float:
+def _first_decile(times: list[float]) -> float:
     return quantiles(times, n=10)[0]
 
 
 async def _start(subject: _Subject) -> None:
     """Bring up what all monitors will find."""
-    for copy in range(AT_ONCE):
-        await subject.executor.carry_out(subject.operation("start", copy))
+    for instance in range(AT_ONCE):
+        await subject.executor.execute(subject.operation("start", instance))
 
 
 async def _our_rate(subject: _Subject) -> float:
-    async def one_after_the_other(copy: int) -> None:
+    async def run_serially(instance: int) -> None:
         for _ in range(ROUNDS // AT_ONCE):
-            await subject.ours(copy)
+            await subject.ours(instance)
 
     began = time.perf_counter()
-    await asyncio.gather(*(one_after_the_other(copy) for copy in range(AT_ONCE)))
+    await asyncio.gather(*(run_serially(instance) for instance in range(AT_ONCE)))
     return ROUNDS // AT_ONCE * AT_ONCE / (time.perf_counter() - began)
 
 
 def _plain_rate(subject: _Subject) -> float:
     began = time.perf_counter()
-    flying = 0
+    running = 0
     for _ in range(ROUNDS):
-        if flying == AT_ONCE:
+        if running == AT_ONCE:
             os.wait()
-            flying -= 1
+            running -= 1
         subject.spawn()
-        flying += 1
-    for _ in range(flying):
+        running += 1
+    for _ in range(running):
         os.wait()
     return ROUNDS / (time.perf_counter() - began)
 
 
-def _say(line: str) -> None:
+def _print(line: str) -> None:
     sys.stdout.write(line + "\n")
     sys.stdout.flush()

@@ -23,20 +23,20 @@ from scripts.lab.testbed import (
 )
 
 CLUSTERS = 5
-CUTS = ("power-cut-vip", "power-cut-coordinator")
-SILENCES = ("cable-pulled", "black-hole", "clusterd-stopped")
+POWER_CUTS = ("power-cut-vip", "power-cut-coordinator")
+OTHER_FAULTS = ("cable-pulled", "black-hole", "clusterd-stopped")
 
 
 def main() -> None:
     """Measure and print."""
-    _measure(FASTEST, CUTS, fences=False)
-    _measure(FAST, CUTS, fences=True)
-    _measure(FAST, CUTS + SILENCES, fences=False)
+    _measure(FASTEST, POWER_CUTS, fences=False)
+    _measure(FAST, POWER_CUTS, fences=True)
+    _measure(FAST, POWER_CUTS + OTHER_FAULTS, fences=False)
 
 
 def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
     outages: dict[str, list[float]] = defaultdict(list)
-    doubles = 0.0
+    overlap = 0.0
     for _ in range(CLUSTERS):
         with (
             example_testbed(
@@ -50,11 +50,11 @@ def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
                     raise LabError(f"{name}: {trial.error}")
                 outages[name].append(trial.outage_s)
             outages["all-off, from power on"].append(_blackout(built))
-            doubles += built.holders.overlap_seconds(0.0)
+            overlap += built.holders.overlap_seconds(0.0)
     lines = [
         f"{timing.name}, {'a' if fences else 'no'} fence device: the inequality gives"
         f" {takeover_wait(timing, BOUNDS.kernel_filter):.2f} s;"
-        f" two holders for {doubles:.3f} s",
+        f" two holders for {overlap:.3f} s",
         *(
             f"  {name:24} {median(all_):5.2f} s [{min(all_):.2f}..{max(all_):.2f}]"
             for name, all_ in outages.items()

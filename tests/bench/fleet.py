@@ -12,20 +12,23 @@ from clusterd.host.clock import wall_time
 from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host, LabError
 from scripts.lab.topology import lab
-from tests.bench.idle import processes, seconds_of
+from tests.bench.idle import cpu_seconds, processes
 
 SIZES = (50, 200)
-PATIENCE = 240.0
-LOOK = 1.0
+TIMEOUT = 240.0
+POLL_INTERVAL = 1.0
 """Seconds between two looks: a node that is asked has less time for its work."""
-FOREIGN = Path("/usr/lib/ocf/resource.d/heartbeat/Dummy")
+HEARTBEAT_DUMMY = Path("/usr/lib/ocf/resource.d/heartbeat/Dummy")
 
 
 def main() -> None:
     """Measure and print."""
-    agents = ["clusterd:Dummy", *(["heartbeat:Dummy"] if FOREIGN.exists() else [])]
-    _say("resources on three nodes: from the configuration to the last start, and")
-    _say("from a node's power cut to the last start elsewhere; CPU seconds by part")
+    agents = [
+        "clusterd:Dummy",
+        *(["heartbeat:Dummy"] if HEARTBEAT_DUMMY.exists() else []),
+    ]
+    _print("resources on three nodes: from the configuration to the last start, and")
+    _print("from a node's power cut to the last start elsewhere; CPU seconds by part")
     for agent in agents:
         for size in SIZES:
             with lab() as built:
@@ -39,30 +42,30 @@ def _measure(cluster: Cluster, agent: str, size: int) -> None:
     file = cluster.lab.directory / "fleet.yaml"
     lines = (f"  d{number}: {{agent: {agent}}}" for number in range(size))
     file.write_text("\n".join(("cluster: {name: demo}", "resources:", *lines)))
-    before = _used(cluster.lab.nodes)
+    before = _cpu_by_component(cluster.lab.nodes)
     began = wall_time()
     words = ("config", "apply", str(file), "--yes", "--no-wait")
     cluster.ctl(cluster.lab.nodes[0], *words)
-    await_calm(cluster)
-    after = _used(cluster.lab.nodes)
+    wait_until_stable(cluster)
+    after = _cpu_by_component(cluster.lab.nodes)
     took = _last_start(cluster, began) - _first(cluster, began, "configured")
-    _tell(f"{size} {agent}", "started", took, before, after)
+    _report(f"{size} {agent}", "started", took, before, after)
 
     victim = cluster.lab.nodes[1]
     rest = [each for each in cluster.lab.nodes if each is not victim]
-    before = _used(rest)
+    before = _cpu_by_component(rest)
     began = wall_time()
     victim.power_cut()
-    cluster.wait("the node is lost", lambda: _is_lost(cluster, victim), PATIENCE)
-    await_calm(cluster)
+    cluster.wait("the node is lost", lambda: _is_lost(cluster, victim), TIMEOUT)
+    wait_until_stable(cluster)
     took = _last_start(cluster, began) - began
-    _tell("", "recovered", took, before, _used(rest))
+    _report("", "recovered", took, before, _cpu_by_component(rest))
 
 
-def await_calm(cluster: Cluster) -> None:
+def wait_until_stable(cluster: Cluster) -> None:
     """Return when all runs and nothing is under way. Raises LabFault."""
 
-    def is_calm() -> bool:
+    def is_stable() -> bool:
         status = cluster.status()
         return (
             status is not None
@@ -71,11 +74,11 @@ def await_calm(cluster: Cluster) -> None:
             and all(each["running"] == each["expected"] for each in status["resources"])
         )
 
-    deadline = time.monotonic() + PATIENCE
-    while not is_calm():
+    deadline = time.monotonic() + TIMEOUT
+    while not is_stable():
         if time.monotonic() > deadline:
             raise LabError(f"not all runs: {'; '.join(cluster.describe_state())}")
-        time.sleep(LOOK)
+        time.sleep(POLL_INTERVAL)
 
 
 def _is_lost(cluster: Cluster, victim: Host) -> bool:
@@ -92,13 +95,13 @@ def _last_start(cluster: Cluster, since: float) -> float:
     return max(e["at_wall"] for e in cluster.history(since) if e["kind"] == "started")
 
 
-def _used(nodes: list[Host]) -> dict[str, float]:
+def _cpu_by_component(nodes: list[Host]) -> dict[str, float]:
     """Return the CPU seconds so far of each part, and of the agents."""
     found: dict[str, float] = {}
     for node in nodes:
         for pid, part in processes(node).items():
             try:
-                own, children = seconds_of(pid)
+                own, children = cpu_seconds(pid)
             except FileNotFoundError:
                 continue  # An agent in a fork of the runner: it has ended meanwhile.
             found[part] = found.get(part, 0.0) + own
@@ -106,15 +109,15 @@ def _used(nodes: list[Host]) -> dict[str, float]:
     return found
 
 
-def _tell(
+def _report(
     what: str, how: str, took: float, before: dict[str, float], after: dict[str, float]
 ) -> None:
     used = {part: after[part] - before.get(part, 0.0) for part in sorted(after)}
     parts = ", ".join(f"{part} {seconds:.2f}" for part, seconds in used.items())
     total = sum(used.values())
-    _say(f"  {what:20} {how:9} {took:6.2f} s; CPU {total:6.2f} s: {parts}")
+    _print(f"  {what:20} {how:9} {took:6.2f} s; CPU {total:6.2f} s: {parts}")
 
 
-def _say(line: str) -> None:
+def _print(line: str) -> None:
     sys.stdout.write(line + "\n")
     sys.stdout.flush()

@@ -35,28 +35,28 @@ NOW_WALL = 1_600_000_000.0
 
 def main(arguments: Sequence[str]) -> int:
     """Fuzz, print what failed, return 1 if anything did."""
-    asked = _parsed(arguments)
-    files = sorted(asked.dir.glob("*.xml"))
+    options = _parse_arguments(arguments)
+    files = sorted(options.dir.glob("*.xml"))
     if not files:
-        sys.stderr.write(f"no `*.xml` in `{asked.dir}`\n")
+        sys.stderr.write(f"no `*.xml` in `{options.dir}`\n")
         return 2
-    attempt = _read_only if asked.read_only else _decide
+    attempt = _read_only if options.read_only else _decide
     found: Counter[str] = Counter()
-    for seed in range(asked.first, asked.first + asked.seeds):
+    for seed in range(options.first, options.first + options.seeds):
         random = Random(seed)  # noqa: S311  # To be repeated, not secret.
         file = random.choice(files)
         text = mutated(file.read_bytes(), random)
-        failure = guarded(attempt, text)
+        failure = run_isolated(attempt, text)
         if failure:
             kind = failure.splitlines()[0]
             found[kind] += 1
             if found[kind] == 1:
-                _tell(seed, file, failure, _smallest(attempt, text, kind))
-    _sum_up(asked.seeds, found)
+                _report(seed, file, failure, _smallest(attempt, text, kind))
+    _print_summary(options.seeds, found)
     return 1 if found else 0
 
 
-def guarded(attempt: Callable[[bytes], None], text: bytes) -> str:
+def run_isolated(attempt: Callable[[bytes], None], text: bytes) -> str:
     """Run `attempt` in a process of its own; return what went wrong, or nothing."""
     reader, writer = os.pipe()
     child = os.fork()
@@ -84,11 +84,11 @@ def _failure(attempt: Callable[[bytes], None], text: bytes) -> str:
         attempt(text)
     except CibError:
         return ""
-    except BaseException as fault:  # noqa: BLE001  # That is what is looked for.
-        frames = traceback.extract_tb(fault.__traceback__)
+    except BaseException as error:  # noqa: BLE001  # That is what is looked for.
+        frames = traceback.extract_tb(error.__traceback__)
         place = f"{Path(frames[-1].filename).name}:{frames[-1].lineno}"
-        trail = "".join(traceback.format_exception(fault, limit=-12))
-        return f"{type(fault).__name__} at {place}\n{trail}"
+        trail = "".join(traceback.format_exception(error, limit=-12))
+        return f"{type(error).__name__} at {place}\n{trail}"
     return ""
 
 
@@ -104,23 +104,23 @@ def _smallest(attempt: Callable[[bytes], None], text: bytes, kind: str) -> bytes
     if kind.startswith("no answer"):
         return text
     return shrink(
-        text, lambda each: guarded(attempt, each).startswith(kind), SHRINK_TRIES
+        text, lambda each: run_isolated(attempt, each).startswith(kind), SHRINK_TRIES
     )
 
 
-def _tell(seed: int, file: Path, failure: str, smallest: bytes) -> None:
+def _report(seed: int, file: Path, failure: str, smallest: bytes) -> None:
     shown = smallest.decode(errors="replace")
     sys.stdout.write(f"=== seed {seed}, from {file.name}: {failure}\n{shown}\n")
     sys.stdout.flush()
 
 
-def _sum_up(seeds: int, found: Counter[str]) -> None:
+def _print_summary(seeds: int, found: Counter[str]) -> None:
     lines = [f"{seeds} seeds, {sum(found.values())} failures of {len(found)} kinds"]
     lines += [f"{count:6} {kind}" for kind, count in found.most_common()]
     sys.stdout.write("\n".join(lines) + "\n")
 
 
-def _parsed(arguments: Sequence[str]) -> argparse.Namespace:
+def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--dir", type=Path, required=True, help="CIBs to damage")
     parser.add_argument("--seeds", type=int, default=1000, help="how many")

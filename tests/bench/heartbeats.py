@@ -18,18 +18,18 @@ from scripts.lab.address_observer import socket_in
 from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host
 from scripts.lab.topology import lab
-from tests.bench.fleet import await_calm
+from tests.bench.fleet import wait_until_stable
 
 MONITORS = 1000
 STARTS = 200
 QUIET = 5.0
 BUSY = 20.0
 """Seconds of nothing but monitors: each runs twice."""
-OFTEN = 5.0
+MIN_PACKET_RATE = 5.0
 """Packets a second; a connection with fewer carries no heartbeats."""
 
 _IPV4, _TCP = 0x0800, 6
-_STAMP = 35
+_SO_TIMESTAMPNS = 35
 """SO_TIMESTAMPNS: when the kernel had it, however late we are."""
 _TIME = struct.Struct("=qq")
 
@@ -37,7 +37,7 @@ Connection = bytes
 """Addresses and ports, as in the packet."""
 
 
-class Wire:
+class PacketCapture:
     """What reaches some hosts: when each connection brought data."""
 
     def __init__(self, hosts: Iterable[Host]) -> None:
@@ -48,20 +48,20 @@ class Wire:
             assert host.pid is not None
             tap = socket_in(host.pid, socket.AF_PACKET, socket.SOCK_RAW, 0)
             tap.bind(("eth0", _IPV4))
-            tap.setsockopt(socket.SOL_SOCKET, _STAMP, 1)
+            tap.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)
             taps.append(tap)
         threading.Thread(target=self._listen, args=(taps,), daemon=True).start()
 
     def gaps(self, since: float) -> list[float]:
         """Return the seconds between two heartbeats since then, sorted."""
-        ways: dict[bytes, list[float]] = {}
+        links: dict[bytes, list[float]] = {}
         for connection, times in dict(self._times).items():
             recent = [each for each in times if each > since]
-            if recent and len(recent) > OFTEN * (recent[-1] - recent[0]):
-                ways.setdefault(connection[:8], []).extend(recent)
+            if recent and len(recent) > MIN_PACKET_RATE * (recent[-1] - recent[0]):
+                links.setdefault(connection[:8], []).extend(recent)
         return sorted(
             after - before
-            for times in ways.values()
+            for times in links.values()
             for before, after in pairwise(sorted([since, *times, wall_time()]))
         )
 
@@ -72,14 +72,14 @@ class Wire:
                     frame, notes, _, _ = tap.recvmsg(128, 64)
                 except OSError:  # The host has no power any more.
                     return
-                connection = _with_data(frame)
+                connection = _connection_of(frame)
                 if connection:
                     seconds, nanoseconds = _TIME.unpack(notes[0][2])
                     times = self._times.setdefault(connection, [])
                     times.append(seconds + nanoseconds / 1e9)
 
 
-def _with_data(frame: bytes) -> Connection:
+def _connection_of(frame: bytes) -> Connection:
     """Return whose data this is; empty if there is none."""
     packet = frame[14:]
     if packet[9] != _TCP:
@@ -95,19 +95,19 @@ def main() -> None:
         cluster = Cluster(built)
         cluster.start_all()
         cluster.form()
-        wire = Wire(built.nodes)
+        capture = PacketCapture(built.nodes)
         since = wall_time()
         threading.Event().wait(QUIET)
-        _say("gaps between the heartbeats of three nodes")
-        _tell("nothing to do", cluster, wire, since)
+        _print("gaps between the heartbeats of three nodes")
+        _report("nothing to do", cluster, capture, since)
         for what, size in (("started", MONITORS), ("more started", MONITORS + STARTS)):
             since = wall_time()
             _configure(cluster, size)
-            await_calm(cluster)
-            _tell(f"{size} resources: {what}", cluster, wire, since)
+            wait_until_stable(cluster)
+            _report(f"{size} resources: {what}", cluster, capture, since)
             since = wall_time()
             threading.Event().wait(BUSY)
-            _tell(f"{size} monitors every 10 s", cluster, wire, since)
+            _report(f"{size} monitors every 10 s", cluster, capture, since)
 
 
 def _configure(cluster: Cluster, size: int) -> None:
@@ -118,19 +118,19 @@ def _configure(cluster: Cluster, size: int) -> None:
     cluster.ctl(cluster.lab.nodes[0], *words, timeout=60.0)
 
 
-def _tell(what: str, cluster: Cluster, wire: Wire, since: float) -> None:
-    gaps = wire.gaps(since)
+def _report(what: str, cluster: Cluster, capture: PacketCapture, since: float) -> None:
+    gaps = capture.gaps(since)
     # The journals: a thousand starts leave no room for anything else in the history.
     journals = [cluster.log_of(node).read_text() for node in cluster.lab.nodes]
     leads = max(each.count(" coordinator: ") for each in journals)
     losses = max(each.count(" node-lost: ") for each in journals)
-    _say(
+    _print(
         f"  {what:32} largest {1000 * gaps[-1]:5.0f} ms, one in a thousand "
         f"{1000 * gaps[-1 - len(gaps) // 1000]:5.0f} ms; "
         f"so far {leads} coordinators, {losses} nodes lost"
     )
 
 
-def _say(line: str) -> None:
+def _print(line: str) -> None:
     sys.stdout.write(line + "\n")
     sys.stdout.flush()

@@ -42,7 +42,7 @@ class Idle:
 def observe(nodes: list[Host], seconds: float) -> Idle:
     """Leave the nodes alone for so long, then tell what they used."""
     found = {node.name: processes(node) for node in nodes}
-    before = {pid: sum(seconds_of(pid)) for pids in found.values() for pid in pids}
+    before = {pid: sum(cpu_seconds(pid)) for pids in found.values() for pid in pids}
     bytes_before = {node.name: _bytes(node) for node in nodes}
     began = time.monotonic()
     time.sleep(seconds)  # Time itself is what is measured.
@@ -52,7 +52,7 @@ def observe(nodes: list[Host], seconds: float) -> Idle:
         Cost(
             node=name,
             part=part,
-            cpu=(sum(seconds_of(pid)) - before[pid]) / elapsed * 100,
+            cpu=(sum(cpu_seconds(pid)) - before[pid]) / elapsed * 100,
             rss=_mebibytes(pid, "Rss"),
             pss=_mebibytes(pid, "Pss"),
         )
@@ -85,7 +85,7 @@ def processes(node: Host) -> dict[int, str]:
     return found
 
 
-def seconds_of(pid: int) -> tuple[float, float]:
+def cpu_seconds(pid: int) -> tuple[float, float]:
     """Return the CPU seconds of a process, and of its children that have ended."""
     after_name = (PROC / str(pid) / "stat").read_text().rpartition(")")[2].split()
     user, system, *children = (int(word) / TICKS for word in after_name[11:15])

@@ -20,7 +20,7 @@ from clusterd.host.runner_protocol import Exited
 from tests.process.runner_harness import run_request, running_runner
 
 RESOURCES = 500
-FOREIGN = 5_000
+UNRELATED = 5_000
 ROUNDS = 4
 CONCURRENT_STARTS = 10
 AGENT = "setsid sleep 600 >/dev/null 2>&1 &"
@@ -39,13 +39,13 @@ def main():
 
 
 def _measure_all(cgroups):
-    for _ in range(FOREIGN):
+    for _ in range(UNRELATED):
         os.posix_spawnp("sleep", ["sleep", "600"], os.environ)
-    _say(f"{RESOURCES} resources, {FOREIGN} foreign processes")
+    _print(f"{RESOURCES} resources, {UNRELATED} foreign processes")
     for label, directory in (("with cgroups", cgroups), ("without cgroups", None)):
         rounds = [_measure(directory, inspect=bool(n % 2)) for n in range(ROUNDS)]
         starts, kills = zip(*rounds, strict=True)
-        _say(
+        _print(
             f"  {label:16} all gone after {median(kills) * 1000:.0f} ms "
             f"(slowest of {ROUNDS}: {max(kills) * 1000:.0f} ms); "
             f"all started in {median(starts[1::2]):.2f} s with release evidence, "
@@ -73,8 +73,8 @@ def _measure(cgroups, *, inspect):
                 evidence = daemon.expect(Exited, run=name).evidence
                 assert evidence == ("process" if inspect else ""), evidence
         started = time.monotonic()
-        belongings = OwnedObjects.beside(runner.socket)
-        while names := kill_pass(names, cgroups, belongings):
+        owned = OwnedObjects.beside(runner.socket)
+        while names := kill_pass(names, cgroups, owned):
             time.sleep(0.005)
         killed = time.monotonic()
     with suppress(ChildProcessError):  # As process 1, we inherit the orphans.
@@ -83,7 +83,7 @@ def _measure(cgroups, *, inspect):
     return started - began, killed - started
 
 
-def _say(line):
+def _print(line):
     sys.stdout.write(line + "\n")
     sys.stdout.flush()
 

@@ -20,7 +20,7 @@ def measure(hosts, guard, pattern, prefix):
     def renew():
         started = boottime()
         daemon.lease(LEASE)
-        daemon.hear_event("heard")
+        daemon.wait_for_event("heard")
         return (boottime() - started) * 1000
 
     def in_server(*command):
@@ -33,7 +33,7 @@ def measure(hosts, guard, pattern, prefix):
     for number in range(COUNT):
         ip = pattern.format(1 + number // 250, 1 + number % 250)
         request = {"resource": f"vip{number}", "address": ip, "prefix": prefix}
-        assert agent.ask(verb="hold", nic=NIC, **request)["ok"]
+        assert agent.request(verb="hold", nic=NIC, **request)["ok"]
         if boottime() - renewed > HEARTBEAT:
             renewed = boottime()
             renew()
@@ -61,7 +61,7 @@ def measure(hosts, guard, pattern, prefix):
     assert in_server("ip", "address").count("dynamic") == COUNT
 
     until = daemon.lease(1.0)
-    released = daemon.hear_event("released")["at"]
+    released = daemon.wait_for_event("released")["at"]
     report(f"  all removed: {(released - until) * 1000:.0f} ms after the lease")
     assert "dynamic" not in in_server("ip", "address")
 

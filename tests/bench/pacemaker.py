@@ -12,7 +12,7 @@ from scripts.lab.host import Host, LabError
 from scripts.lab.topology import Lab
 
 PROGRAMS = ("corosync", "pacemakerd", "crm", "pcs")
-LIMIT = 120.0
+TIMEOUT = 120.0
 """Seconds until all nodes are online, or all resources run."""
 _PREPARE = r"""
 set -e
@@ -46,7 +46,7 @@ def is_installed() -> bool:
     return all(map(shutil.which, PROGRAMS))
 
 
-def raise_pacemaker(lab: Lab, resources: int) -> None:
+def start_pacemaker(lab: Lab, resources: int) -> None:
     """Form a cluster of all nodes, with so many resources. Raises LabFault."""
     nodes = "".join(
         _NODE.format(each.address, each.name, each.number) for each in lab.nodes
@@ -74,7 +74,7 @@ def raise_pacemaker(lab: Lab, resources: int) -> None:
 
 def _await(node: Host, command: str, text: str, times: int = 1) -> None:
     """Look again and again until a command says `text` so often. Raises LabFault."""
-    deadline = time.monotonic() + LIMIT
+    deadline = time.monotonic() + TIMEOUT
     while node.run(command.split(), check=False).stdout.count(text) < times:
         if time.monotonic() > deadline:
             raise LabError(f"{node.name}: {command} never says {text!r}")

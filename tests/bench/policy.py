@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.bench.loads import Scenario
-from tests.bench.process import Cost, cost_of
+from tests.bench.process_cost import Cost, cost_of
 
 SIZES = ("3x30", "8x200", "16x1000", "32x3000", "64x5000")
 _ROW = "{:>9} {:14} {:>8} {:>7} {:>8} {:>7} {:>8} {:>8} {:>7} {:>6} {:>6}\n"
@@ -43,15 +43,21 @@ def main(arguments: list[str]) -> None:
     )
     chosen = parser.parse_args(arguments)
     heads = ("crm s", "MB", "ctl s", "MB", "decide", "change", "MB", "ratio", "of")
-    _say(_ROW.format("size", "scenario", *heads))
+    _print(_ROW.format("size", "scenario", *heads))
     with tempfile.TemporaryDirectory() as directory:
         for size in chosen.sizes.split(","):
-            asked = _within(size, chosen.oracle_up_to)
+            with_oracle = _within(size, chosen.oracle_up_to)
             for scenario in Scenario:
                 path = Path(directory) / "cib.xml"
                 _generate(size, scenario, path)
-                _tell(_measure(size, scenario, path, chosen.limit, asked=asked))
-    _say("ratio: decide / crm_simulate; of: change / decide; -: not run or too long\n")
+                _report(
+                    _measure(
+                        size, scenario, path, chosen.limit, with_oracle=with_oracle
+                    )
+                )
+    _print(
+        "ratio: decide / crm_simulate; of: change / decide; -: not run or too long\n"
+    )
 
 
 def _within(size: str, last: str | None) -> bool:
@@ -68,30 +74,30 @@ def _product(size: str) -> int:
 def _generate(size: str, scenario: Scenario, path: Path) -> None:
     """Write the CIB, in a process of its own: our memory would be our children's."""
     nodes, _, resources = size.partition("x")
-    module = [sys.executable, "-m", "tests.bench.warm", "make"]
+    module = [sys.executable, "-m", "tests.bench.policy_worker", "make"]
     command = [*module, nodes, resources, scenario.name, str(path)]
     subprocess.run(command, check=True)  # Our own interpreter.
 
 
 def _measure(
-    size: str, scenario: Scenario, path: Path, limit: int, *, asked: bool
+    size: str, scenario: Scenario, path: Path, limit: int, *, with_oracle: bool
 ) -> Row:
     oracle = ["crm_simulate", "-R", "-x", str(path)]
     ctl = "import sys; from clusterd.cli.main import main; sys.exit(main())"
     ours = [sys.executable, "-c", ctl, "simulate", "--cib", str(path)]
-    warm = [sys.executable, "-m", "tests.bench.warm", "decide", str(path)]
+    warm = [sys.executable, "-m", "tests.bench.policy_worker", "decide", str(path)]
     return Row(
         size=size,
         scenario=scenario,
-        oracle=cost_of(oracle, limit) if asked else None,
+        oracle=cost_of(oracle, limit) if with_oracle else None,
         simulate=cost_of(ours, limit, good=(0, 10)),
         warm=cost_of(warm, limit),
     )
 
 
-def _tell(row: Row) -> None:
+def _report(row: Row) -> None:
     oracle, ours, warm = row.oracle, row.simulate, row.warm
-    decide, change = map(float, warm.answer.split()) if warm else (None, None)
+    decide, change = map(float, warm.output.split()) if warm else (None, None)
     cells = (
         _number(oracle.seconds if oracle else None),
         _number(oracle.megabytes if oracle else None, 0),
@@ -103,13 +109,13 @@ def _tell(row: Row) -> None:
         _number(decide / max(oracle.seconds, 0.01) if decide and oracle else None),
         _number(change / decide if change and decide else None, 3),
     )
-    _say(_ROW.format(row.size, row.scenario.value, *cells))
+    _print(_ROW.format(row.size, row.scenario.value, *cells))
 
 
 def _number(value: float | None, digits: int = 2) -> str:
     return "-" if value is None else f"{value:.{digits}f}"
 
 
-def _say(text: str) -> None:
+def _print(text: str) -> None:
     sys.stdout.write(text)
     sys.stdout.flush()

@@ -13,8 +13,8 @@ from scripts.lab.topology import VIP, lab
 from tests.lab import galera
 
 FAULTS = 20
-PATIENCE = 60.0
-UNNOTICED = 5.0
+TIMEOUT = 60.0
+DETECTION_TIMEOUT = 5.0
 """Seconds without news after which there will be none."""
 
 
@@ -32,20 +32,20 @@ def main() -> None:
 
 def _faults(cluster: Cluster) -> None:
     _configure(cluster, (ROOT / "examples/control-plane.yaml").read_text())
-    _say(f"faults in a cluster of three, {FAULTS} each: median and most")
+    _print(f"faults in a cluster of three, {FAULTS} each: median and most")
     for name, resource, fault in (
         ("HAProxy killed", "haproxy", _kill("haproxy -W")),
         ("API killed", "api", _kill("/srv/api/server.py")),
         ("address removed", "vip", _remove_address),
     ):
-        times = [_times(cluster, resource, fault) for _ in range(FAULTS)]
-        _tell(name, times)
+        times = [_time_fault_on_holder(cluster, resource, fault) for _ in range(FAULTS)]
+        _report(name, times)
 
 
 def _database() -> None:
     """Kill the servers of a Galera cluster in turn; mended is who has joined again."""
-    if why := galera.missing():
-        _say(f"  no database killed: {why}")
+    if why := galera.skip_reason():
+        _print(f"  no database killed: {why}")
         return
     with lab() as built:
         cluster = Cluster(built)
@@ -59,27 +59,25 @@ def _database() -> None:
                     cluster.is_converged(cluster.status())
                     and galera.is_serving(cluster)
                 ),
-                galera.PATIENCE,
+                galera.TIMEOUT,
             )
             victim = built.nodes[turn % len(built.nodes)]
-            times.append(_watch(cluster, victim, kill, "db", "promoted"))
-        _say(f"faults in a Galera cluster of three, {FAULTS}")
-        _tell("database killed", times)
+            times.append(_time_fault(cluster, victim, kill, "db", "promoted"))
+        _print(f"faults in a Galera cluster of three, {FAULTS}")
+        _report("database killed", times)
 
 
-def _times(
+def _time_fault_on_holder(
     cluster: Cluster, resource: str, fault: Callable[[Host], str]
 ) -> tuple[float, float]:
     """Do it where the address is."""
-    cluster.wait(
-        "all is well", lambda: cluster.is_converged(cluster.status()), PATIENCE
-    )
+    cluster.wait("all is well", lambda: cluster.is_converged(cluster.status()), TIMEOUT)
     victim = cluster.holder(cluster.status())
     assert victim is not None
-    return _watch(cluster, victim, fault, resource, "started")
+    return _time_fault(cluster, victim, fault, resource, "started")
 
 
-def _watch(
+def _time_fault(
     cluster: Cluster,
     victim: Host,
     fault: Callable[[Host], str],
@@ -96,20 +94,20 @@ def _watch(
     began = float(victim.run(["sh", "-c", f"date +%s.%N; {command}"]).stdout)
     seen: dict[str, float] = {}
 
-    def is_mended() -> bool:
+    def is_recovered() -> bool:
         for each in cluster.history(began):
             if each["resource"].partition(":")[0] == resource:
                 seen.setdefault(each["kind"], each["at_wall"] - began)
         return end in seen
 
-    def is_noticed() -> bool:
-        return is_mended() or "failed" in seen
+    def is_detected() -> bool:
+        return is_recovered() or "failed" in seen
 
     try:
-        cluster.wait(f"the failure of {resource}", is_noticed, UNNOTICED)
+        cluster.wait(f"the failure of {resource}", is_detected, DETECTION_TIMEOUT)
     except LabError:
-        return _watch(cluster, victim, fault, resource, end)
-    cluster.wait(f"{resource} is back", is_mended, PATIENCE)
+        return _time_fault(cluster, victim, fault, resource, end)
+    cluster.wait(f"{resource} is back", is_recovered, TIMEOUT)
     return seen["failed"], seen[end]
 
 
@@ -129,21 +127,23 @@ def _remove_address(_: Host) -> str:
 def _configure(cluster: Cluster, text: str) -> None:
     file = cluster.lab.directory / "bench.yaml"
     file.write_text(text.replace("migration-threshold: 3", "migration-threshold: 0"))
-    words = ("config", "apply", str(file), "--yes", f"--wait={PATIENCE:g}s")
+    words = ("config", "apply", str(file), "--yes", f"--wait={TIMEOUT:g}s")
     # It fails if a start did at first: on a busy machine one may come too late.
-    cluster.ctl(cluster.lab.nodes[0], *words, check=False, timeout=2 * PATIENCE)
-    cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), PATIENCE)
+    cluster.ctl(cluster.lab.nodes[0], *words, check=False, timeout=2 * TIMEOUT)
+    cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), TIMEOUT)
 
 
-def _tell(name: str, times: list[tuple[float, float]]) -> None:
-    noticed, mended = zip(*times, strict=True)
-    _say(f"  {name:16} noticed after {_both(noticed)}, mended after {_both(mended)}")
+def _report(name: str, times: list[tuple[float, float]]) -> None:
+    detected, recovered = zip(*times, strict=True)
+    _print(
+        f"  {name:16} noticed after {_median_and_max(detected)}, mended after {_median_and_max(recovered)}"
+    )
 
 
-def _both(times: tuple[float, ...]) -> str:
+def _median_and_max(times: tuple[float, ...]) -> str:
     return f"{median(times) * 1000:4.0f} ms ({max(times) * 1000:.0f})"
 
 
-def _say(line: str) -> None:
+def _print(line: str) -> None:
     sys.stdout.write(line + "\n")
     sys.stdout.flush()

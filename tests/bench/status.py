@@ -12,7 +12,7 @@ from statistics import median
 from scripts.lab.cluster import Cluster
 from scripts.lab.host import LabError
 from scripts.lab.topology import lab
-from tests.bench.pacemaker import PROGRAMS, is_installed, raise_pacemaker
+from tests.bench.pacemaker import PROGRAMS, is_installed, start_pacemaker
 
 RESOURCES = 6
 ROUNDS = 20
@@ -28,7 +28,7 @@ def main() -> None:
         cluster.start_all()
         cluster.form()
         cluster.apply(_configuration(built.directory))
-        raise_pacemaker(built, RESOURCES)
+        start_pacemaker(built, RESOURCES)
         tools = {
             "clusterctl status": [str(cluster.programs / "clusterctl"), "status"],
             "crm status": ["crm", "status"],

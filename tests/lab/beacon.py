@@ -9,10 +9,10 @@ import threading
 
 from scripts.lab.address_observer import socket_in
 from scripts.lab.host import Host
-from tests.lab.turns import Turns
+from tests.lab.sightings import Sightings
 
 PORT = 7700
-_LISTEN = 0.1
+_RECEIVE_TIMEOUT = 0.1
 _PROGRAM = f"""\
 import os, socket, sys, time
 name = f"{{os.uname().nodename}} {{time.time_ns()}}".encode()
@@ -36,29 +36,29 @@ def command(listener: Host) -> str:
     return f"/usr/bin/python3 -S /srv/beacon.py {listener.address}"
 
 
-class BeaconWitness:
+class BeaconObserver:
     """Listens on a host; `turns` are the generations."""
 
-    def __init__(self, place: Host) -> None:
+    def __init__(self, host: Host) -> None:
         """Begin."""
-        assert place.pid is not None
-        self.turns = Turns()
-        self._socket = socket_in(place.pid, socket.AF_INET, socket.SOCK_DGRAM, 0)
+        assert host.pid is not None
+        self.sightings = Sightings()
+        self._socket = socket_in(host.pid, socket.AF_INET, socket.SOCK_DGRAM, 0)
         self._socket.bind(("", PORT))
-        self._socket.settimeout(_LISTEN)
-        self._ended = threading.Event()
+        self._socket.settimeout(_RECEIVE_TIMEOUT)
+        self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
         self._thread.start()
 
     def stop(self) -> None:
         """End the listening."""
-        self._ended.set()
+        self._stopping.set()
         self._thread.join()
         self._socket.close()
 
     def _watch(self) -> None:
-        while not self._ended.is_set():
+        while not self._stopping.is_set():
             try:
-                self.turns.note(self._socket.recv(100).decode())
+                self.sightings.record(self._socket.recv(100).decode())
             except TimeoutError:
                 continue

@@ -16,7 +16,7 @@ podman import ARCHIVE IMAGE
 """
 
 
-def filled_store(directory: Path) -> str:
+def store_setup_script(directory: Path) -> str:
     """Return the script that gives a host containers of its own, and the image.
 
     `folder`: where the image may lie. Skips the test where nothing runs containers.

@@ -7,7 +7,7 @@ from pathlib import Path
 from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host
 
-PATIENCE = 150.0
+TIMEOUT = 150.0
 """Seconds within which three servers find together."""
 
 _PROVIDER = Path("/usr/lib/galera/libgalera_smm.so")
@@ -37,7 +37,7 @@ clones:
 """
 
 
-def missing() -> str:
+def skip_reason() -> str:
     """Say what keeps a Galera cluster from running here; empty if nothing does."""
     if os.getuid() != 0:
         return "mariadbd needs its own user"
@@ -55,10 +55,10 @@ def run_galera(cluster: Cluster) -> None:
         (node.disk / "srv/my.cnf").write_text(_SERVER)
         cluster.start(node)
     cluster.form()
-    wanted = cluster.lab.directory / "galera.yaml"
+    expected = cluster.lab.directory / "galera.yaml"
     members = " ".join(f"{each.name}={each.address}" for each in nodes)
-    wanted.write_text(_CONFIGURATION % members)
-    cluster.ctl(nodes[0], "config", "apply", str(wanted), "--yes", "--no-wait")
+    expected.write_text(_CONFIGURATION % members)
+    cluster.ctl(nodes[0], "config", "apply", str(expected), "--yes", "--no-wait")
 
 
 def sql(node: Host, text: str) -> str:
@@ -70,5 +70,5 @@ def sql(node: Host, text: str) -> str:
 def is_serving(cluster: Cluster) -> bool:
     """Tell whether all living nodes form one database cluster that takes writes."""
     alive = cluster.lab.alive()
-    wanted = [f"wsrep_cluster_size\t{len(alive)}", "wsrep_ready\tON"]
-    return all(sql(each, _STATE).splitlines() == wanted for each in alive)
+    expected = [f"wsrep_cluster_size\t{len(alive)}", "wsrep_ready\tON"]
+    return all(sql(each, _STATE).splitlines() == expected for each in alive)

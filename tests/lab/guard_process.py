@@ -19,7 +19,7 @@ import pytest
 from tests.lab.two_hosts import NIC, TwoHosts, boottime
 
 
-class Speaker:
+class GuardConnection:
     """One connection to the guard."""
 
     def __init__(self, path: Path) -> None:
@@ -31,30 +31,30 @@ class Speaker:
         """Hang up."""
         self._socket.close()
 
-    def say(self, **message: object) -> None:
+    def send(self, **message: object) -> None:
         """Send one message."""
         self._socket.send(json.dumps(message).encode())
 
-    def hear(self) -> Any:
+    def receive(self) -> Any:
         """Return the next message of the guard."""
         return json.loads(self._socket.recv(65536))
 
-    def hear_event(self, event: str) -> Any:
+    def wait_for_event(self, event: str) -> Any:
         """Return the next event of this name, skipping others."""
         while True:
-            heard = self.hear()
-            if heard.get("event") == event:
-                return heard
+            message = self.receive()
+            if message.get("event") == event:
+                return message
 
-    def ask(self, **message: object) -> Any:
+    def request(self, **message: object) -> Any:
         """Send one message and return its answer."""
-        self.say(**message)
-        return self.hear()
+        self.send(**message)
+        return self.receive()
 
     def lease(self, seconds: float, session: int = 1, **exclusive: str) -> float:
         """Grant a lease from now on; return its end."""
         until = boottime() + seconds
-        self.say(
+        self.send(
             verb="lease",
             session=session,
             until=until,
@@ -65,7 +65,7 @@ class Speaker:
 
     def hold(self, ip: str) -> Any:
         """Ask for an address, as an agent does."""
-        return self.ask(
+        return self.request(
             verb="hold",
             resource="vip",
             address=ip,
@@ -76,18 +76,18 @@ class Speaker:
 
     def release(self, ip: str) -> Any:
         """Give an address back, as an agent does."""
-        return self.ask(verb="release", resource="vip", address=ip)
+        return self.request(verb="release", resource="vip", address=ip)
 
 
 class GuardProcess:
     """One guard in the server's namespace; it can be killed and started anew."""
 
-    def __init__(self, hosts: TwoHosts, directory: Path, *more: str) -> None:
+    def __init__(self, hosts: TwoHosts, directory: Path, *options: str) -> None:
         self.path = directory / "guard.sock"
         self._hosts = hosts
-        self._more = more
+        self._options = options
         self._process: subprocess.Popen[bytes] | None = None
-        self._speakers: list[Speaker] = []
+        self._connections: list[GuardConnection] = []
 
     def __enter__(self) -> Self:
         self.start()
@@ -109,13 +109,13 @@ class GuardProcess:
                 # Not `ip netns exec`: its fresh /sys has no cgroups.
                 *("nsenter", f"--net=/run/netns/{self._hosts.server}"),
                 *(sys.executable, "-m", "clusterd.guard"),
-                *("--socket", str(self.path), *self._more),
+                *("--socket", str(self.path), *self._options),
             ]
         )
-        give_up = boottime() + 5
+        deadline = boottime() + 5
         while not self.path.exists() or self.path.stat().st_ino == before:
             assert self._process.poll() is None, "the guard ended at once"
-            assert boottime() < give_up, "the guard does not listen"
+            assert boottime() < deadline, "the guard does not listen"
             time.sleep(0.005)  # A path that will appear: nothing to wait on.
 
     def signal(self, number: signal.Signals) -> None:
@@ -130,15 +130,15 @@ class GuardProcess:
         assert self._process is not None
         return self._process.wait(timeout)
 
-    def connect(self) -> Speaker:
+    def connect(self) -> GuardConnection:
         """Return a new connection."""
-        speaker = Speaker(self.path)
-        self._speakers.append(speaker)
-        return speaker
+        connection = GuardConnection(self.path)
+        self._connections.append(connection)
+        return connection
 
     def close(self) -> None:
         """End it, frozen or not."""
-        for each in self._speakers:
+        for each in self._connections:
             each.close()
         if self._process is not None and self._process.poll() is None:
             self._process.kill()
@@ -166,7 +166,7 @@ def marked_process(instance: str) -> Iterator[subprocess.Popen[bytes]]:
         process.wait()
 
 
-def ended(process: subprocess.Popen[bytes], timeout: float) -> float:
+def wait_for_exit(process: subprocess.Popen[bytes], timeout: float) -> float:
     """Wait until the process has ended; return when that was."""
     handle = os.pidfd_open(process.pid)
     with selectors.DefaultSelector() as selector:
@@ -176,7 +176,7 @@ def ended(process: subprocess.Popen[bytes], timeout: float) -> float:
     return boottime()
 
 
-def marked(instance: str) -> int:
+def count_marked(instance: str) -> int:
     """Count the living processes that carry the marker of `instance`."""
     marker = f"CLUSTERD_RESOURCE={instance}".encode()
     found = 0

@@ -81,7 +81,7 @@ class SystemdHost:
         file.write_text(text)
         file.chmod(mode)
 
-    def until(self, condition: str) -> None:
+    def wait_until(self, condition: str) -> None:
         """Wait until a shell command succeeds there."""
         loop = f"until {condition}; do sleep 0.05; done"
         code, output = self.run("timeout", "30", "sh", "-c", loop)
@@ -101,26 +101,35 @@ def host_disk() -> Iterator[Path]:
 
 @contextmanager
 def systemd_host(
-    shown: Sequence[Path], disk: Path | None = None
+    bind_mounts: Sequence[Path], disk: Path | None = None
 ) -> Iterator[SystemdHost]:
     """Boot a host that sees these folders, too; switch it off afterwards.
 
     It boots into `lab.target`: `systemctl add-wants lab.target UNIT` enables a unit.
     """
-    kinds = ("--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup")
-    words = ["unshare", *kinds, "--fork", "--kill-child", "sh", "-c", _INIT, "init"]
+    namespaces = ("--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup")
+    words = [
+        "unshare",
+        *namespaces,
+        "--fork",
+        "--kill-child",
+        "sh",
+        "-c",
+        _INIT,
+        "init",
+    ]
     with ExitStack() as stack:
         disk = disk or stack.enter_context(host_disk())
         cgroup = stack.enter_context(_own_cgroup())
         join = ("sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', cgroup)
         outer = subprocess.Popen(
-            [*join, *words, disk, *shown],
+            [*join, *words, disk, *bind_mounts],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
         )
         try:
-            host = SystemdHost(pid=_first(outer))
+            host = SystemdHost(pid=_init_pid(outer))
             _await_boot(host)
             yield host
         finally:
@@ -143,13 +152,13 @@ def _own_cgroup() -> Iterator[Path]:
             Path(directory).rmdir()
 
 
-def is_possible() -> bool:
+def can_boot_systemd() -> bool:
     """Tell whether this machine has what it takes."""
     tools = ("unshare", "nsenter", "dbus-daemon", "systemctl")
     return SYSTEMD.exists() and all(map(shutil.which, tools))
 
 
-def _first(outer: subprocess.Popen[bytes]) -> int:
+def _init_pid(outer: subprocess.Popen[bytes]) -> int:
     """Return the pid, seen from outside, of the host's process 1."""
     children = Path(f"/proc/{outer.pid}/task/{outer.pid}/children")
     deadline = time.monotonic() + BOOT_SECONDS

@@ -10,22 +10,22 @@ import pytest
 from scripts.lab.cluster import BIN, Cluster
 from scripts.lab.host import Host
 from tests.agents.image import IMAGE, LIMITS
-from tests.lab.container_store import filled_store
+from tests.lab.container_store import store_setup_script
 from tests.lab.galera import is_serving
-from tests.lab.test_foreign_databases import (
+from tests.lab.test_third_party_clustering import (
     AGENTS,
     GALERA,
     PREPARE_GALERA,
-    begin,
     requires,
-    running,
+    running_cluster,
+    start_node,
 )
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.skipif(os.getuid() != 0, reason="containers need their own users"),
 ]
-PATIENCE = 60.0
+TIMEOUT = 60.0
 
 CIB = f"""\
 <cib validate-with="pacemaker-3.8"><configuration>
@@ -73,14 +73,14 @@ bundles:
       - {{source-dir: /run/mysqld, target-dir: /run/mysqld}}
 """
 """The image is what is installed here: nothing it writes reaches this machine."""
-OWN_FOLDER = "      - {source-dir-root: /srv/own, target-dir: /mnt}\n"
+PER_REPLICA_STORAGE = "      - {source-dir-root: /srv/own, target-dir: /mnt}\n"
 """With it each copy has a name."""
 
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory: pytest.TempPathFactory) -> str:
     """Return what gives a host containers of its own, the image among them."""
-    return filled_store(tmp_path_factory.mktemp("image"))
+    return store_setup_script(tmp_path_factory.mktemp("image"))
 
 
 @pytest.fixture
@@ -89,8 +89,8 @@ def cluster(store: str, tmp_path: Path) -> Iterator[Cluster]:
     cib = tmp_path / "cib.xml"
     cib.write_text(CIB)
     command = [str(BIN / "clusterctl"), "config", "import", str(cib)]
-    made = subprocess.run(command, check=True, capture_output=True, text=True)
-    with running(made.stdout, store) as built:
+    imported = subprocess.run(command, check=True, capture_output=True, text=True)
+    with running_cluster(imported.stdout, store) as built:
         yield built
 
 
@@ -106,17 +106,19 @@ def promoted(cluster: Cluster, *, lost: Host | None = None) -> Host | None:
     bundle, only = status["resources"]
     running = [each for each in bundle["members"] if each["nodes"]]
     found = [each["nodes"][0] for each in running if each["role"] == "promoted"]
-    is_whole = len(running) == len(online) and len(found) == 1
-    return cluster.lab.node(found[0]) if is_whole and found == only["nodes"] else None
+    is_converged = len(running) == len(online) and len(found) == 1
+    return (
+        cluster.lab.node(found[0]) if is_converged and found == only["nodes"] else None
+    )
 
 
-def pid_in(node: Host) -> str:
+def service_pid(node: Host) -> str:
     """Return the service's process, as it is called in its container; none: nothing."""
     command = ["podman", "exec", "db", "cat", "/run/resource-agents/db.pid"]
     return node.run(command, check=False).stdout.strip()
 
 
-def container_on(node: Host) -> str:
+def container_pid(node: Host) -> str:
     """Return the main process of the container, as the host calls it."""
     inspect = ["podman", "inspect", "--format", "{{.State.Pid}}", "db"]
     return node.run(inspect, check=False).stdout.strip()
@@ -127,55 +129,55 @@ def test_a_service_in_containers_is_promoted_mended_and_failed_over(
 ) -> None:
     """From a CIB; its process ends, its container, its link, its node."""
 
-    def is_whole() -> bool:
+    def is_converged() -> bool:
         return cluster.has_all_nodes(cluster.status()) and promoted(cluster) is not None
 
     def is_elsewhere() -> bool:
         return promoted(cluster, lost=lost) not in (None, lost)
 
     def has_another() -> bool:
-        return container_on(node) not in ("", "0", old)
+        return container_pid(node) not in ("", "0", old)
 
     def settled() -> Host:
-        cluster.wait("all three", is_whole, PATIENCE)
+        cluster.wait("all three", is_converged, TIMEOUT)
         found = promoted(cluster)
         assert found is not None
         return found
 
     for kill in ("podman exec db kill -9 {service}", "kill -9 {container}"):
         node = settled()
-        old = container_on(node)
-        node.run(kill.format(service=pid_in(node), container=old).split())
-        cluster.wait("another container", has_another, PATIENCE)
+        old = container_pid(node)
+        node.run(kill.format(service=service_pid(node), container=old).split())
+        cluster.wait("another container", has_another, TIMEOUT)
 
     lost = settled()
     lost.black_hole()
-    cluster.wait("another promoted", is_elsewhere, PATIENCE)
+    cluster.wait("another promoted", is_elsewhere, TIMEOUT)
     assert not lost.pids("sleep (100000|77777)")
     lost.end_black_hole()
 
     lost = settled()
     lost.power_cut()
-    cluster.wait("another promoted", is_elsewhere, PATIENCE)
+    cluster.wait("another promoted", is_elsewhere, TIMEOUT)
     lost.boot()
-    begin(cluster, lost, store)
+    start_node(cluster, lost, store)
     settled()
 
 
 @pytest.mark.long
 @pytest.mark.skipif(not AGENTS.exists(), reason="no resource-agents installed")
-@pytest.mark.parametrize("own", ["", OWN_FOLDER], ids=["alike", "named"])
+@pytest.mark.parametrize("own", ["", PER_REPLICA_STORAGE], ids=["alike", "named"])
 def test_clusterlabs_agent_for_galera_works_in_containers(store: str, own: str) -> None:
     """It begins the cluster, loses a node, and takes it back."""
     requires("mariadbd", "mysqld_safe", "rsync")
     configuration = GALERA.partition("clones:")[0] + GALERA_BUNDLE + own
     prepare = store + PREPARE_GALERA
 
-    with running(configuration, prepare) as cluster:
+    with running_cluster(configuration, prepare) as cluster:
         first = cluster.lab.nodes[0]
         cluster.wait("a cluster of three", lambda: is_serving(cluster), 200.0)
         first.power_cut()
         cluster.wait("a cluster of two", lambda: is_serving(cluster), 200.0)
         first.boot()
-        begin(cluster, first, prepare)
+        start_node(cluster, first, prepare)
         cluster.wait("a cluster of three again", lambda: is_serving(cluster), 200.0)

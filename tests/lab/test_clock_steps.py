@@ -12,7 +12,7 @@ import pytest
 
 from scripts.lab.host import Host
 from scripts.lab.testbed import boot_now, wall_now
-from tests.lab.scene import LIMIT, Scene, scene_of
+from tests.lab.observed_cluster import TIMEOUT, ObservedCluster, observed_cluster
 
 pytestmark = pytest.mark.lab
 
@@ -21,7 +21,7 @@ STEP = 1800
 
 
 @pytest.fixture
-def scene() -> Iterator[Scene]:
+def observed() -> Iterator[ObservedCluster]:
     """Yield a cluster whose nodes read from `/srv/clock` how wrong their clocks are."""
     library = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
     if library is None:
@@ -37,8 +37,8 @@ def scene() -> Iterator[Scene]:
         *("FAKETIME_DONT_FAKE_MONOTONIC=1", "FAKETIME_CACHE_DURATION=1"),
         *("FAKETIME_FORCE_MONOTONIC_FIX=0", "NO_FAKE_STAT=1"),
     )
-    with scene_of(prefix) as raised:
-        yield raised
+    with observed_cluster(prefix) as started:
+        yield started
 
 
 def _set_clock(node: Host, seconds: int) -> None:
@@ -47,33 +47,41 @@ def _set_clock(node: Host, seconds: int) -> None:
     draft.rename(node.disk / "srv/clock")
 
 
-def _believes(scene: Scene, node: Host, seconds: int) -> bool:
-    status = scene.cluster.status_of(node)
-    return abs(status["now_wall"] - wall_now() - seconds) < LIMIT
+def _has_clock_offset(observed: ObservedCluster, node: Host, seconds: int) -> bool:
+    status = observed.cluster.status_of(node)
+    return abs(status["now_wall"] - wall_now() - seconds) < TIMEOUT
 
 
 @pytest.mark.parametrize("step", [-STEP, pytest.param(STEP, marks=pytest.mark.long)])
-def test_steps_move_nothing_and_a_cut_ends_the_lease(scene: Scene, step: int) -> None:
+def test_steps_move_nothing_and_a_cut_ends_the_lease(
+    observed: ObservedCluster, step: int
+) -> None:
     """The holder's clock goes one way, the others' the other; and back in the cut."""
-    cluster, holder = scene.cluster, scene.holder()
+    cluster, holder = observed.cluster, observed.holder()
     began, booted = time.monotonic(), boot_now()
     steps = [(each, step if each is holder else -step) for each in cluster.lab.nodes]
     for node, seconds in steps:
         _set_clock(node, seconds)
-    cluster.wait("stepped", lambda: all(_believes(scene, *e) for e in steps), LIMIT)
-    enough = scene.ledger.acknowledged + 10  # Two leases at least.
-    cluster.wait("writes", lambda: scene.ledger.acknowledged >= enough, LIMIT)
+    cluster.wait(
+        "stepped", lambda: all(_has_clock_offset(observed, *e) for e in steps), TIMEOUT
+    )
+    enough = observed.writes.acknowledged + 10  # Two leases at least.
+    cluster.wait("writes", lambda: observed.writes.acknowledged >= enough, TIMEOUT)
 
-    assert len(scene.beacon.turns.since(began)) == 1, "the same process all the time"
+    assert len(observed.beacon.sightings.since(began)) == 1, (
+        "the same process all the time"
+    )
     assert not [each for each in cluster.history(0) if each["kind"] == "node-lost"]
 
     holder.black_hole()
     for node, seconds in steps:
         _set_clock(node, -seconds)
-    cluster.wait("moved", lambda: len(scene.beacon.turns.since(began)) > 1, LIMIT)
+    cluster.wait(
+        "moved", lambda: len(observed.beacon.sightings.since(began)) > 1, TIMEOUT
+    )
     assert holder.pids("beacon.py") == []
     holder.end_black_hole()
-    cluster.wait("everything runs", scene.is_whole, LIMIT)
+    cluster.wait("everything runs", observed.is_converged, TIMEOUT)
 
-    assert scene.holders.overlap_seconds(booted) == 0
-    assert scene.ledger.audit() == []
+    assert observed.holders.overlap_seconds(booted) == 0
+    assert observed.writes.audit() == []

@@ -22,7 +22,7 @@ from scripts.lab.topology import VIP
 
 pytestmark = [pytest.mark.lab, pytest.mark.smoke]
 
-PATIENCE = 60.0
+TIMEOUT = 60.0
 
 
 @pytest.fixture(scope="module")
@@ -37,7 +37,7 @@ def running(shared: Testbed) -> Testbed:
     """Return the shared cluster once everything runs and the client is served."""
     shared.injected_at = boot_now()
     shared.cluster.wait(
-        "a healthy cluster before the test", shared.is_converged, PATIENCE
+        "a healthy cluster before the test", shared.is_converged, TIMEOUT
     )
     return shared
 
@@ -46,7 +46,7 @@ def _service_pids(node: Host) -> list[int]:
     return sorted(node.pids(HAPROXY) + node.pids(API))
 
 
-def _ask(running: Testbed) -> dict[str, object]:
+def _fetch(running: Testbed) -> dict[str, object]:
     client = running.lab.client
     assert client is not None
     fetch = (
@@ -62,7 +62,7 @@ def test_the_address_answers_and_is_on_one_node(running: Testbed) -> None:
     """The example serves as it stands: address, HAProxy, API, and one custom agent."""
     status = running.cluster.status()
 
-    assert _ask(running)["ok"] is True
+    assert _fetch(running)["ok"] is True
     assert len(running.holders.now) == 1
     assert status is not None
     assert {each["name"] for each in status["resources"]} == {
@@ -92,9 +92,9 @@ def test_a_daemon_that_comes_back_adopts_what_runs(running: Testbed) -> None:
     node.send_signal(SIGKILL, DAEMON)
 
     running.cluster.start(node)
-    running.cluster.wait("all runs again", running.is_converged, PATIENCE)
+    running.cluster.wait("all runs again", running.is_converged, TIMEOUT)
     running.cluster.ctl(node, "cleanup", "--yes")  # What the address may have left.
-    running.cluster.wait("all well again", running.is_converged, PATIENCE)
+    running.cluster.wait("all well again", running.is_converged, TIMEOUT)
 
     assert _service_pids(node) == pids
     assert running.holders.overlap_seconds(start) == 0
@@ -114,9 +114,9 @@ def test_a_new_process_takes_over_and_nothing_moves(running: Testbed) -> None:
     cluster.wait(
         "another process",
         lambda: bool(now := set(node.pids(DAEMON))) and not now & before,
-        PATIENCE,
+        TIMEOUT,
     )
-    cluster.wait("all well", running.is_converged, PATIENCE)
+    cluster.wait("all well", running.is_converged, TIMEOUT)
     assert _service_pids(node) == pids
     assert running.vip_node() is node
     assert {each["kind"] for each in cluster.history(since)} <= {"coordinator"}
@@ -130,7 +130,7 @@ def test_status_answers_without_quorum(running: Testbed) -> None:
         running.holders.unwatch(node.name)
         node.power_cut()
     running.cluster.wait(
-        "the loss of quorum", lambda: not running.cluster.has_quorum(), PATIENCE
+        "the loss of quorum", lambda: not running.cluster.has_quorum(), TIMEOUT
     )
 
     status = running.cluster.ctl(last, "status", check=False)
@@ -143,4 +143,4 @@ def test_status_answers_without_quorum(running: Testbed) -> None:
         running.watch(node)
         running.cluster.start(node)
     running.injected_at = boot_now()
-    running.cluster.wait("all well again", running.is_converged, PATIENCE)
+    running.cluster.wait("all well again", running.is_converged, TIMEOUT)

@@ -15,7 +15,7 @@ from scripts.lab.testbed import CONTROL_PLANE, Testbed, bootstrapped_cluster, ob
 
 pytestmark = [pytest.mark.lab, pytest.mark.smoke]
 
-PATIENCE = 30.0
+TIMEOUT = 30.0
 FEEDS = ("first", "second")
 GATE = "gate"
 """Lets nodes in; it is in no level, so it keeps nobody out."""
@@ -42,25 +42,23 @@ def site() -> Iterator[tuple[Testbed, PowerSwitch]]:
 @pytest.fixture(autouse=True)
 def healthy(site: tuple[Testbed, PowerSwitch]) -> None:
     built, switch = site
-    built.cluster.wait(
-        "a healthy cluster before the test", built.is_converged, PATIENCE
-    )
+    built.cluster.wait("a healthy cluster before the test", built.is_converged, TIMEOUT)
     switch.log.clear()
 
 
 def _configure(cluster: Cluster, switch: PowerSwitch) -> None:
-    wanted = yaml.safe_load(CONTROL_PLANE.read_text())
-    wanted["cluster"]["properties"] = {"fencing-action": "off"}
-    wanted["resources"]["database"] = DATABASE
+    document = yaml.safe_load(CONTROL_PLANE.read_text())
+    document["cluster"]["properties"] = {"fencing-action": "off"}
+    document["resources"]["database"] = DATABASE
     for feed in (*FEEDS, GATE):
-        wanted["resources"][feed] = switch.device(feed)
-    wanted["resources"][GATE]["meta"] = {"extra": {"provides": "unfencing"}}
-    wanted["fencing-levels"] = [
+        document["resources"][feed] = switch.device(feed)
+    document["resources"][GATE]["meta"] = {"extra": {"provides": "unfencing"}}
+    document["fencing-levels"] = [
         {"pattern": ".*", "level": level, "devices": [feed]}
         for level, feed in enumerate(FEEDS, start=1)
     ]
     file = cluster.lab.directory / "with-fencing.yaml"
-    file.write_text(yaml.safe_dump(wanted, sort_keys=False))
+    file.write_text(yaml.safe_dump(document, sort_keys=False))
     cluster.apply(file)
 
 
@@ -94,12 +92,12 @@ def test_what_does_not_stop_is_fenced_by_the_device_that_still_works(
     built.cluster.wait(
         "the database elsewhere",
         lambda: _database(built) not in (None, holder),
-        PATIENCE,
+        TIMEOUT,
     )
 
     assert not holder.is_up
     assert switch.log[0] == ("first", "off", holder.name)
     assert switch.log[-1] == ("second", "off", holder.name)
-    told = built.cluster.ctl(built.lab.alive()[0], "fencing", "history", holder.name)
-    assert "second" in told.stdout
-    assert "database" in told.stdout
+    history = built.cluster.ctl(built.lab.alive()[0], "fencing", "history", holder.name)
+    assert "second" in history.stdout
+    assert "database" in history.stdout

@@ -8,12 +8,12 @@ import pytest
 from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host
 from scripts.lab.topology import lab
-from tests.lab.galera import PATIENCE, is_serving, missing, run_galera, sql
+from tests.lab.galera import TIMEOUT, is_serving, run_galera, skip_reason, sql
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.long,
-    pytest.mark.skipif(bool(missing()), reason=missing()),
+    pytest.mark.skipif(bool(skip_reason()), reason=skip_reason()),
 ]
 
 
@@ -37,19 +37,19 @@ def boot(cluster: Cluster, nodes: list[Host]) -> None:
 def test_nothing_is_lost_when_all_lose_their_power(cluster: Cluster) -> None:
     """The node that missed the last write must not be the one that begins."""
     first, second, third = cluster.lab.nodes
-    cluster.wait("a cluster of three", lambda: is_serving(cluster), PATIENCE)
+    cluster.wait("a cluster of three", lambda: is_serving(cluster), TIMEOUT)
     sql(first, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT PRIMARY KEY)")
     sql(second, "INSERT INTO shop.t VALUES (1)")
 
     first.power_cut()
-    cluster.wait("a cluster of two", lambda: is_serving(cluster), PATIENCE)
+    cluster.wait("a cluster of two", lambda: is_serving(cluster), TIMEOUT)
     sql(third, "INSERT INTO shop.t VALUES (2)")
     assert sql(second, "SELECT i FROM shop.t") == "1\n2"
     second.power_cut()
     third.power_cut()
     boot(cluster, [first, second, third])
 
-    cluster.wait("a cluster of three again", lambda: is_serving(cluster), PATIENCE)
+    cluster.wait("a cluster of three again", lambda: is_serving(cluster), TIMEOUT)
     assert [sql(each, "SELECT i FROM shop.t") for each in cluster.lab.nodes] == [
         "1\n2"
     ] * 3

@@ -13,13 +13,13 @@ import pytest
 
 from tests.lab.guard_process import (
     GuardProcess,
-    ended,
-    marked,
+    count_marked,
     marked_process,
     own_cgroups,
     report,
+    wait_for_exit,
 )
-from tests.lab.two_hosts import NIC, Seen, TwoHosts, boottime, inside
+from tests.lab.two_hosts import NIC, Frame, TwoHosts, boottime, inside
 
 pytestmark = [
     pytest.mark.lab,
@@ -44,7 +44,7 @@ def guard(hosts: TwoHosts, tmp_path: Path) -> Iterator[GuardProcess]:
         yield guard
 
 
-def _reached(hosts: TwoHosts, ip: str) -> bool:
+def _responds_to_ping(hosts: TwoHosts, ip: str) -> bool:
     command = ["ip", "netns", "exec", hosts.client, "ping", "-c1", "-W1", ip]
     return subprocess.run(command, check=False, capture_output=True).returncode == 0
 
@@ -56,10 +56,10 @@ def test_hold_and_release_bring_an_address_up_and_down(
     """The agent's whole life with the guard: two datagrams."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
 
     held = agent.hold(ip)
-    there, reached = hosts.has(ip), _reached(hosts, ip)
+    there, reached = hosts.has(ip), _responds_to_ping(hosts, ip)
     released = agent.release(ip)
 
     assert held == {"ok": True}
@@ -76,13 +76,13 @@ def test_an_address_is_used_as_the_agent_said_also_after_renewals(
     """A renewal tells the kernel everything anew."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
-    daemon.hear_event("heard")
+    daemon.wait_for_event("heard")
     usage = {"metric": 77, "preferred": False, "noprefixroute": True}
     wanted = {"address": ip, "prefix": 64 if ":" in ip else 24, "nic": NIC}
 
-    held = agent.ask(verb="hold", resource="vip", **wanted, **usage)
+    held = agent.request(verb="hold", resource="vip", **wanted, **usage)
     daemon.lease(30)
-    daemon.hear_event("heard")
+    daemon.wait_for_event("heard")
     with inside(hosts.server):
         shown = subprocess.check_output(["ip", "-j", "addr", "show", "dev", NIC])
     (found,) = (e for e in json.loads(shown)[0]["addr_info"] if e["local"] == ip)
@@ -118,15 +118,15 @@ def test_hold_on_a_missing_interface_is_refused_and_leaves_nothing(
     """The reason names the interface, and nothing is held afterwards."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
 
-    refused = agent.ask(
+    refused = agent.request(
         verb="hold", resource="vip", address=VIP, prefix=24, nic="no0", label=""
     )
 
     assert not refused["ok"]
     assert "no interface is named `no0`" in refused["reason"]
-    assert agent.ask(verb="status")["held"] == []
+    assert agent.request(verb="status")["held"] == []
 
 
 def test_renewal_keeps_an_address_beyond_its_first_lease(
@@ -135,7 +135,7 @@ def test_renewal_keeps_an_address_beyond_its_first_lease(
     """A lease of 0.6 s renewed for 2.5 s: the address answers all the time."""
     daemon, agent = guard.connect(), guard.connect()
     first = daemon.lease(0.6)
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     agent.hold(VIP)
 
     with hosts.watch(VIP) as seen:
@@ -144,7 +144,7 @@ def test_renewal_keeps_an_address_beyond_its_first_lease(
             time.sleep(0.1)
         last = boottime()
 
-    status = agent.ask(verb="status")
+    status = agent.request(verb="status")
     gaps = [b.at - a.at for a, b in pairwise(seen)]
     report(f"longest silence while renewed: {max(gaps) * 1000:.0f} ms; {status}")
     assert seen[-1].at > last - 0.2
@@ -160,14 +160,16 @@ def test_a_lapsed_lease_ends_the_address_at_its_deadline(
     daemon, agent = guard.connect(), guard.connect()
     with hosts.watch(ip) as seen:
         until = daemon.lease(1.7, vip="kernel")
-        daemon.hear_event("attached")
+        daemon.wait_for_event("attached")
         agent.hold(ip)
 
-        released = daemon.hear_event("released")
+        released = daemon.wait_for_event("released")
 
         gone = hosts.gone_at(ip, timeout=1)
     late = (released["at"] - until) * 1000
-    report(f"{ip}: released {late:.1f} ms after T, last word {_last(seen, until)}")
+    report(
+        f"{ip}: released {late:.1f} ms after T, last word {_last_frames(seen, until)}"
+    )
     assert until <= released["at"] < until + 0.1
     assert gone < until + 0.3
     assert seen[-1].at > until - 0.1
@@ -182,14 +184,14 @@ def test_a_frozen_guard_is_silent_at_the_deadline_and_the_address_goes(
     daemon, agent = guard.connect(), guard.connect()
     with hosts.watch(ip) as seen:
         until = daemon.lease(1.5)
-        daemon.hear_event("attached")
+        daemon.wait_for_event("attached")
         agent.hold(ip)
 
         guard.signal(signal.SIGSTOP)
 
         gone = hosts.gone_at(ip, timeout=4)
     report(
-        f"{ip}: frozen guard: last word {_last(seen, until)},"
+        f"{ip}: frozen guard: last word {_last_frames(seen, until)},"
         f" address gone {(gone - until) * 1000:.0f} ms after T"
     )
     assert seen[-1].at < until + 0.02
@@ -204,13 +206,15 @@ def test_a_killed_guard_leaves_the_clocks_of_the_kernel_running(
     daemon, agent = guard.connect(), guard.connect()
     with hosts.watch(VIP) as seen:
         until = daemon.lease(1.5)
-        daemon.hear_event("attached")
+        daemon.wait_for_event("attached")
         agent.hold(VIP)
 
         guard.signal(signal.SIGKILL)
 
         gone = hosts.gone_at(VIP, timeout=4)
-    report(f"killed guard: last word {_last(seen, until)}, gone {gone - until:.3f} s")
+    report(
+        f"killed guard: last word {_last_frames(seen, until)}, gone {gone - until:.3f} s"
+    )
     assert seen[-1].at < until + 0.02
     assert gone <= until + 1.3
 
@@ -221,7 +225,7 @@ def test_a_new_guard_goes_on_holding_what_the_killed_one_held(
     """Killed and started within the lease: the address never falls silent."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3, vip="kernel")
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     agent.hold(VIP)
 
     with hosts.watch(VIP) as seen:
@@ -233,7 +237,7 @@ def test_a_new_guard_goes_on_holding_what_the_killed_one_held(
             time.sleep(0.2)
             until = daemon.lease(2, vip="kernel")
 
-    status = agent.ask(verb="status")
+    status = agent.request(verb="status")
     gaps = [b.at - a.at for a, b in pairwise(seen)]
     report(f"longest silence across the restart: {max(gaps) * 1000:.0f} ms")
     assert [each["address"] for each in status["held"]] == [VIP]
@@ -247,14 +251,14 @@ def test_a_new_guard_that_hears_no_lease_lets_go_at_the_old_deadline(
     """The deadline outlives the guard that knew it, for processes too."""
     daemon, agent = guard.connect(), guard.connect()
     until = daemon.lease(2.5, vip="kernel", db="process")
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     agent.hold(VIP)
 
     with marked_process("db") as process:
         guard.signal(signal.SIGKILL)
         guard.start()
 
-        killed = ended(process, timeout=4)
+        killed = wait_for_exit(process, timeout=4)
 
     gone = hosts.gone_at(VIP, timeout=1)
     report(f"after a restart: killed {killed - until:.3f} s, gone {gone - until:.3f} s")
@@ -268,12 +272,12 @@ def test_a_lease_that_is_over_releases_at_once(
     """The daemon gives up on purpose: stop, eviction."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(10, vip="kernel")
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     agent.hold(VIP)
 
     daemon.lease(-1, vip="kernel")
 
-    daemon.hear_event("released")
+    daemon.wait_for_event("released")
     assert not hosts.has(VIP)
     assert not agent.hold(VIP)["ok"]
 
@@ -283,13 +287,13 @@ def test_processes_of_an_exclusive_resource_die_with_the_lease(
 ) -> None:
     """Class `process`: children too; others and other classes are left alone."""
     daemon = guard.connect()
-    with marked_process("db") as doomed, marked_process("web") as spared:
+    with marked_process("db") as victim, marked_process("web") as spared:
         until = daemon.lease(0.5, db="process", web="fence")
 
-        killed = ended(doomed, timeout=3)
-        daemon.hear_event("released")
+        killed = wait_for_exit(victim, timeout=3)
+        daemon.wait_for_event("released")
 
-        left = marked("db")
+        left = count_marked("db")
         assert until <= killed < until + 0.5
         assert left == 0
         assert spared.poll() is None
@@ -304,15 +308,15 @@ def test_processes_in_a_cgroup_die_even_without_the_marker(
         group.mkdir()
         with (
             GuardProcess(hosts, tmp_path, "--cgroup", str(cgroups)) as guard,
-            marked_process("other") as doomed,
+            marked_process("other") as victim,
         ):
             daemon = guard.connect()
-            (group / "cgroup.procs").write_text(str(doomed.pid))
+            (group / "cgroup.procs").write_text(str(victim.pid))
             until = daemon.lease(0.4, 1, **{"db:1": "process"})
 
-            killed = ended(doomed, timeout=3)
+            killed = wait_for_exit(victim, timeout=3)
 
-            assert daemon.hear_event("released")["at"] < until + 0.5
+            assert daemon.wait_for_event("released")["at"] < until + 0.5
     report(f"cgroup: killed {(killed - until) * 1000:.1f} ms after T")
     assert until <= killed < until + 0.3
 
@@ -323,14 +327,14 @@ def test_a_removed_address_is_not_brought_back(
     """A renewal must not undo what an operator or another program did."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     agent.hold(VIP)
 
     command = ["ip", "-n", hosts.server, "address", "del", f"{VIP}/24", "dev", NIC]
     subprocess.run(command, check=True)
     daemon.lease(3)
 
-    lost = daemon.hear_event("lost")
+    lost = daemon.wait_for_event("lost")
     assert lost == {"event": "lost", "resource": "vip", "address": VIP}
     assert not hosts.has(VIP)
 
@@ -341,13 +345,13 @@ def test_flushed_rules_are_back_with_the_next_renewal(
     """A reload of the firewall flushes every table, ours too."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     agent.hold(VIP)
 
     nft = ["ip", "netns", "exec", hosts.server, "nft"]
     subprocess.run([*nft, "flush", "ruleset"], check=True)
     daemon.lease(3)
-    agent.ask(verb="status")
+    agent.request(verb="status")
 
     shown = subprocess.run(
         [*nft, "-j", "list", "set", "ip", "clusterd", "leased"],
@@ -364,14 +368,14 @@ def test_an_earlier_daemon_cannot_end_the_lease_of_its_successor(
     """A daemon that was frozen while another took its place speaks of the past."""
     former, daemon, agent = guard.connect(), guard.connect(), guard.connect()
     former.lease(3)
-    former.hear_event("attached")
+    former.wait_for_event("attached")
     daemon.lease(3)
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     agent.hold(VIP)
 
     former.lease(-5)
 
-    former.hear_event("superseded")
+    former.wait_for_event("superseded")
     assert hosts.has(VIP)
 
 
@@ -382,7 +386,7 @@ def test_rapid_renewals_keep_every_address(
     addresses = (VIP, VIP6, "10.77.0.10", "10.77.0.11", "fd77::a")
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     for ip in addresses:
         assert agent.hold(ip) == {"ok": True}
 
@@ -390,16 +394,16 @@ def test_rapid_renewals_keep_every_address(
     for _ in range(200):
         started = boottime()
         daemon.lease(3)
-        daemon.ask(verb="status")
+        daemon.request(verb="status")
         costs.append(boottime() - started)
 
     costs.sort()
     report(f"renewal and status, both ways: p50 {costs[100] * 1e6:.0f} us")
-    report(str(agent.ask(verb="status")))
+    report(str(agent.request(verb="status")))
     assert [ip for ip in addresses if not hosts.has(ip)] == []
 
 
-def _last(seen: list[Seen], until: float) -> str:
+def _last_frames(seen: list[Frame], until: float) -> str:
     words = {}
     for each in seen:
         words[each.kind] = f"{(each.at - until) * 1000:+.1f} ms"
@@ -411,7 +415,7 @@ def test_a_guard_that_nobody_needs_ends(hosts: TwoHosts, tmp_path: Path) -> None
     with GuardProcess(hosts, tmp_path, "--patience", "0.3") as guard:
         daemon, agent = guard.connect(), guard.connect()
         until = daemon.lease(1)
-        daemon.hear_event("attached")
+        daemon.wait_for_event("attached")
         agent.hold(VIP)
         daemon.close()
         agent.close()

@@ -30,30 +30,30 @@ class Daemon:
     attached: list[tuple[bool, int]] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
     stalls: int = 0
-    news: asyncio.Event = field(default_factory=asyncio.Event)
+    changed: asyncio.Event = field(default_factory=asyncio.Event)
 
     def on_released(self, at: float, session: int, asked: float) -> None:
         """Collect."""
         assert at > 0
         assert asked == 0
         self.released.append(session)
-        self.news.set()
+        self.changed.set()
 
     def on_attached(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
         """Collect."""
         assert watchdog == 0
         self.attached.append((has_filter, forfeited))
-        self.news.set()
+        self.changed.set()
 
     def on_stalled(self) -> None:
         """Collect."""
         self.stalls += 1
-        self.news.set()
+        self.changed.set()
 
     def on_note(self, note: Note) -> None:
         """Collect."""
         self.notes.append(note)
-        self.news.set()
+        self.changed.set()
 
     def client(self, path: Path) -> GuardClient:
         """Return a client that tells this daemon."""
@@ -66,14 +66,14 @@ class Daemon:
             stall_timeout=0.5,
         )
 
-    async def until(self, happened: Callable[[], bool]) -> None:
+    async def wait_until(self, condition: Callable[[], bool]) -> None:
         """Wait until something is so."""
         async with asyncio.timeout(5):
-            while not happened():
-                await self.news.wait()
-                self.news.clear()
+            while not condition():
+                await self.changed.wait()
+                self.changed.clear()
 
-    def end_guard(self) -> None:
+    def kill_guard(self) -> None:
         """Kill the newest guard; nobody else does."""
         with suppress(ProcessLookupError, ChildProcessError):
             os.kill(self.guard(), signal.SIGKILL)
@@ -94,7 +94,7 @@ async def _client(path: Path) -> AsyncIterator[tuple[GuardClient, Daemon]]:
         yield client, daemon
     finally:
         await client.close()
-        daemon.end_guard()
+        daemon.kill_guard()
 
 
 def test_a_guard_is_started_and_tells_how_it_enforces(tmp_path: Path) -> None:
@@ -103,7 +103,7 @@ def test_a_guard_is_started_and_tells_how_it_enforces(tmp_path: Path) -> None:
     async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
             client.send_lease(boot_time() + 0.8, 3, {InstanceName("vip"): "kernel"})
-            await daemon.until(lambda: bool(daemon.released))
+            await daemon.wait_until(lambda: bool(daemon.released))
             return daemon
 
     with TwoHosts() as hosts, inside(hosts.server):
@@ -119,11 +119,11 @@ def test_a_killed_guard_is_replaced_and_hears_the_lease_again(tmp_path: Path) ->
     async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
             client.send_lease(boot_time() + 30, 3, {})
-            await daemon.until(lambda: bool(daemon.attached))
+            await daemon.wait_until(lambda: bool(daemon.attached))
             await asyncio.sleep(1.0)  # No faster than one start per second.
             first = daemon.guard()
             os.kill(first, signal.SIGKILL)
-            await daemon.until(lambda: len(daemon.attached) == 2)
+            await daemon.wait_until(lambda: len(daemon.attached) == 2)
             assert daemon.guard() != first
             return daemon
 
@@ -139,13 +139,13 @@ def test_a_running_guard_is_found_not_doubled(tmp_path: Path) -> None:
     async def scenario() -> tuple[Daemon, Daemon]:
         async with _client(tmp_path / "guard.sock") as (client, former):
             client.send_lease(boot_time() + 30, 3, {})
-            await former.until(lambda: bool(former.attached))
+            await former.wait_until(lambda: bool(former.attached))
             await client.close()
             daemon = Daemon()
             second = daemon.client(tmp_path / "guard.sock")
             second.start()
             second.send_lease(boot_time() + 30, 3, {})
-            await daemon.until(lambda: bool(daemon.attached))
+            await daemon.wait_until(lambda: bool(daemon.attached))
             await second.close()
             return former, daemon
 
@@ -162,7 +162,7 @@ def test_an_ended_guard_lets_go_and_is_gone(tmp_path: Path) -> None:
     async def scenario() -> tuple[bool, int]:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
             client.send_lease(boot_time() + 30, 3, {})
-            await daemon.until(lambda: bool(daemon.attached))
+            await daemon.wait_until(lambda: bool(daemon.attached))
             client.shut_down_guard()
             loop = asyncio.get_running_loop()
             ended = await loop.run_in_executor(None, os.waitpid, daemon.guard(), 0)
@@ -180,7 +180,7 @@ def test_a_guard_that_stands_still_is_noticed(tmp_path: Path) -> None:
 
     async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
-            await daemon.until(lambda: bool(daemon.attached))
+            await daemon.wait_until(lambda: bool(daemon.attached))
             os.kill(daemon.guard(), signal.SIGSTOP)
             while not daemon.stalls:
                 client.send_lease(boot_time() + 5.0, 3, {})
@@ -188,7 +188,7 @@ def test_a_guard_that_stands_still_is_noticed(tmp_path: Path) -> None:
             client.send_lease(boot_time() + 5.0, 3, {})
             os.kill(daemon.guard(), signal.SIGCONT)
             client.send_lease(boot_time() - 1.0, 3, {})
-            await daemon.until(lambda: daemon.released == [3])
+            await daemon.wait_until(lambda: daemon.released == [3])
             return daemon
 
     with TwoHosts() as hosts, inside(hosts.server):

@@ -42,7 +42,7 @@ def test_without_nftables_a_frozen_guard_loses_the_address_within_its_bound(
     guard = guard_without_nft
     daemon, agent = guard.connect(), guard.connect()
     until = daemon.lease(1.95)
-    enforcement = daemon.hear_event("attached")
+    enforcement = daemon.wait_for_event("attached")
     agent.hold(VIP)
     guard.signal(signal.SIGSTOP)
 
@@ -64,7 +64,7 @@ def test_without_nftables_a_living_guard_keeps_the_address_until_the_deadline(
     guard = guard_without_nft
     daemon, agent = guard.connect(), guard.connect()
     until = daemon.lease(1.95)
-    daemon.hear_event("attached")
+    daemon.wait_for_event("attached")
     agent.hold(VIP)
 
     gone = hosts.gone_at(VIP, timeout=4)

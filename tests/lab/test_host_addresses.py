@@ -20,7 +20,7 @@ pytestmark = [
 ]
 
 N = NETWORK
-PATIENCE = 40.0
+TIMEOUT = 40.0
 FOUND = {f"{N}.50": 24, f"{N}.51": 24, "fd77::50": 64, "fd77::51": 64, "fd77::52": 64}
 ON_LOOPBACK = [f"{N}.70", f"{N}.71", f"{N}.72"]
 SOURCE = f"{N}.60"
@@ -96,14 +96,14 @@ def test_addresses_are_leased_and_leave_the_host_intact():
                 nodes = (node for node in built.nodes if node is not besides)
                 return [e for e in nodes if SOURCE in sh(e, "ip route show default")]
 
-            cluster.wait("the group's last member", holders, PATIENCE)
+            cluster.wait("the group's last member", holders, TIMEOUT)
             (holder,) = holders()
             assert addresses(holder) == dict.fromkeys(ALL, True)
             return holder
 
         def await_all_nodes():
             cluster.wait(
-                "all nodes", lambda: cluster.is_converged(cluster.status()), PATIENCE
+                "all nodes", lambda: cluster.is_converged(cluster.status()), TIMEOUT
             )
 
         file = built.directory / "addresses.yaml"
@@ -133,7 +133,7 @@ def test_addresses_are_leased_and_leave_the_host_intact():
 
         # An orderly move: the agents' stop sees the addresses.
         second = built.nodes[0]
-        cluster.ctl(first, "move", "g", second.name, "--yes", timeout=PATIENCE)
+        cluster.ctl(first, "move", "g", second.name, "--yes", timeout=TIMEOUT)
         assert await_holder(first) is second
         await_intact(first)
         assert "vanished" not in cluster.log_of(first).read_text()
@@ -149,7 +149,7 @@ def test_addresses_are_leased_and_leave_the_host_intact():
         # The lifetimes end while the guard is frozen.
         third.send_signal(SIGSTOP, GUARD)
         third.black_hole()
-        cluster.wait("the lifetimes' end", lambda: not addresses(third), PATIENCE)
+        cluster.wait("the lifetimes' end", lambda: not addresses(third), TIMEOUT)
         third.send_signal(SIGCONT, GUARD)
         await_intact(third)
         third.end_black_hole()

@@ -60,25 +60,25 @@ class Guard:
     def __init__(self, directory):
         self.socket = directory / "guard.sock"
         self._start()
-        self.grip.adopt((), {}, later())
+        self.leases.adopt((), {}, later())
 
     def _start(self):
         self.host = HostNetwork(self.socket)
         self.addresses, self.filter = AddressManager(), LeaseFilter()
-        self.grip = LeasedAddresses(self.addresses, self.filter, boottime, self.host)
+        self.leases = LeasedAddresses(self.addresses, self.filter, boottime, self.host)
 
     def close(self):
         for each in (self.host, self.addresses, self.filter):
             each.close()
 
     def restart(self):
-        held, expected = self.grip.held, self.grip.expected
+        held, expected = self.leases.held, self.leases.expected
         self.close()
         self._start()
-        self.grip.adopt(held, expected, later())
+        self.leases.adopt(held, expected, later())
 
     def poll(self):
-        return self.grip.handle_removals(self.host.removals())
+        return self.leases.handle_removals(self.host.removals())
 
 
 @pytest.fixture
@@ -114,11 +114,11 @@ def answers(hosts, ip):
 
 def end_by_release(guard, hosts):
     for ip in IPS:
-        guard.grip.release(ip)
+        guard.leases.release(ip)
 
 
 def end_by_lease(guard, hosts):
-    assert guard.grip.release_all() == ()
+    assert guard.leases.release_all() == ()
 
 
 def end_by_force(guard, hosts):
@@ -128,7 +128,7 @@ def end_by_force(guard, hosts):
 
 
 def expire(guard, hosts):
-    for each in guard.grip.held:
+    for each in guard.leases.held:
         guard.addresses.put(each.address, valid=1)
     for ip in IPS:
         hosts.gone_at(ip, timeout=5)
@@ -148,7 +148,7 @@ def end_while_notifications_overflow(guard, hosts):
     for ip in IPS:
         remove_address(ip)
     assert guard.host.removals() is None
-    guard.grip.handle_removals(None)
+    guard.leases.handle_removals(None)
 
 
 def end_while_dead(guard, hosts):
@@ -189,7 +189,7 @@ def test_routes_outlive_their_source_address(guard, hosts, end):
     sh(ROUTES.format(src4="", src6=""))
     before = routes()
     for each in (V4, V6):
-        guard.grip.hold(each, later())
+        guard.leases.hold(each, later())
     sh(ROUTES.format(src4="src 10.77.0.9", src6="src fd77::9"))
     sh("""
     ip route replace 10.77.0.0/24 dev eth0 proto kernel scope link src 10.77.0.9
@@ -212,7 +212,7 @@ def test_displaced_loopback_copy_and_secondary_survive(guard, hosts, end):
     """)
     before = sh("ip -o address show dev lo"), routes()
     for each in (V4, V6):
-        guard.grip.expect(Expect(resource=each.resource, ip=each.address.ip), later())
+        guard.leases.expect(Expect(resource=each.resource, ip=each.address.ip), later())
     sh(f"""
     ip address del 10.77.0.9/32 dev lo
     ip address del {SERVER}/24 dev eth0
@@ -221,7 +221,7 @@ def test_displaced_loopback_copy_and_secondary_survive(guard, hosts, end):
     ip address add fd77::9/64 dev eth0 nodad
     """)
     for each in (V4, V6):
-        guard.grip.hold(each, later())
+        guard.leases.hold(each, later())
 
     end(guard, hosts)
 
@@ -236,7 +236,7 @@ def test_found_ipv6_address_leaves_the_prefix_route_permanent(guard):
     sh("ip address add fd77::9/64 dev eth0 nodad")
     before = routes()
 
-    guard.grip.hold(V6, later())
+    guard.leases.hold(V6, later())
 
     assert routes() == before
 
@@ -246,11 +246,11 @@ def test_ipv6_prefix_route_goes_with_the_last_address_of_its_subnet(guard):
     sh("ip address add fd88::1/64 dev eth0 nodad")
     for ip in ("fd88::1", "fd88::2"):
         address = Address(ip=ip, prefix=64, nic=NIC)
-        guard.grip.hold(Hold(resource=ip, address=address), later())
+        guard.leases.hold(Hold(resource=ip, address=address), later())
 
-    guard.grip.release("fd88::1")
+    guard.leases.release("fd88::1")
     between = set(routes()) - set(before)
-    guard.grip.release("fd88::2")
+    guard.leases.release("fd88::2")
 
     assert between == {"fd88::/64 dev eth0 proto kernel metric 256 pref medium"}
     assert routes() == before
@@ -261,10 +261,10 @@ def test_cluster_address_is_never_leased_or_removed(guard, hosts):
     own = Hold(resource="own", address=Address(ip=SERVER, prefix=24, nic=NIC))
 
     with pytest.raises(AddressRefusedError, match="cluster address"):
-        guard.grip.check(own, later())
+        guard.leases.check(own, later())
     with pytest.raises(AddressRefusedError, match="cluster address"):
-        guard.grip.expect(Expect(resource="own", ip=SERVER), later())
-    guard.grip.release(SERVER, NIC)
+        guard.leases.expect(Expect(resource="own", ip=SERVER), later())
+    guard.leases.release(SERVER, NIC)
 
     assert answers(hosts, SERVER)
 
@@ -272,16 +272,16 @@ def test_cluster_address_is_never_leased_or_removed(guard, hosts):
 def test_suspended_addresses_outlast_the_lease_and_can_be_taken_back(guard, hosts):
     other = Hold(resource="other", address=Address(ip="10.77.0.8", prefix=24, nic=NIC))
     for each in (V4, V6, other):
-        guard.grip.hold(each, later())
+        guard.leases.hold(each, later())
 
-    guard.grip.suspend(["v4", "v6"])
-    guard.grip.release_all()
+    guard.leases.suspend(["v4", "v6"])
+    guard.leases.release_all()
 
     assert "dynamic" not in sh("ip address")
     assert all(answers(hosts, ip) for ip in IPS)
     assert not hosts.has(other.address.ip)
     for each in (V4, V6):
-        guard.grip.hold(each, later())
+        guard.leases.hold(each, later())
     assert sh("ip address").count("dynamic") == 2
 
 
@@ -305,14 +305,14 @@ def test_saved_ruleset_loads_and_its_elements_expire(
 @pytest.mark.parametrize("is_idle", [False, True])
 def test_renewal_removes_elements_loaded_from_a_saved_ruleset(guard, tmp_path, is_idle):
     saved = tmp_path / "saved"
-    guard.grip.expect(Expect(resource="old", ip="10.77.0.8"), later())
+    guard.leases.expect(Expect(resource="old", ip="10.77.0.8"), later())
     sh(f"(echo flush ruleset; nft list ruleset) > {saved}")
-    guard.grip.release("10.77.0.8")
+    guard.leases.release("10.77.0.8")
     if not is_idle:
-        guard.grip.hold(V4, later())
+        guard.leases.hold(V4, later())
     sh(f"nft -f {saved}; nft add element ip clusterd leased '{{ 10.77.0.7 }}'")
 
-    guard.grip.renew(later())
+    guard.leases.renew(later())
 
     ruleset = sh("nft list ruleset")
     assert "10.77.0.8" not in ruleset
@@ -337,7 +337,7 @@ def test_thousand_addresses(guard, hosts, pattern, prefix):
     def hold_all():
         for ip in ips:
             address = Address(ip=ip, prefix=prefix, nic=NIC)
-            guard.grip.hold(Hold(resource=ip, address=address), until)
+            guard.leases.hold(Hold(resource=ip, address=address), until)
 
     def leased():
         family = "ip6" if ":" in pattern else "ip"
@@ -345,15 +345,15 @@ def test_thousand_addresses(guard, hosts, pattern, prefix):
 
     until = later(60)
     timed("hold each", hold_all)
-    assert timed("renew", lambda: guard.grip.renew(until + 2)) == ()
-    assert timed("renew filter only", lambda: guard.grip.renew(until + 2)) == ()
+    assert timed("renew", lambda: guard.leases.renew(until + 2)) == ()
+    assert timed("renew filter only", lambda: guard.leases.renew(until + 2)) == ()
     assert leased() == 1000
     sh("nft flush ruleset")
-    timed("rebuild", lambda: guard.grip.renew(until + 4))
+    timed("rebuild", lambda: guard.leases.renew(until + 4))
     assert leased() == 1000
     timed("adopt", guard.restart)
-    assert (len(guard.grip.held), leased()) == (1000, 1000)
-    assert timed("remove", guard.grip.release_all) == ()
+    assert (len(guard.leases.held), leased()) == (1000, 1000)
+    assert timed("remove", guard.leases.release_all) == ()
 
     assert "dynamic" not in sh("ip address")
     assert leased() == 0
@@ -380,7 +380,7 @@ def test_monitor_leases_a_found_address_whenever_it_has_no_lifetime(hosts, tmp_p
         def held_after_monitor():
             result = runner.after_call(call("monitor"), Exited(run="monitor", status=0))
             assert result.status == 0
-            return [e["nic"] for e in process.connect().ask(verb="status")["held"]]
+            return [e["nic"] for e in process.connect().request(verb="status")["held"]]
 
         assert held_after_monitor() == []
         process.connect().lease(30)

@@ -59,17 +59,17 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
         held.add(seen.now)
         time.sleep(0.02)  # The observer looks at its own pace.
     status = cluster.status()
-    happened = cluster.history(since)
+    events = cluster.history(since)
     holder.end_black_hole(second=second)
     seen.stop()
 
     assert held == {(holder.name,)}, "the address never left"
-    assert happened == [], "no election, nobody was lost"
+    assert events == [], "no election, nobody was lost"
     assert status is not None
-    told = [each["text"] for each in status["problems"]]  # The other may flap yet.
+    problems = [each["text"] for each in status["problems"]]  # The other may flap yet.
     dead = holder.second_address if second else holder.address
     network = dead.rpartition(".")[0]
-    assert any(f"link {network}." in each for each in told), "a dead link is named"
+    assert any(f"link {network}." in each for each in problems), "a dead link is named"
     cluster.wait("healed", lambda: _are_all_up(cluster), 30.0)
 
 

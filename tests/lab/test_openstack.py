@@ -16,20 +16,20 @@ import yaml
 from scripts.lab.cluster import BIN, ROOT, Cluster
 from scripts.lab.host import Host
 from scripts.lab.topology import VIP, lab
-from tests.lab.galera import missing, sql
+from tests.lab.galera import skip_reason, sql
 
 WSGI = Path("/usr/bin/keystone-wsgi-public")
 PROGRAMS = ("haproxy", "curl", "rabbitmq-server", "uwsgi_python3", "keystone-manage")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.long,
-    pytest.mark.skipif(bool(missing()), reason=missing() or "Galera is there"),
+    pytest.mark.skipif(bool(skip_reason()), reason=skip_reason() or "Galera is there"),
     pytest.mark.skipif(
         not all(map(shutil.which, PROGRAMS)), reason="keystone is not installed"
     ),
 ]
 
-PATIENCE = 180.0
+TIMEOUT = 180.0
 KEYSTONE = (
     f"uwsgi_python3 --http-socket :5000 --plugins python3 --wsgi-file {WSGI} --master "
     "--die-on-term --processes 1 --threads 4 --uid keystone --gid keystone "
@@ -51,7 +51,7 @@ LOGIN = {
 }
 
 
-def _here(text: str) -> str:
+def _adapt_to_lab(text: str) -> str:
     """Put the names and addresses of the lab in the place of the example's."""
     text = re.sub(r"control(\d)", r"n\1", text)
     text = re.sub(r"compute(\d)", lambda found: f"n{3 + int(found[1])}", text)
@@ -59,7 +59,7 @@ def _here(text: str) -> str:
     return re.sub(r"192\.0\.2\.(\d)", r"203.0.113.10\1", text)
 
 
-def _stand_in(resource: dict[str, Any]) -> None:
+def _replace_unit(resource: dict[str, Any]) -> None:
     """Run something where the example has a unit of systemd."""
     params = resource.setdefault("params", {})
     unit = params.pop("unit", None)
@@ -75,22 +75,22 @@ def _stand_in(resource: dict[str, Any]) -> None:
 
 def _configuration() -> str:
     document = yaml.safe_load(
-        _here((ROOT / "examples/openstack/cloud.yaml").read_text())
+        _adapt_to_lab((ROOT / "examples/openstack/cloud.yaml").read_text())
     )
     resources = document["resources"]
     for each in resources.values():
-        _stand_in(each)
+        _replace_unit(each)
     resources["galera"]["params"] |= {"config": "/srv/my.cnf", "datadir": "/srv/mysql"}
     own = {"cookie": "for-the-test", "datadir": "/srv/mq", "log_folder": "/srv/mq-log"}
     resources["rabbitmq"]["params"] |= own
     return yaml.safe_dump(document, sort_keys=False)
 
 
-def _furnish(node: Host, others: str, keys: Path) -> None:
+def _install_files(node: Host, others: str, keys: Path) -> None:
     """Give a host the files of its services, which lie elsewhere on a real one."""
     disk = node.disk
     (disk / "etc/haproxy.cfg").write_text(
-        _here((ROOT / "examples/openstack/haproxy.cfg").read_text())
+        _adapt_to_lab((ROOT / "examples/openstack/haproxy.cfg").read_text())
     )
     (disk / "srv/my.cnf").write_text(DATABASE)
     (disk / "srv/www").mkdir()
@@ -128,11 +128,11 @@ def cloud() -> Iterator[Cluster]:
         lines = [f"{each.address} {each.name}" for each in built.nodes]
         hosts = "\n".join(("127.0.0.1 localhost", *lines, ""))
         for node in built.nodes:
-            _furnish(node, hosts, built.directory / "keys")
+            _install_files(node, hosts, built.directory / "keys")
             command = [str(BIN / "clusterd"), "--agents", str(made.agents)]
             node.spawn([*command, "--metrics", ":9747"], made.log_of(node))
         made.wait(
-            "five daemons", lambda: all(map(_answers(made), built.nodes)), PATIENCE
+            "five daemons", lambda: all(map(_responds(made), built.nodes)), TIMEOUT
         )
         made.form()
         for node in built.nodes[3:]:
@@ -140,11 +140,11 @@ def cloud() -> Iterator[Cluster]:
         file = built.directory / "cloud.yaml"
         file.write_text(_configuration())
         made.ctl(built.nodes[0], "config", "apply", str(file), "--yes", "--no-wait")
-        made.wait("all runs", lambda: made.is_converged(made.status()), PATIENCE)
+        made.wait("all runs", lambda: made.is_converged(made.status()), TIMEOUT)
         yield made
 
 
-def _answers(cluster: Cluster) -> Any:
+def _responds(cluster: Cluster) -> Any:
     return lambda node: cluster.ctl(node, "status", check=False).returncode != 8
 
 
@@ -165,21 +165,24 @@ def test_the_cloud_survives_the_loss_of_a_control_node(cloud: Cluster) -> None:
     sql(first, "CREATE DATABASE keystone")
     sql(first, "CREATE USER keystone IDENTIFIED BY 'pw'")
     sql(first, "GRANT ALL ON keystone.* TO keystone")
-    first.run(["keystone-manage", "db_sync"], timeout=PATIENCE)
+    first.run(["keystone-manage", "db_sync"], timeout=TIMEOUT)
     url = ("--bootstrap-public-url", f"http://{VIP}:13000/v3/")
     first.run(["keystone-manage", "bootstrap", "--bootstrap-password", "admin", *url])
-    cloud.wait("a token", lambda: _has_token(cloud), PATIENCE)
-    assert {each.name for each in _places(cloud, "nova-computes")} == {"n4", "n5"}
+    cloud.wait("a token", lambda: _has_token(cloud), TIMEOUT)
+    assert {each.name for each in _nodes_running(cloud, "nova-computes")} == {
+        "n4",
+        "n5",
+    }
 
     victim = cloud.holder(cloud.status())
     assert victim is not None
     victim.power_cut()
 
-    cloud.wait("another token", lambda: _has_token(cloud), PATIENCE)
+    cloud.wait("another token", lambda: _has_token(cloud), TIMEOUT)
     assert all(_has_token(cloud) for _ in range(5))
 
 
-def _places(cluster: Cluster, name: str) -> list[Host]:
+def _nodes_running(cluster: Cluster, name: str) -> list[Host]:
     status = cluster.status()
     assert status is not None
     found = next(each for each in status["resources"] if each["name"] == name)

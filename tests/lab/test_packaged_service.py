@@ -10,18 +10,25 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.systemd_host import SystemdHost, host_disk, is_possible, systemd_host
+from tests.lab.systemd_host import (
+    SystemdHost,
+    can_boot_systemd,
+    host_disk,
+    systemd_host,
+)
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0 or not is_possible(), reason="needs systemd"),
+    pytest.mark.skipif(
+        os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
+    ),
 ]
 
 TREE = Path(__file__).resolve().parents[2]
 UNITS = TREE / "packaging/systemd"
 PROGRAMS = Path(sys.prefix) / "bin"
-SHOWN = (TREE, Path(sys.prefix), Path(sys.base_prefix))
-PATIENCE = 30.0
+BIND_MOUNTS = (TREE, Path(sys.prefix), Path(sys.base_prefix))
+TIMEOUT = 30.0
 CONFIGURATION = """\
 cluster: {name: demo}
 resources:
@@ -36,7 +43,7 @@ resources:
 @pytest.fixture
 def host() -> Iterator[SystemdHost]:
     """Boot a host that runs the service, and found a cluster of one there."""
-    with systemd_host(SHOWN) as booted:
+    with systemd_host(BIND_MOUNTS) as booted:
         install(booted)
         yield booted
 
@@ -79,7 +86,7 @@ def test_a_process_that_hides_is_found_and_ended(host: SystemdHost) -> None:
 
     assert host.run("systemctl", "stop", "clusterd")[0] == 0
     alive = " ".join(f"/proc/{pid}" for pid in (*before, *unit))
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while host.run("sh", "-c", f"ls -d {alive} 2>&1 | grep -v cannot")[0] == 0:
         assert time.monotonic() < deadline, "the guard has left something"
         time.sleep(0.1)
@@ -99,13 +106,13 @@ def test_a_reload_replaces_the_daemon_alone(host: SystemdHost) -> None:
 
     assert host.run("systemctl", "reload", "clusterd")[0] == 0
     ctl(host, "wait")
-    second = another_main_process(host, first)
+    second = wait_for_new_main_process(host, first)
     ctl(host, "wait")
     assert processes(host) == before
     assert host.run("systemctl", "is-active", "clusterd")[0] == 0
 
     host.run("kill", "-KILL", str(second))
-    another_main_process(host, second)
+    wait_for_new_main_process(host, second)
     assert host.run("systemctl", "start", "clusterd")[0] == 0  # Until it has started.
     ctl(host, "wait")
     assert host.run("systemctl", "stop", "clusterd")[0] == 0
@@ -117,9 +124,9 @@ def main_process(host: SystemdHost) -> int:
     return int(host.run("systemctl", "show", "-P", "MainPID", "clusterd")[1])
 
 
-def another_main_process(host: SystemdHost, former: int) -> int:
+def wait_for_new_main_process(host: SystemdHost, former: int) -> int:
     """Return it as soon as there is another one than `former`."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while (found := main_process(host)) in (0, former):
         assert time.monotonic() < deadline, "nobody takes over"
         time.sleep(0.1)
@@ -178,7 +185,7 @@ def logging_unit(name, dependencies=""):
 def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> None:
     """Covers a unit found running, an init script and a wrapper with a worker."""
     with host_disk() as disk:
-        with systemd_host(SHOWN, disk) as host:
+        with systemd_host(BIND_MOUNTS, disk) as host:
             install(host)
             script = "#!/bin/sh\n. /lib/lsb/init-functions\nexit 1\n"
             host.write("/etc/init.d/script", script, 0o755)
@@ -207,19 +214,19 @@ def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> No
                 assert f"systemctl disable {unit}" in applied
                 assert f"systemctl disable {unit}" in health
             assert "script.service" not in health
-            host.until("test -d /var/lib/clusterd/boot-blocks/worker.service.d")
+            host.wait_until("test -d /var/lib/clusterd/boot-blocks/worker.service.d")
             host.run("sh", "-c", ": >/var/log/units; systemctl reboot")
-            deadline = time.monotonic() + PATIENCE
+            deadline = time.monotonic() + TIMEOUT
             while Path(f"/proc/{host.pid}").exists():
                 if time.monotonic() > deadline:
-                    told = "systemctl list-jobs; ps ax; journalctl -n 40"
-                    pytest.fail(host.run("sh", "-c", told)[1])
+                    diagnostics = "systemctl list-jobs; ps ax; journalctl -n 40"
+                    pytest.fail(host.run("sh", "-c", diagnostics)[1])
                 time.sleep(0.1)
 
-        with systemd_host(SHOWN, disk) as host:
-            host.until("systemctl is-active clusterd")
+        with systemd_host(BIND_MOUNTS, disk) as host:
+            host.wait_until("systemctl is-active clusterd")
             ctl(host, "wait")
-            host.until("systemctl is-active worker")
+            host.wait_until("systemctl is-active worker")
             log = host.run("cat", "/var/log/units")[1].splitlines()
             journal = host.run("journalctl", "-b", "-u", "clusterd")[1]
 

@@ -198,7 +198,7 @@ def operator():
     with lab() as built, contextlib.ExitStack() as cleanup:
         cluster = MixedCluster(built, tree)
         cleanup.callback(_print_logs, cluster)
-        holders, beacons = AddressObserver(VIP), beacon.BeaconWitness(built.client)
+        holders, beacons = AddressObserver(VIP), beacon.BeaconObserver(built.client)
         cleanup.callback(holders.stop)
         cleanup.callback(beacons.stop)
         for node in built.nodes:
@@ -212,8 +212,8 @@ def operator():
         cleanup.callback(traffic.stop)
         yield Operator(cluster, traffic)
         assert holders.overlap_seconds(0.0) == 0
-        assert beacons.turns.since(0.0)
-        assert not beacons.turns.returned(0.0), beacons.turns.since(0.0)
+        assert beacons.sightings.since(0.0)
+        assert not beacons.sightings.has_overlap(0.0), beacons.sightings.since(0.0)
 
 
 def _print_logs(cluster):
@@ -247,7 +247,9 @@ def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
     with operator.undisturbed():
         for node in operator.coordinator_last():
             operator.install(node, release)
-    assert {each["version"] for each in cluster.request("upgrade")["nodes"]} == {"0.1.0"}
+    assert {each["version"] for each in cluster.request("upgrade")["nodes"]} == {
+        "0.1.0"
+    }
     operator.move(second)
 
     with operator.undisturbed():

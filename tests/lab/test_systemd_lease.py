@@ -7,11 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.systemd_host import is_possible, systemd_host
+from tests.lab.systemd_host import can_boot_systemd, systemd_host
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0 or not is_possible(), reason="needs systemd"),
+    pytest.mark.skipif(
+        os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
+    ),
 ]
 pytest.importorskip("jeepney")
 
@@ -96,7 +98,7 @@ def facts(host, unit):
 
 def assert_blocked(host, *units):
     for unit in units:
-        host.until(f"systemctl is-active {unit} | grep -qx -e inactive -e failed")
+        host.wait_until(f"systemctl is-active {unit} | grep -qx -e inactive -e failed")
         assert host.run("systemctl", "start", unit)[0] != 0, unit
         assert host.run("systemctl", "show", "-P", "AssertResult", unit)[1] == "no\n"
 
@@ -141,14 +143,16 @@ def test_triggers_cannot_revive_a_unit_and_work_again_after_a_start(host):
     act(host, "busy", "stop")
     host.run("touch", "/run/busy.flag")
     host.run(sys.executable, "-c", CONNECT, "/run/busy.sock")
-    host.until("systemctl is-failed busy.socket && systemctl is-failed busy.path")
+    host.wait_until("systemctl is-failed busy.socket && systemctl is-failed busy.path")
     assert_blocked(host, "busy")
 
     host.run("systemctl", "stop", "upholder")
     act(host, "busy", "start")
     assert [host.state(each) for each in triggers] == ["active"] * 3
     host.run("sh", "-c", "rm /run/busy.flag; systemctl kill busy")
-    host.until("systemctl show -P SubState busy.timer | grep -qx -e waiting -e running")
+    host.wait_until(
+        "systemctl show -P SubState busy.timer | grep -qx -e waiting -e running"
+    )
     act(host, "busy", "stop")
     assert_blocked(host, "busy")
 
@@ -158,11 +162,11 @@ def test_instances_of_an_accepting_socket_end_with_it(host):
     running = "systemctl list-units --state=running 'accept@*' | grep -q accept@"
     for end in (end_lease, lambda *_: act(host, "accept.socket", "stop")):
         host.run(sys.executable, "-c", CONNECT, "/run/accept.sock")
-        host.until(running)
+        host.wait_until(running)
 
         end(host, "accept.socket")
 
-        host.until(f"! {running}")
+        host.wait_until(f"! {running}")
         assert_blocked(host, "accept@1")
         act(host, "accept.socket", "start")
 
@@ -176,7 +180,7 @@ def test_wrapper_covers_its_workers_but_not_shared_services(host):
 
     act(host, "wrapper", "start")
     host.run("systemctl", "kill", "--signal=KILL", "only")
-    host.until("systemctl is-failed only")
+    host.wait_until("systemctl is-failed only")
     assert "only.service is failed" in act(host, "wrapper", "status", expect=4)
 
     act(host, "wrapper", "stop")
@@ -217,7 +221,7 @@ def test_stop_ends_processes_that_kill_mode_spares(host):
 def test_kill_follows_a_start_through_its_commands(host):
     start = "CLUSTERD_GUARD=/run/guard $0 -m clusterd.runner.unit steps start"
     host.run("setsid", "-f", "sh", "-c", f"exec >&- 2>&-; {start}", sys.executable)
-    host.until("pgrep -f '^/bin/sleep 1004'")
+    host.wait_until("pgrep -f '^/bin/sleep 1004'")
 
     end_lease(host, "steps.service")
 
@@ -227,7 +231,7 @@ def test_kill_follows_a_start_through_its_commands(host):
 def test_unit_without_a_record_is_killed_and_a_broken_record_is_no_proof(host):
     host.run("systemctl", "start", "legacy")
     end_lease(host, "legacy.service")
-    host.until("systemctl is-failed legacy")
+    host.wait_until("systemctl is-failed legacy")
 
     host.write("/run/systemd/system/legacy.service.d/clusterd-record.json", "{")
     once = (
@@ -305,14 +309,14 @@ def test_timer_that_elapsed_while_blocked_fires_again_after_a_start(host):
     host.add({"ticked.service": DAEMON, "ticked.timer": timer})
     act(host, "ticked", "stop")
     host.run("systemctl", "start", "ticked.timer")
-    host.until("systemctl show -P AssertTimestamp ticked | grep -q .")
+    host.wait_until("systemctl show -P AssertTimestamp ticked | grep -q .")
     assert host.state("ticked") == "inactive"
 
     act(host, "ticked", "start")
     first = host.run("systemctl", "show", "-P", "MainPID", "ticked")[1].strip()
     host.run("kill", first)
 
-    host.until(f"systemctl show -P MainPID ticked | grep -qvx -e 0 -e {first}")
+    host.wait_until(f"systemctl show -P MainPID ticked | grep -qvx -e 0 -e {first}")
     host.run("systemctl", "stop", "ticked.timer")
 
 

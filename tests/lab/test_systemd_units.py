@@ -8,11 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.systemd_host import SystemdHost, is_possible, systemd_host
+from tests.lab.systemd_host import SystemdHost, can_boot_systemd, systemd_host
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0 or not is_possible(), reason="needs systemd"),
+    pytest.mark.skipif(
+        os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
+    ),
 ]
 pytest.importorskip("jeepney")
 
@@ -30,7 +32,7 @@ UNITS = {
     "queued.service": "[Unit]\nWants=gate.service\nAfter=gate.service\n"
     "[Service]\nExecStart=/bin/sleep 1000\n",
 }
-AS_THE_GUARD = """
+KILL_PASSES = """
 import sys, time
 from pathlib import Path
 from clusterd.host.owned_objects import OwnedObjects
@@ -108,11 +110,11 @@ def test_a_start_that_is_queued_ends_with_the_lease(
     host.run(
         "setsid", "-f", "sh", "-c", f"exec >/dev/null 2>&1; {start}", sys.executable
     )
-    host.until("systemctl list-jobs | grep -q queued")
+    host.wait_until("systemctl list-jobs | grep -q queued")
 
-    assert host.run(sys.executable, "-c", AS_THE_GUARD, "queued") == (0, "")
+    assert host.run(sys.executable, "-c", KILL_PASSES, "queued") == (0, "")
     host.run("sh", "-c", "systemctl daemon-reload; echo >/run/gate")
-    host.until("! systemctl list-jobs | grep -q queued")
+    host.wait_until("! systemctl list-jobs | grep -q queued")
 
     assert host.state("queued") == "inactive"
     host.run("sh", "-c", "rm /run/gate; systemctl reset-failed")
@@ -134,9 +136,9 @@ def test_a_unit_ends_with_the_lease_by_any_name(
     host.run("sh", "-c", f"cd /etc/systemd/system; {links}; systemctl daemon-reload")
     assert host.clusterctl("run", f"systemd:{name}", "start")[0] == 0
 
-    assert host.run(sys.executable, "-c", AS_THE_GUARD, name) == (0, "")
+    assert host.run(sys.executable, "-c", KILL_PASSES, name) == (0, "")
 
-    host.until(f"systemctl is-failed {unit}")
+    host.wait_until(f"systemctl is-failed {unit}")
     assert "Assertion failed" in host.run("systemctl", "restart", unit)[1]
     host.clusterctl("run", f"systemd:{name}", "stop")
 
@@ -147,9 +149,9 @@ def test_a_unit_that_was_found_is_not_revived_after_the_lease(
 ) -> None:
     """What the guard kills has to stay dead. Without a lease a look changes nothing."""
     host.run("sh", "-c", "systemctl reset-failed; systemctl start web")
-    look = (sys.executable, "-m", "clusterd.runner.unit", "web", "status")
+    probe = (sys.executable, "-m", "clusterd.runner.unit", "web", "status")
 
-    assert host.run("env", f"CLUSTERD_GUARD={guard}", *look) == (0, "")
+    assert host.run("env", f"CLUSTERD_GUARD={guard}", *probe) == (0, "")
 
     assert host.run("systemctl", "show", "-P", "Restart", "web")[1].strip() == restart
     host.clusterctl("run", "systemd:web", "stop")
@@ -243,11 +245,11 @@ def test_a_process_writes_into_the_journal(host: SystemdHost) -> None:
     program = 'echo up; echo "<3>down" >&2; exec sleep 600'
     assert run("start", program)[0] == 0
     host.run("journalctl", "--sync")
-    told = [
+    logged = [
         host.run("journalctl", "-t", "shop", "-o", "cat", "-p", priority)[1].split()
         for priority in ("info", "err")
     ]
 
-    assert told == [["up", "down"], ["down"]]
+    assert logged == [["up", "down"], ["down"]]
     assert run("stop", program)[0] == 0
     assert "see `journalctl -t shop`" in run("start", "exit 3")[1]

@@ -70,7 +70,7 @@ def running():
 
 @pytest.fixture
 def cluster(running):
-    await_whole(running)
+    await_converged(running)
     journal_of(running).write_text("")
     return running
 
@@ -84,7 +84,7 @@ def journal(cluster, *kinds):
     return [each for each in lines if each.split()[0] in kinds]
 
 
-def await_whole(cluster):
+def await_converged(cluster):
     cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), TIMEOUT)
 
 
@@ -131,7 +131,7 @@ def test_stops_go_on_when_the_guard_is_killed_in_the_middle(cluster):
     finally:
         node.end_black_hole()
 
-    await_whole(cluster)
+    await_converged(cluster)
     assert cluster.status()["failures"] == [], "a lost lease is no resource failure"
 
 
@@ -150,7 +150,7 @@ def test_resource_whose_stop_failed_is_not_started_beside_a_node_that_is_back(cl
     finally:
         node.end_black_hole()
     await_journal(cluster, "start", 1)
-    await_whole(cluster)
+    await_converged(cluster)
     broken.unlink()
 
     assert journal(cluster, "start") == [f"start upper {node.name}"]
@@ -171,7 +171,7 @@ def test_services_in_maintenance_outlast_a_network_fault(cluster):
     node.run(["sleep", "3"])  # Longer than the lease and the address lifetime.
     for each in cluster.lab.nodes:
         each.end_black_hole()
-    await_whole(cluster)
+    await_converged(cluster)
     address = node.run(["ip", "address", "show", "eth0"]).stdout
     cluster.ctl(node, "maintenance", "off", "--yes", "--wait")
 
@@ -184,7 +184,7 @@ def test_services_are_under_the_lease_again_after_maintenance(cluster):
     node = holder(cluster, "service")
     cluster.ctl(node, "maintenance", "on", "--yes", "--wait")
     cluster.ctl(node, "maintenance", "off", "--yes", "--wait")
-    await_whole(cluster)
+    await_converged(cluster)
 
     node.black_hole()
     try:

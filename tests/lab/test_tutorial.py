@@ -6,12 +6,18 @@ import pytest
 
 from scripts.lab.cluster import ROOT, Cluster
 from scripts.lab.topology import VIP, Lab, lab
-from tests.lab.tutorial import Block, blocks, differs, type_in, words
+from tests.lab.tutorial import (
+    Block,
+    blocks,
+    missing_lines,
+    run_in_terminal,
+    split_prompt,
+)
 
 pytestmark = pytest.mark.lab
 
 PAGE = ROOT / "docs/tutorial/three-machines.md"
-PATIENCE = 60.0
+TIMEOUT = 60.0
 
 
 class Reader:
@@ -31,7 +37,7 @@ class Reader:
             case "console":
                 self._type(block)
             case "fault":
-                self._pull_the_plug()
+                self._cut_power()
             case kind:
                 pytest.fail(f"nobody knows how to follow a block `{kind}`")
 
@@ -44,31 +50,31 @@ class Reader:
 
     def _type(self, block: Block) -> None:
         first, *page = block.lines
-        name, command = words(first)
+        name, command = split_prompt(first)
         self.commands.append(command)
         for number, token in enumerate(self.tokens, start=1):
             command = command.replace(f"TOKEN-{number}", token)
         typed = f"{self.cluster.programs}/{command}"
-        output = type_in(self.lab.node(name), typed, tuple(page), PATIENCE)
+        output = run_in_terminal(self.lab.node(name), typed, tuple(page), TIMEOUT)
         if "cluster token" in command:
             self.tokens = [each for each in output if len(each) > 40]
             assert len(self.tokens) == len(page), output
         else:
-            assert differs(tuple(page), output) == [], "\n".join(output)
+            assert missing_lines(tuple(page), output) == [], "\n".join(output)
 
-    def _pull_the_plug(self) -> None:
+    def _cut_power(self) -> None:
         assert self.page() == "served by n1"
         self.lab.node("n1").power_cut()
-        self.cluster.wait("the page", lambda: self.page() == "served by n2", PATIENCE)
+        self.cluster.wait("the page", lambda: self.page() == "served by n2", TIMEOUT)
 
     def page(self) -> str:
         """Return what a browser shows at the address; empty: nothing."""
-        ask = (
+        fetch = (
             "import urllib.request as r;"
             f"print(r.urlopen('http://{VIP}/', timeout=1).read().decode(), end='')"
         )
         assert self.lab.client is not None
-        return self.lab.client.run(["python3", "-c", ask], check=False).stdout.strip()
+        return self.lab.client.run(["python3", "-c", fetch], check=False).stdout.strip()
 
 
 def test_the_tutorial_can_be_followed_word_for_word() -> None:

@@ -20,14 +20,14 @@ resources:
 """
 
 
-def _witness(cluster: Cluster, node: Host) -> None:
+def _start_witness(cluster: Cluster, node: Host) -> None:
     """Start a machine as the manual says: one command, with the token in a file."""
     (node.disk / "etc/token").write_text(cluster.token())
     log = cluster.log_of(node)
     node.spawn([str(BIN / "clusterd"), "witness", "@/etc/haproxy/token"], log)
 
 
-def _is_there(cluster: Cluster) -> bool:
+def _has_witness(cluster: Cluster) -> bool:
     status = cluster.status()
     states = {n["name"]: n["state"] for n in status["nodes"]} if status else {}
     return states == {"n1": "online", "n2": "online", "n3": "witness"}
@@ -50,8 +50,8 @@ def test_the_survivor_of_two_goes_on_with_a_witness() -> None:
         cluster.ctl(first, "cluster", "init", "--cluster", "demo")
         cluster.wait("a coordinator", cluster.has_quorum, 10.0)
         cluster.ctl(second, "cluster", "join", cluster.token())
-        _witness(cluster, third)
-        cluster.wait("two nodes and a witness", lambda: _is_there(cluster), 30.0)
+        _start_witness(cluster, third)
+        cluster.wait("two nodes and a witness", lambda: _has_witness(cluster), 30.0)
         config = str(as_file(built.directory, ONE_VIP))
         cluster.ctl(first, "config", "apply", config, "--yes", "--no-wait")
         cluster.wait("vip", lambda: cluster.holder(cluster.status()) is not None, 30)
@@ -67,9 +67,9 @@ def test_the_survivor_of_two_goes_on_with_a_witness() -> None:
         finally:
             seen.stop()
         status = cluster.status()
-        companions = third.pids("clusterd.(guard|runner|planner)")
+        children = third.pids("clusterd.(guard|runner|planner)")
 
     assert status is not None
     assert status["quorum"]["has"]
     assert status["quorum"]["expected"] == 3
-    assert companions == [], "a witness is one process"
+    assert children == [], "a witness is one process"

@@ -42,7 +42,9 @@ def blocks(page: Path) -> Iterator[Block]:
         yield Block(kind=found[1], title=found[2], lines=lines)
 
 
-def type_in(host: Host, command: str, page: tuple[str, ...], limit: float) -> list[str]:
+def run_in_terminal(
+    host: Host, command: str, page: tuple[str, ...], timeout: float
+) -> list[str]:
     """Type a command on a terminal of the host and return the lines that appear.
 
     Questions are answered as the page does. Raises LabFault after `limit` seconds.
@@ -59,7 +61,7 @@ def type_in(host: Host, command: str, page: tuple[str, ...], limit: float) -> li
     )
     os.close(terminal)
     try:
-        output = _talk(main, page, time.monotonic() + limit)
+        output = _interact(main, page, time.monotonic() + timeout)
     finally:
         os.close(main)
         child.kill()
@@ -69,16 +71,16 @@ def type_in(host: Host, command: str, page: tuple[str, ...], limit: float) -> li
     return output.splitlines()
 
 
-def _talk(main: int, page: tuple[str, ...], deadline: float) -> str:
+def _interact(main: int, page: tuple[str, ...], deadline: float) -> str:
     output, answered = "", 0
     while time.monotonic() < deadline:
         if not select.select([main], [], [], 0.2)[0]:
-            begun = _CONTROL.sub("", output[answered:]).rpartition("\n")[2]
+            prompt = _CONTROL.sub("", output[answered:]).rpartition("\n")[2]
             answer = next(
-                (e for e in page if begun and e.startswith(begun.strip())), ""
+                (e for e in page if prompt and e.startswith(prompt.strip())), ""
             )
-            if answer and begun.rstrip().endswith(":"):
-                os.write(main, f"{answer[len(begun.strip()) :].strip()}\n".encode())
+            if answer and prompt.rstrip().endswith(":"):
+                os.write(main, f"{answer[len(prompt.strip()) :].strip()}\n".encode())
                 answered = len(output)
             continue
         try:
@@ -88,17 +90,17 @@ def _talk(main: int, page: tuple[str, ...], deadline: float) -> str:
     raise LabError(f"no end after: {output}")
 
 
-def differs(page: tuple[str, ...], output: list[str]) -> list[str]:
+def missing_lines(page: tuple[str, ...], output: list[str]) -> list[str]:
     """Return the lines of the page that did not appear, times set aside."""
-    seen = "\n".join(map(_plain, output))
-    return [each for each in page if _plain(each) not in seen]
+    seen = "\n".join(map(_normalize, output))
+    return [each for each in page if _normalize(each) not in seen]
 
 
-def _plain(line: str) -> str:
+def _normalize(line: str) -> str:
     return " ".join(_VARYING.sub("TIME", line).split())
 
 
-def words(line: str) -> tuple[str, str]:
+def split_prompt(line: str) -> tuple[str, str]:
     """Return host and command of a line such as `n1# clusterctl status`."""
     host, _, command = line.partition("# ")
     assert shlex.split(command), line

@@ -31,7 +31,7 @@ _PORT = 7777
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class Frame:
     """A frame from the server that speaks as the address, at a boot-time instant."""
 
     at: float
@@ -96,24 +96,24 @@ class TwoHosts:
 
     def gone_at(self, ip: str, *, timeout: float) -> float:
         """Wait until the server has lost `ip`; return when that was seen."""
-        give_up = boottime() + timeout
+        deadline = boottime() + timeout
         while self.has(ip):
-            assert boottime() < give_up, f"{ip} is still there after {timeout} s"
+            assert boottime() < deadline, f"{ip} is still there after {timeout} s"
             time.sleep(0.01)  # The kernel is asked from outside: nothing to wait on.
         return boottime()
 
     @contextlib.contextmanager
-    def watch(self, ip: str) -> Iterator[list[Seen]]:
+    def watch(self, ip: str) -> Iterator[list[Frame]]:
         """Ask for `ip` all the time (neighbours and TCP) and see what answers."""
-        seen: list[Seen] = []
+        seen: list[Frame] = []
         stop = threading.Event()
         threads = [
             threading.Thread(target=each, args=(ip, stop, *more))
             for each, more in (
                 (self._sniff, (seen,)),
-                (self._ask_neighbour, ()),
+                (self._probe_neighbour, ()),
                 (self._echo, ()),
-                (self._talk, ()),
+                (self._ping_over_tcp, ()),
             )
         ]
         for each in threads:
@@ -125,7 +125,7 @@ class TwoHosts:
             for each in threads:
                 each.join()
 
-    def _sniff(self, ip: str, stop: threading.Event, seen: list[Seen]) -> None:
+    def _sniff(self, ip: str, stop: threading.Event, seen: list[Frame]) -> None:
         with inside(self.client):
             wire = socket.socket(
                 socket.AF_PACKET, socket.SOCK_RAW, socket.htons(_ETH_P_ALL)
@@ -140,18 +140,18 @@ class TwoHosts:
                 frame, extra, _, sender = wire.recvmsg(2048, 128)
             except TimeoutError:
                 continue
-            kind = _claims(frame, raw)
+            kind = _claim_kind(frame, raw)
             if kind and sender[2] != socket.PACKET_OUTGOING:
                 seconds, nanoseconds = struct.unpack("=qq", extra[0][2])
-                seen.append(Seen(seconds + nanoseconds / 1e9 - offset, kind))
+                seen.append(Frame(seconds + nanoseconds / 1e9 - offset, kind))
         wire.close()
 
-    def _ask_neighbour(self, ip: str, stop: threading.Event) -> None:
+    def _probe_neighbour(self, ip: str, stop: threading.Event) -> None:
         with inside(self.client):
-            question = _solicitation(ip) if ":" in ip else _arp_question(ip)
+            probe = _solicitation(ip) if ":" in ip else _arp_request(ip)
         while not stop.wait(0.002):
-            question.ask()
-        question.close()
+            probe.send()
+        probe.close()
 
     def _echo(self, ip: str, stop: threading.Event) -> None:
         with inside(self.server):
@@ -168,27 +168,27 @@ class TwoHosts:
                 assert isinstance(key.fileobj, socket.socket)
                 key.fileobj.close()
 
-    def _talk(self, ip: str, stop: threading.Event) -> None:
+    def _ping_over_tcp(self, ip: str, stop: threading.Event) -> None:
         """Ping and pong on one connection after the other."""
         while not stop.is_set():
             with inside(self.client):
-                talker = socket.socket(_family(ip), socket.SOCK_STREAM)
-            talker.settimeout(0.1)
-            with talker, contextlib.suppress(OSError):
-                talker.connect((ip, _PORT))
+                client = socket.socket(_family(ip), socket.SOCK_STREAM)
+            client.settimeout(0.1)
+            with client, contextlib.suppress(OSError):
+                client.connect((ip, _PORT))
                 while not stop.wait(0.002):
-                    talker.send(b"?")
-                    talker.recv(16)
+                    client.send(b"?")
+                    client.recv(16)
             stop.wait(0.005)
 
 
 @dataclass(frozen=True, slots=True)
-class _Question:
+class _Probe:
     socket: socket.socket
     packet: bytes
     to: tuple[str, int]
 
-    def ask(self) -> None:
+    def send(self) -> None:
         with contextlib.suppress(OSError):
             self.socket.sendto(self.packet, self.to)
 
@@ -201,7 +201,7 @@ def boottime() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
-def _arp_question(ip: str) -> _Question:
+def _arp_request(ip: str) -> _Probe:
     sender = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
     sender.bind((NIC, 0))
     me = sender.getsockname()[4]
@@ -209,10 +209,10 @@ def _arp_question(ip: str) -> _Question:
         b"\xff" * 6 + me + struct.pack(">HHHBBH", _ETH_P_ARP, 1, _ETH_P_IP, 6, 4, 1)
     )
     packet += me + socket.inet_aton(CLIENT) + bytes(6) + socket.inet_aton(ip)
-    return _Question(sender, packet, (NIC, 0))
+    return _Probe(sender, packet, (NIC, 0))
 
 
-def _solicitation(ip: str) -> _Question:
+def _solicitation(ip: str) -> _Probe:
     sender = socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6)
     sender.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
     index = socket.if_nametoindex(NIC)
@@ -228,10 +228,10 @@ def _solicitation(ip: str) -> _Question:
     group = socket.inet_ntop(
         socket.AF_INET6, bytes.fromhex("ff0200000000000000000001ff") + raw[13:]
     )
-    return _Question(sender, packet, (group, 0))
+    return _Probe(sender, packet, (group, 0))
 
 
-def _claims(frame: bytes, raw: bytes) -> str:
+def _claim_kind(frame: bytes, raw: bytes) -> str:
     """Say in which way a frame speaks as the address; empty: in none."""
     (ethertype,) = struct.unpack_from(">H", frame, 12)
     if ethertype == _ETH_P_ARP and frame[28:32] == raw:
@@ -253,8 +253,8 @@ def _serve(
         selector.register(ready.accept()[0], selectors.EVENT_READ)
         return
     try:
-        heard = ready.recv(16)
-        if heard:
+        data = ready.recv(16)
+        if data:
             ready.send(b"!")
             return
     except OSError:

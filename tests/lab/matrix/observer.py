@@ -122,13 +122,13 @@ class Observer:
         return Path("/proc", (self._shared / "hosts" / host).read_text() or "none")
 
     def _poll(self):
-        questions = [_question(address) for address in self._addresses]
+        queries = [_address_query(address) for address in self._addresses]
         while True:
             self._round += 1
             for host in self._hosts:
                 with contextlib.suppress(OSError):  # It has no power.
-                    for question in questions:
-                        self._wire.sendto(question, (host, 0))
+                    for query in queries:
+                        self._wire.sendto(query, (host, 0))
                 with contextlib.suppress(OSError):
                     self._inspect(host)
             time.sleep(PERIOD)
@@ -161,7 +161,7 @@ class Observer:
             time.sleep(2 * PERIOD)
 
 
-def _question(address):
+def _address_query(address):
     """Return an ARP request (RFC 826) or a neighbour solicitation (RFC 4861)."""
     if len(address) == 4:
         header = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1)

@@ -62,7 +62,7 @@ class Rack:
     """
 
     def __init__(self, directory, *, hosts, read_only=()):
-        self.folder = directory
+        self.directory = directory
         self.shared = directory / "shared"
         self.read_only = read_only
         self.devices = []
@@ -74,7 +74,7 @@ class Rack:
         with contextlib.ExitStack() as cleanup:
             for name in ("image", "hosts", "watchdog"):
                 (self.shared / name).mkdir(parents=True)
-            disks = self.folder / "disks"
+            disks = self.directory / "disks"
             disks.mkdir()
             script = (
                 'mount -t tmpfs disks "$0" && ip link add br0 type bridge && '
@@ -107,7 +107,7 @@ class Rack:
 
     def add_loop_device(self):
         """Return a loop device with ext4 that hosts see from their next boot on."""
-        image = self.folder / f"loop{len(self.devices)}.img"
+        image = self.directory / f"loop{len(self.devices)}.img"
         call("mkfs.ext4", "-q", "-F", image, "8M")
         device = call("losetup", "--find", "--show", image).strip()
         # Detaching an open device defers it to the last close, even if we are killed.
@@ -210,11 +210,11 @@ class Host:
         self._supervisor.join()
         self.power_off()
         os.close(self._watchdog)
-        journal = self._rack.folder / "disks" / self.name / "upper/var/log/journal"
+        journal = self._rack.directory / "disks" / self.name / "upper/var/log/journal"
         with contextlib.suppress(LabError):
             dump = ("journalctl", "-o", "short-unix", "-D", journal)
             text = call(*self._rack.on_switch, *dump)
-            (self._rack.folder / f"{self.name}.log").write_text(text)
+            (self._rack.directory / f"{self.name}.log").write_text(text)
 
     def _boot(self):
         rack = self._rack
@@ -227,7 +227,7 @@ class Host:
                 *(*_JOIN_CGROUP, self._cgroup / "root"),
                 *("unshare", *namespaces),
                 *("sh", "-eu", BOOT_SCRIPT, self.name),
-                *(rack.folder / "disks" / self.name, rack.shared),
+                *(rack.directory / "disks" / self.name, rack.shared),
                 *(" ".join(rack.devices), *rack.read_only),
             ],
             env=_ENVIRONMENT,

@@ -23,7 +23,7 @@ STOP_TIMEOUT = "12s"
 """All stops run at once after a lost lease, and some take 3 s on purpose."""
 WATCHDOG_TIMEOUT = 2.0
 """What the daemon asks for with the `fast` profile; a pipe cannot be told."""
-PATIENCE = 60.0
+TIMEOUT = 60.0
 WATCH_SECONDS = 3.0
 """How long observation goes on after each phase: longer than a lease, and than the
 period of anything that reactivates a service."""
@@ -71,7 +71,7 @@ class Scenario:
         self.rack = rack
         self.kinds = kinds
         self.watchdog = watchdog
-        self.founder, self.victim, _ = rack.hosts
+        self.first_host, self.victim, _ = rack.hosts
         self.outcome = Outcome(problems={kind.name: [] for kind in kinds})
         self._devices = {k.name: rack.add_loop_device() for k in kinds if k.mounts}
         self._fault_at = observer.now()
@@ -121,15 +121,15 @@ class Scenario:
 
     def form_cluster(self):
         """Found the cluster and join the other hosts."""
-        ctl = self.founder.run
+        ctl = self.first_host.run
         ctl(
             *("clusterctl", "cluster", "init", "--cluster=matrix", "--timing=fast"),
-            f"--address={self.founder.address}",
+            f"--address={self.first_host.address}",
         )
         for host in self.rack.hosts[1:]:
             token = json.loads(ctl("clusterctl", "cluster", "token", "-o", "json"))
             host.run("clusterctl", "cluster", "join", token["token"])
-        wait_until("all nodes online", lambda: not self._unsettled(), PATIENCE)
+        wait_until("all nodes online", lambda: not self._unsettled(), TIMEOUT)
 
     def start_by_hand(self, host):
         """Start all kinds from one login session, without the cluster."""
@@ -150,16 +150,16 @@ class Scenario:
         self.outcome.classes = {r["name"]: r["release"] for r in self._resources()}
         self._save_status("before")
 
-    def strike(self, fault):
+    def run_fault(self, fault):
         """Inject a fault, wait for the failover, repair, and wait for the rejoin."""
         self._fault_at = observer.now()
-        (self.rack.folder / "fault-time").write_text(f"{self._fault_at}\n")
+        (self.rack.directory / "fault-time").write_text(f"{self._fault_at}\n")
         repair = self._inject(fault)
         if fault in LASTING_FAULTS:
             others = [host for host in self.rack.hosts if host is not self.victim]
             if self.watchdog and fault.startswith("daemon-"):
                 # The reset repairs the fault, so the victim may get resources again.
-                wait_until("the watchdog fires", lambda: self.victim.resets, PATIENCE)
+                wait_until("the watchdog fires", lambda: self.victim.resets, TIMEOUT)
                 others = self.rack.hosts
             movable = [
                 kind
@@ -178,7 +178,7 @@ class Scenario:
         self._await_settled("in the end")
         self._save_status("after")
 
-    def judge(self):
+    def evaluate(self):
         """Add overlaps and outages to the outcome, and return it."""
         for kind in self.kinds:
             for name in kind.evidence:
@@ -216,7 +216,7 @@ class Scenario:
             return not missing
 
         with contextlib.suppress(LabError):
-            wait_until(problem, are_all_seen, PATIENCE, period=0.5)
+            wait_until(problem, are_all_seen, TIMEOUT, period=0.5)
         for kind, name in missing:
             self.outcome.problems[kind.name].append(f"{name} {problem}")
 
@@ -246,10 +246,10 @@ class Scenario:
             },
         }
         (self.rack.shared / "matrix.yaml").write_text(json.dumps(configuration))
-        output = self.founder.run(
+        output = self.first_host.run(
             "clusterctl", "config", "apply", "/lab/matrix.yaml", "--yes", "--no-wait"
         )
-        (self.rack.folder / "apply.txt").write_text(output)
+        (self.rack.directory / "apply.txt").write_text(output)
         self._await_settled("before the fault")
 
     def _inject(self, fault):
@@ -282,7 +282,7 @@ class Scenario:
             case "reboot":
                 with contextlib.suppress(LabError):  # The reboot may end the command.
                     victim.run("systemctl", "reboot")
-                wait_until("the reboot", lambda: victim.resets, 2 * PATIENCE)
+                wait_until("the reboot", lambda: victim.resets, 2 * TIMEOUT)
         return lambda: None
 
     def _kill_guard(self):
@@ -299,7 +299,7 @@ class Scenario:
             self.outcome.problems[CLEAN_DATABASE].append("no clean shutdown")
 
     def _status(self):
-        socket_path = self.founder.path("/run/clusterd/api.sock")
+        socket_path = self.first_host.path("/run/clusterd/api.sock")
         return LocalClient(str(socket_path)).request("status")
 
     def _resources(self):
@@ -329,14 +329,14 @@ class Scenario:
 
     def _await_settled(self, when):
         try:
-            wait_until(when, lambda: not self._unsettled(), PATIENCE, period=0.5)
+            wait_until(when, lambda: not self._unsettled(), TIMEOUT, period=0.5)
         except LabError:
             self.outcome.cluster_problems.append(f"{when}: {self._unsettled()}")
 
     def _save_status(self, when):
         with contextlib.suppress(ApiError):
             text = json.dumps(self._status(), indent=1)
-            (self.rack.folder / f"status-{when}.json").write_text(text)
+            (self.rack.directory / f"status-{when}.json").write_text(text)
 
     def _spans(self, name):
         return observer.read_spans(self.rack.shared / "evidence" / name)
@@ -385,7 +385,7 @@ def run(directory, kinds, *, fault, found_running, watchdog):
         if found_running:
             scenario.start_by_hand(scenario.victim)
         scenario.apply()
-        scenario.strike(fault)
-        outcome = scenario.judge()
+        scenario.run_fault(fault)
+        outcome = scenario.evaluate()
     (directory / "outcome.json").write_text(json.dumps(vars(outcome), indent=1))
     return outcome

@@ -32,19 +32,19 @@ def scenario(prerequisites, tmp_path_factory):
 def test_observer_reports_double_run_on_a_host_that_is_cut_off(scenario):
     scenario.victim.cut_off()
     scenario.start_by_hand(scenario.victim)
-    assert not scenario.judge().failed
+    assert not scenario.evaluate().failed
 
-    scenario.start_by_hand(scenario.founder)
+    scenario.start_by_hand(scenario.first_host)
     scenario.await_active(scenario.kinds, [scenario.victim], "has ended")
 
-    problems = scenario.judge().problems
+    problems = scenario.evaluate().problems
     for name in ONE_PER_PROBE:
         assert problems[name], name
         assert all(each.startswith("overlap") for each in problems[name]), problems
 
 
 def test_host_has_no_access_to_machine_wide_state(scenario):
-    host = scenario.founder
+    host = scenario.first_host
     writable = ("find", "/proc/sys", "/sys/kernel", "/sys/power", "-type", "f")
     found = host.run("sh", "-c", '"$@" -writable 2>/dev/null || true', "-", *writable)
 

@@ -11,15 +11,15 @@ from scripts.lab.cluster import BIN, Cluster
 from scripts.lab.host import Host
 from scripts.lab.topology import NETWORK
 from tests.agents.image import IMAGE
-from tests.lab.container_store import filled_store
-from tests.lab.test_foreign_databases import running
+from tests.lab.container_store import store_setup_script
+from tests.lab.test_third_party_clustering import running_cluster
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.long,
     pytest.mark.skipif(os.getuid() != 0, reason="containers need their own users"),
 ]
-PATIENCE = 60.0
+TIMEOUT = 60.0
 FIRST = 50
 """The last octet of the first address."""
 
@@ -65,12 +65,12 @@ mount --bind /srv/cni /var/lib/cni
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """Run three hosts with what is made of the CIB."""
     directory = tmp_path_factory.mktemp("image")
-    store = filled_store(directory)
+    store = store_setup_script(directory)
     cib = directory / "cib.xml"
     cib.write_text(CIB)
     command = [str(BIN / "clusterctl"), "config", "import", str(cib)]
-    made = subprocess.run(command, check=True, capture_output=True, text=True)
-    with running(made.stdout, store + PREPARE) as built:
+    imported = subprocess.run(command, check=True, capture_output=True, text=True)
+    with running_cluster(imported.stdout, store + PREPARE) as built:
         yield built
 
 
@@ -79,11 +79,11 @@ def healthy(cluster: Cluster) -> None:
     cluster.wait(
         "a healthy cluster before the test",
         lambda: cluster.is_healthy(cluster.status()),
-        PATIENCE,
+        TIMEOUT,
     )
 
 
-def homes(
+def replica_nodes(
     cluster: Cluster, bundle: str = "web", role: str = "", *, lost: Host | None = None
 ) -> dict[str, str]:
     """Return where each copy runs, of one role if that is given."""
@@ -97,19 +97,19 @@ def homes(
     }
 
 
-def who_answers(cluster: Cluster, number: int) -> str:
+def fetch_replica_name(cluster: Cluster, number: int) -> str:
     """Return what the client reads at the address of a copy."""
     assert cluster.lab.client is not None
     url = f"http://{NETWORK}.{FIRST + number}:8080/who"
-    asked = cluster.lab.client.run(["curl", "-s", "-m", "2", url], check=False)
-    return asked.stdout.strip()
+    result = cluster.lab.client.run(["curl", "-s", "-m", "2", url], check=False)
+    return result.stdout.strip()
 
 
 def test_copies_with_addresses_have_roles(cluster: Cluster) -> None:
     """Their agent knows them by the name of the resource inside."""
 
     def promoted() -> dict[str, str]:
-        return homes(cluster, "db", "promoted")
+        return replica_nodes(cluster, "db", "promoted")
 
     def has_one() -> bool:
         return cluster.is_healthy(cluster.status()) and len(promoted()) == 1
@@ -117,16 +117,16 @@ def test_copies_with_addresses_have_roles(cluster: Cluster) -> None:
     def is_another() -> bool:
         return has_one() and promoted() != before
 
-    cluster.wait("one promoted", has_one, PATIENCE)
+    cluster.wait("one promoted", has_one, TIMEOUT)
     before = promoted()
-    ((name, home),) = before.items()
-    (other,) = homes(cluster, "db", "unpromoted").values()
-    node = cluster.lab.node(home)
+    ((name, node_name),) = before.items()
+    (other,) = replica_nodes(cluster, "db", "unpromoted").values()
+    node = cluster.lab.node(node_name)
     output = node.run(["podman", "exec", name, "ls", "/run/resource-agents"]).stdout
     assert "role.pid" in output.split()
 
     cluster.ctl(node, "move", "db", other, "--yes", "--wait")
-    cluster.wait("the other promoted", is_another, PATIENCE)
+    cluster.wait("the other promoted", is_another, TIMEOUT)
 
 
 def test_each_copy_has_its_address_and_folder_wherever_it_runs(
@@ -136,13 +136,13 @@ def test_each_copy_has_its_address_and_folder_wherever_it_runs(
     names = ["web-0", "web-1", "web-2"]
 
     def all_answer() -> bool:
-        return [who_answers(cluster, number) for number in range(3)] == names
+        return [fetch_replica_name(cluster, number) for number in range(3)] == names
 
-    def is_well() -> bool:
+    def is_healthy() -> bool:
         return cluster.is_healthy(cluster.status()) and all_answer()
 
-    cluster.wait("three answers", is_well, PATIENCE)
-    before = homes(cluster)
+    cluster.wait("three answers", is_healthy, TIMEOUT)
+    before = replica_nodes(cluster)
     assert sorted(before) == names
     assert len(set(before.values())) == 3
 
@@ -152,15 +152,15 @@ def test_each_copy_has_its_address_and_folder_wherever_it_runs(
         observer.watch(node.name, node.outer_pid)
     lost = cluster.lab.node(before["web-0"])
     cluster.ctl(lost, "move", "web-1", lost.name, "--yes", "--wait")
-    cluster.wait("three answers", is_well, PATIENCE)
-    assert homes(cluster) == {**before, "web-1": lost.name}
+    cluster.wait("three answers", is_healthy, TIMEOUT)
+    assert replica_nodes(cluster) == {**before, "web-1": lost.name}
 
     lost.black_hole()
-    cluster.wait("three answers from two nodes", all_answer, PATIENCE)
-    after = homes(cluster, lost=lost)
-    doubled = observer.overlap_seconds(0.0)
+    cluster.wait("three answers from two nodes", all_answer, TIMEOUT)
+    after = replica_nodes(cluster, lost=lost)
+    overlap = observer.overlap_seconds(0.0)
     observer.stop()
     assert lost.name not in after.values()
     assert after["web-2"] == before["web-2"]
     assert not lost.pids("httpd -f")
-    assert doubled == 0.0
+    assert overlap == 0.0

@@ -20,7 +20,7 @@ from tests.bench.loads import Scenario, load
 
 NOW = 1_700_000_100.0
 ROUNDS = 3
-MANY = 20
+INCREMENTAL_ROUNDS = 20
 
 
 def main(arguments: list[str]) -> None:
@@ -33,17 +33,19 @@ def main(arguments: list[str]) -> None:
             cib = read_cib(Path(path).read_bytes())
             whole = min(_timed(lambda: decide(cib, NOW)) for _ in range(ROUNDS))
             changed = _changed(cib)
-            memory = decide_incrementally(cib, NOW, None).cache
-            part = _timed(lambda: _again(changed, memory)) / MANY
+            cache = decide_incrementally(cib, NOW, None).cache
+            part = (
+                _timed(lambda: _decide_repeatedly(changed, cache)) / INCREMENTAL_ROUNDS
+            )
             sys.stdout.write(f"{whole:.4f} {part:.4f}\n")
         case _:
             sys.exit(__doc__)
 
 
-def _again(changed: Cib, memory: DecisionCache | None) -> None:
+def _decide_repeatedly(changed: Cib, cache: DecisionCache | None) -> None:
     """Decide often enough for a clock that ticks in hundredths of a second."""
-    for _ in range(MANY):
-        decide_incrementally(changed, NOW, memory)
+    for _ in range(INCREMENTAL_ROUNDS):
+        decide_incrementally(changed, NOW, cache)
 
 
 def _timed(work: Callable[[], object]) -> float:

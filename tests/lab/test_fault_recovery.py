@@ -21,7 +21,7 @@ from scripts.lab.topology import VIP, lab
 pytestmark = pytest.mark.lab
 
 CANNOT_RUN = 78
-LIMIT = 30.0
+TIMEOUT = 30.0
 LEASE_MAX = 3.0
 """Seconds after which no kernel has an address that nobody prolongs."""
 SLOW_SECONDS = 4
@@ -54,7 +54,7 @@ esac
 """
 
 
-class Stricken:
+class Site:
     """The cluster of this module, with the daemon of each node and an observer."""
 
     def __init__(self, cluster: Cluster) -> None:
@@ -86,44 +86,44 @@ class Stricken:
         """Bring the VIP there, as an operator does, and leave no hold behind."""
         if self.holder() is not to:
             self.cluster.ctl(to, "move", "vip", to.name, "--yes", "--no-wait")
-        self.until(f"the VIP on {to.name}", lambda: self.holder() is to)
-        self.until_well()
+        self.wait(f"the VIP on {to.name}", lambda: self.holder() is to)
+        self.wait_until_healthy()
 
-    def until(self, what: str, is_so: object) -> None:
+    def wait(self, what: str, condition: object) -> None:
         """Wait for it."""
-        assert callable(is_so)
-        self.cluster.wait(what, is_so, LIMIT)
+        assert callable(condition)
+        self.cluster.wait(what, condition, TIMEOUT)
 
-    def is_well(self) -> bool:
+    def is_healthy(self) -> bool:
         """Tell whether the cluster has nothing to complain about."""
         return self.cluster.is_healthy(self.cluster.status())
 
-    def is_well_again(self) -> bool:
+    def cleanup_and_check_health(self) -> bool:
         """Tell whether all is well but for what failed before, which is forgotten."""
         self.cluster.ctl(self.nodes[0], "cleanup", "--yes", "--no-wait")
-        return self.is_well()
+        return self.is_healthy()
 
-    def until_well(self) -> None:
+    def wait_until_healthy(self) -> None:
         """Wait until the cluster has nothing to complain about."""
         try:
-            self.until("all well", self.is_well)
-        except LabError as fault:
+            self.wait("all well", self.is_healthy)
+        except LabError as error:
             raise LabError(
-                f"{fault}; the last status: {self.cluster.status()}"
-            ) from fault
+                f"{error}; the last status: {self.cluster.status()}"
+            ) from error
 
     def log(self, node: Host) -> str:
         """Return what the daemons of a node wrote."""
         return self.cluster.log_of(node).read_text()
 
-    def kinds(self, since: float) -> set[str]:
+    def event_kinds(self, since: float) -> set[str]:
         """Return the kinds of all that happened since then."""
         return {each["kind"] for each in self.cluster.history(since)}
 
-    def happened(self, since: float, resource: str) -> list[str]:
+    def resource_events(self, since: float, resource: str) -> list[str]:
         """Return the kinds of what happened to a resource since then."""
-        story = self.cluster.history(since)
-        return [each["kind"] for each in story if each["resource"] == resource]
+        history = self.cluster.history(since)
+        return [each["kind"] for each in history if each["resource"] == resource]
 
     def apply(self, document: object) -> None:
         """Apply a configuration and do not wait for what comes of it."""
@@ -132,14 +132,14 @@ class Stricken:
         words = ("config", "apply", str(file), "--yes", "--no-wait")
         self.cluster.ctl(self.nodes[0], *words)
 
-    def apply_plain(self) -> None:
+    def restore_configuration(self) -> None:
         """Go back to the configuration of the examples."""
         self.apply(yaml.safe_load(CONTROL_PLANE.read_text()))
-        self.until_well()
+        self.wait_until_healthy()
 
 
 @pytest.fixture(scope="module")
-def stricken() -> Iterator[Stricken]:
+def site() -> Iterator[Site]:
     """Run the control plane of the examples; n3 keeps its data on a small disk."""
     with lab() as built:
         cluster = Cluster(built)
@@ -147,7 +147,7 @@ def stricken() -> Iterator[Stricken]:
         (cluster.agents / "test").mkdir()
         (cluster.agents / "test/Slow").write_text(SLOW)
         (cluster.agents / "test/Slow").chmod(0o755)
-        ready = Stricken(cluster)
+        ready = Site(cluster)
         mount = "mount -t tmpfs -o size=12m tmpfs /var/lib/clusterd"
         built.nodes[2].run(mount.split())
         for node in built.nodes:
@@ -161,151 +161,151 @@ def stricken() -> Iterator[Stricken]:
 
 
 @pytest.fixture(autouse=True)
-def well(stricken: Stricken) -> Iterator[None]:
+def healthy(site: Site) -> Iterator[None]:
     """Check health before and after the test, and that the VIP never overlapped."""
-    stricken.until("a healthy cluster before the test", stricken.is_well)
+    site.wait("a healthy cluster before the test", site.is_healthy)
     begun = boot_now()
     yield
-    stricken.until("all well again", stricken.is_well_again)
-    stricken.apply_plain()
-    assert stricken.holders.overlap_seconds(begun) == 0.0
+    site.wait("all well again", site.cleanup_and_check_health)
+    site.restore_configuration()
+    assert site.holders.overlap_seconds(begun) == 0.0
 
 
-@pytest.mark.parametrize("companion", ["planner", "runner", "guard"])
+@pytest.mark.parametrize("child", ["planner", "runner", "guard"])
 def test_a_killed_companion_is_replaced_and_nothing_is_restarted(
-    stricken: Stricken, companion: str
+    site: Site, child: str
 ) -> None:
     """On the node where it hurts most: it has the VIP, and coordinates."""
-    node = stricken.coordinator()
-    stricken.move_vip(node)
+    node = site.coordinator()
+    site.move_vip(node)
     proxies, since = node.pids(HAPROXY), wall_now()
-    before = node.pids(f"clusterd.{companion} ")
+    before = node.pids(f"clusterd.{child} ")
 
-    node.send_signal(SIGKILL, f"clusterd.{companion} ")
+    node.send_signal(SIGKILL, f"clusterd.{child} ")
 
-    stricken.until(
+    site.wait(
         "another one",
-        lambda: set(node.pids(f"clusterd.{companion} ")) - set(before),
+        lambda: set(node.pids(f"clusterd.{child} ")) - set(before),
     )
-    is_well = stricken.is_well
-    if companion == "runner":
+    is_healthy = site.is_healthy
+    if child == "runner":
         # What runs there is looked for anew: until then it counts as stopped.
-        stricken.until("a look", lambda: "runner-anew" in stricken.kinds(since))
-    if companion == "guard":
+        site.wait("a look", lambda: "runner-anew" in site.event_kinds(since))
+    if child == "guard":
         # What only the old one had prolonged ends now: that counts as a failure.
-        stricken.until("its last word", lambda: wall_now() > since + LEASE_MAX)
-        is_well = stricken.is_well_again
-    stricken.until("all well", is_well)
+        site.wait("its last word", lambda: wall_now() > since + LEASE_MAX)
+        is_healthy = site.cleanup_and_check_health
+    site.wait("all well", is_healthy)
     assert node.pids(HAPROXY) == proxies
-    assert stricken.happened(since, "haproxy") == []
-    if companion != "guard":
-        assert stricken.holder() is node
-        assert stricken.happened(since, "vip") == []
+    assert site.resource_events(since, "haproxy") == []
+    if child != "guard":
+        assert site.holder() is node
+        assert site.resource_events(since, "vip") == []
 
 
 @pytest.mark.parametrize(
     "place", [pytest.param("elsewhere", marks=pytest.mark.long), "on the coordinator"]
 )
 def test_a_coordinator_killed_while_a_start_is_under_way(
-    stricken: Stricken, place: str
+    site: Site, place: str
 ) -> None:
     """The start goes on, is done once, its result is recorded, all settles."""
-    coordinator = stricken.coordinator()
-    others = [each for each in stricken.nodes if each is not coordinator]
+    coordinator = site.coordinator()
+    others = [each for each in site.nodes if each is not coordinator]
     starter = coordinator if place == "on the coordinator" else others[0]
-    stricken.move_vip(others[1])
+    site.move_vip(others[1])
     starts = starter.disk / "srv/starts"
     starts.unlink(missing_ok=True)
     document = yaml.safe_load(CONTROL_PLANE.read_text())
-    document["nodes"] = {each.name: {} for each in stricken.nodes}
+    document["nodes"] = {each.name: {} for each in site.nodes}
     document["resources"]["slow"] = {"agent": "test:Slow", "meta": KEPT}
     rule = {"resource": "slow", "requires": starter.name}
     document["constraints"].setdefault("location", []).append(rule)
     since = wall_now()
 
-    stricken.apply(document)
-    stricken.until("a start under way", starts.exists)
+    site.apply(document)
+    site.wait("a start under way", starts.exists)
     coordinator.send_signal(SIGKILL, DAEMON)
-    stricken.until("another coordinator", lambda: _is_other(stricken, coordinator))
-    stricken.start(coordinator)
-    stricken.until_well()
+    site.wait("another coordinator", lambda: _has_other_coordinator(site, coordinator))
+    site.start(coordinator)
+    site.wait_until_healthy()
 
     assert len(starts.read_text().splitlines()) == 1
-    assert _place(stricken, "slow") is starter
-    assert "failed" not in stricken.happened(since, "slow")
+    assert _location(site, "slow") is starter
+    assert "failed" not in site.resource_events(since, "slow")
     if starter is not coordinator:
-        assert stricken.happened(since, "slow").count("started") == 1
+        assert site.resource_events(since, "slow").count("started") == 1
 
 
-def _is_other(stricken: Stricken, former: Host) -> bool:
-    status = stricken.cluster.status(avoid=former)
+def _has_other_coordinator(site: Site, former: Host) -> bool:
+    status = site.cluster.status(avoid=former)
     return status is not None and status["coordinator"] not in (None, former.name)
 
 
 @pytest.mark.long
 def test_an_agent_that_one_node_lacks_is_used_on_the_others(
-    stricken: Stricken,
+    site: Site,
 ) -> None:
     """A package forgotten on one machine: said, and worked around."""
-    lacking = stricken.coordinator()
+    lacking = site.coordinator()
     document = yaml.safe_load(CONTROL_PLANE.read_text())
-    document["nodes"] = {each.name: {} for each in stricken.nodes}
+    document["nodes"] = {each.name: {} for each in site.nodes}
     document["resources"]["rare"] = {"agent": "test:Rare"}
     rule = {"resource": "rare", "prefers": lacking.name, "score": 1000}
     document["constraints"].setdefault("location", []).append(rule)
-    asking = next(each for each in stricken.nodes if each is not lacking)
-    mount = ["mount", "-t", "tmpfs", "tmpfs", str(stricken.cluster.agents / "test")]
-    (stricken.cluster.agents / "test/Rare").symlink_to("Slow")
+    other_node = next(each for each in site.nodes if each is not lacking)
+    mount = ["mount", "-t", "tmpfs", "tmpfs", str(site.cluster.agents / "test")]
+    (site.cluster.agents / "test/Rare").symlink_to("Slow")
     lacking.run(mount)
 
-    file = stricken.cluster.lab.directory / "changed.yaml"
+    file = site.cluster.lab.directory / "changed.yaml"
     file.write_text(yaml.safe_dump(document, sort_keys=False))
-    stricken.cluster.ctl(asking, "config", "apply", str(file), "--yes", "--no-wait")
-    stricken.until("a start", lambda: _place(stricken, "rare") not in (None, lacking))
-    output = stricken.cluster.ctl(asking, "explain", "rare").stdout
+    site.cluster.ctl(other_node, "config", "apply", str(file), "--yes", "--no-wait")
+    site.wait("a start", lambda: _location(site, "rare") not in (None, lacking))
+    output = site.cluster.ctl(other_node, "explain", "rare").stdout
 
     assert lacking.name in output
     assert "agent `ocf:test:Rare` not found" in output
-    lacking.run(["umount", str(stricken.cluster.agents / "test")])
+    lacking.run(["umount", str(site.cluster.agents / "test")])
 
 
-def _place(stricken: Stricken, name: str) -> Host | None:
-    return stricken.cluster.holder(stricken.cluster.status(), name)
+def _location(site: Site, name: str) -> Host | None:
+    return site.cluster.holder(site.cluster.status(), name)
 
 
 def test_a_full_disk_ends_the_daemon_with_a_reason_and_the_vip_moves(
-    stricken: Stricken,
+    site: Site,
 ) -> None:
     """What cannot be saved must not be promised; freeing space is the whole cure."""
-    node = stricken.nodes[2]
-    stricken.move_vip(node)
+    node = site.nodes[2]
+    site.move_vip(node)
     since = wall_now()
     node.run(
         ["sh", "-c", "cat /dev/zero >/var/lib/clusterd/ballast; true"], check=False
     )
 
-    daemon = stricken.daemons[node.name]
-    first = stricken.nodes[0]
+    daemon = site.daemons[node.name]
+    first = site.nodes[0]
     for _ in range(60):
-        stricken.cluster.ctl(first, "standby", "n2", "--yes", "--no-wait")
-        stricken.cluster.ctl(first, "online", "n2", "--yes", "--no-wait")
+        site.cluster.ctl(first, "standby", "n2", "--yes", "--no-wait")
+        site.cluster.ctl(first, "online", "n2", "--yes", "--no-wait")
         if daemon.poll() is not None:
             break
-    stricken.until("its end", lambda: daemon.poll() is not None)
-    stricken.until("the VIP elsewhere", lambda: stricken.holder() not in (None, node))
-    again = stricken.cluster.launch(node).wait(LIMIT)
-    log = stricken.log(node)
-    seen = stricken.cluster.ctl(first, "status").stdout
+    site.wait("its end", lambda: daemon.poll() is not None)
+    site.wait("the VIP elsewhere", lambda: site.holder() not in (None, node))
+    again = site.cluster.launch(node).wait(TIMEOUT)
+    log = site.log(node)
+    seen = site.cluster.ctl(first, "status").stdout
     (node_root(node) / "var/lib/clusterd/ballast").unlink()
-    stricken.start(node)
+    site.start(node)
 
     assert daemon.returncode == CANNOT_RUN
     assert again == CANNOT_RUN
     assert "error stopping: /var/lib/clusterd/log.db: database or disk is full" in log
     assert "free some space" in log
     assert "n3" in seen
-    stricken.until_well()
-    assert "node-released" in {each["kind"] for each in stricken.cluster.history(since)}
+    site.wait_until_healthy()
+    assert "node-released" in {each["kind"] for each in site.cluster.history(since)}
 
 
 def node_root(node: Host) -> Path:
@@ -313,9 +313,9 @@ def node_root(node: Host) -> Path:
     return Path(f"/proc/{node.pid}/root")
 
 
-def test_a_copied_data_folder_is_refused_by_everybody(stricken: Stricken) -> None:
+def test_a_copied_data_folder_is_refused_by_everybody(site: Site) -> None:
     """A cloned machine: the copy says what it is, and the first one goes on."""
-    node, copy = stricken.nodes[1], stricken.cluster.lab.client
+    node, copy = site.nodes[1], site.cluster.lab.client
     assert copy is not None
     copied = node_root(copy) / "var/lib/clusterd"
     shutil.copytree(node_root(node) / "var/lib/clusterd", copied, dirs_exist_ok=True)
@@ -323,39 +323,37 @@ def test_a_copied_data_folder_is_refused_by_everybody(stricken: Stricken) -> Non
     identity.write_text(identity.read_text().replace(node.address, copy.address))
     since = wall_now()
 
-    doubled = stricken.cluster.launch(copy)
+    duplicate = site.cluster.launch(copy)
     try:
-        stricken.until(
-            "a refusal", lambda: "refused by the peer: " in stricken.log(copy)
-        )
-        stricken.until_well()
+        site.wait("a refusal", lambda: "refused by the peer: " in site.log(copy))
+        site.wait_until_healthy()
     finally:
         copy.send_signal(SIGKILL, DAEMON)
-        doubled.wait(LIMIT)
+        duplicate.wait(TIMEOUT)
 
-    assert "stop one of them, and join it under a different name" in stricken.log(copy)
-    kinds = {each["kind"] for each in stricken.cluster.history(since)}
-    assert not kinds & {"node-lost", "coordinator", "failed"}
+    assert "stop one of them, and join it under a different name" in site.log(copy)
+    event_kinds = {each["kind"] for each in site.cluster.history(since)}
+    assert not event_kinds & {"node-lost", "coordinator", "failed"}
 
 
-def test_a_corrupted_log_is_cured_by_joining_again(stricken: Stricken) -> None:
+def test_a_corrupted_log_is_cured_by_joining_again(site: Site) -> None:
     """The steps of the message, one by one, as they are printed."""
-    node, member = stricken.nodes[1], stricken.nodes[0]
-    stricken.move_vip(node)
+    node, member = site.nodes[1], site.nodes[0]
+    site.move_vip(node)
     node.send_signal(SIGKILL, DAEMON)
     log = node_root(node) / "var/lib/clusterd/log.db"
     log.write_bytes(log.read_bytes()[:5000])
 
-    status = stricken.cluster.launch(node).wait(LIMIT)
-    stricken.until("the VIP elsewhere", lambda: stricken.holder() not in (None, node))
-    output = stricken.log(node)
+    status = site.cluster.launch(node).wait(TIMEOUT)
+    site.wait("the VIP elsewhere", lambda: site.holder() not in (None, node))
+    output = site.log(node)
 
     assert status == CANNOT_RUN
     for step in (f"clusterctl node remove {node.name}", "rm -r /var/lib/clusterd"):
         assert step in output
-    stricken.cluster.ctl(member, "node", "remove", node.name, "--yes")
-    token = stricken.cluster.token()
+    site.cluster.ctl(member, "node", "remove", node.name, "--yes")
+    token = site.cluster.token()
     node.run(["sh", "-c", "rm -r /var/lib/clusterd/*"])
-    stricken.start(node)
-    stricken.cluster.ctl(node, "cluster", "join", token)
-    stricken.until_well()
+    site.start(node)
+    site.cluster.ctl(node, "cluster", "join", token)
+    site.wait_until_healthy()

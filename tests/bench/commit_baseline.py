@@ -1,6 +1,6 @@
 """A commit with clusterd taken out: what gRPC, asyncio and the disk cost by themselves.
 
-`python -m tests.bench.bare FOLDER PORT` follows; with the ports of two followers it
+`python -m tests.bench.commit_baseline FOLDER PORT` follows; with the ports of two followers it
 leads, at FOLDER/bare.sock. A line is answered when the leader and one follower have
 saved it. There is no Raft, no state, no encoding, no TLS and no heartbeat.
 """
@@ -24,7 +24,7 @@ class _Disk:
     def __init__(self, path: Path) -> None:
         self._saved: asyncio.Queue[tuple[int, ...]] = asyncio.Queue()
         self._writer = LogWriter(
-            LogStore(path), self._saved.put_nowait, lambda fault: sys.exit(str(fault))
+            LogStore(path), self._saved.put_nowait, lambda error: sys.exit(str(error))
         )
         self._index = 0
 
@@ -62,19 +62,19 @@ async def _lead(directory: Path, ports: list[str]) -> None:
         for each in channels
     ]
 
-    async def copy(line: bytes, stream: Stream, turn: asyncio.Lock) -> None:
-        async with turn:
+    async def replicate(line: bytes, stream: Stream, lock: asyncio.Lock) -> None:
+        async with lock:
             await stream.write(line)
             await stream.read()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         line = await reader.readline()
-        copies = [asyncio.create_task(copy(line, *each)) for each in followers]
+        appends = [asyncio.create_task(replicate(line, *each)) for each in followers]
         await disk.save(line)
-        await asyncio.wait(copies, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait(appends, return_when=asyncio.FIRST_COMPLETED)
         writer.write(b"\n")
         writer.close()
-        await asyncio.gather(*copies)
+        await asyncio.gather(*appends)
 
     server = await asyncio.start_unix_server(serve, directory / "bare.sock")
     sys.stdout.write("ready\n")

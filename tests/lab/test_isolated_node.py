@@ -12,14 +12,14 @@ from scripts.lab.cluster import DAEMON, Cluster
 from scripts.lab.host import Host
 from scripts.lab.storm.faults import BY_NAME, GUARD, RUNNER
 from scripts.lab.topology import lab
-from tests.lab.arp import ArpWitness
+from tests.lab.arp import ArpObserver
 
 pytestmark = pytest.mark.lab
 
 IP = "203.0.113.20"
-PATIENCE = 30.0
-OURS = f"{DAEMON}|{GUARD}|{RUNNER}"
-FOREIGN = """\
+TIMEOUT = 30.0
+CLUSTERD_PROCESSES = f"{DAEMON}|{GUARD}|{RUNNER}"
+ADDRESS_AGENT = """\
 #!/bin/sh
 # Adds an address as agents do that know of no lease.
 slow() { while [ -e "/srv/slow-$1" ]; do touch /srv/waiting; sleep 0.05; done; }
@@ -44,7 +44,7 @@ END
         ;;
 esac
 """
-SERVER = """\
+SERVER_AGENT = """\
 #!/bin/sh
 # Starts its process as agents of databases do: with nothing that tells whose it is.
 case "$1" in
@@ -79,7 +79,7 @@ def cluster() -> Iterator[Cluster]:
     with lab() as built:
         made = Cluster(built)
         (made.agents / "test").mkdir()
-        for name, text in (("IPaddr2", FOREIGN), ("Server", SERVER)):
+        for name, text in (("IPaddr2", ADDRESS_AGENT), ("Server", SERVER_AGENT)):
             agent = made.agents / "test" / name
             agent.write_text(text)
             agent.chmod(0o755)
@@ -98,7 +98,7 @@ def holder(cluster: Cluster, name: str, besides: Host | None = None) -> Host | N
     return cluster.holder(cluster.status(avoid=besides), name)
 
 
-class Watched:
+class WatchedAddress:
     """The cluster, who has its address in the kernel's list, and who answers for it."""
 
     def __init__(self, cluster: Cluster) -> None:
@@ -106,7 +106,7 @@ class Watched:
         assert cluster.lab.client is not None
         self.cluster = cluster
         self.holders = AddressObserver(IP)
-        self.arp = ArpWitness(cluster.lab.client, IP)
+        self.arp = ArpObserver(cluster.lab.client, IP)
         for node in cluster.lab.nodes:
             self.watch(node)
 
@@ -115,109 +115,113 @@ class Watched:
         assert node.pid is not None
         self.holders.watch(node.name, node.pid)
 
-    def until(self, what: str, is_so: Callable[[], object]) -> None:
+    def wait(self, what: str, condition: Callable[[], object]) -> None:
         """Wait for it."""
-        self.cluster.wait(what, lambda: bool(is_so()), PATIENCE)
+        self.cluster.wait(what, lambda: bool(condition()), TIMEOUT)
 
-    def heard_from_now_on(self) -> Callable[[], list[str]]:
+    def track_responders(self) -> Callable[[], list[str]]:
         """Wait for an answer; return what tells who answered since, in turns."""
-        heard = partial(self.arp.turns.since, time.monotonic())
-        self.until("an answer", heard)
-        return heard
+        responders = partial(self.arp.sightings.since, time.monotonic())
+        self.wait("an answer", responders)
+        return responders
 
     def cut_off(self, node: Host) -> None:
         """Part it from the others until one took over. It still hears ARP."""
         BY_NAME["deaf"].inject(self, node)
-        self.until(
+        self.wait(
             "the address elsewhere",
             lambda: holder(self.cluster, "address", node) not in (None, node),
         )
         for _ in range(3):  # Two that answer need some questions to take turns.
-            self.heard_from_now_on()
+            self.track_responders()
 
-    def start_anew(self, trouble: str) -> Host:
+    def start_blocked(self, blocker: str) -> Host:
         """Move the address to a node whose agent has this trouble; return that."""
         old = holder(self.cluster, "address")
         node = next(each for each in self.cluster.lab.nodes if each is not old)
-        (node.disk / "srv" / trouble).touch()
+        (node.disk / "srv" / blocker).touch()
         self.cluster.ctl(node, "move", "address", node.name, "--yes", "--no-wait")
-        self.until("the start", (node.disk / "srv/waiting").exists)
+        self.wait("the start", (node.disk / "srv/waiting").exists)
         return node
 
 
 @pytest.fixture
-def seen(cluster: Cluster) -> Iterator[Watched]:
+def watched(cluster: Cluster) -> Iterator[WatchedAddress]:
     """Watch the address."""
-    watched = Watched(cluster)
+    watched = WatchedAddress(cluster)
     yield watched
     watched.arp.stop()
     watched.holders.stop()
 
 
-def test_an_address_of_a_foreign_agent_is_never_on_two_nodes(seen: Watched) -> None:
+def test_an_address_of_a_foreign_agent_is_never_on_two_nodes(
+    watched: WatchedAddress,
+) -> None:
     """The guard removes it with the lease."""
-    node = holder(seen.cluster, "address")
+    node = holder(watched.cluster, "address")
     assert node is not None
 
-    seen.cut_off(node)
+    watched.cut_off(node)
 
-    assert seen.holders.overlap_seconds(0.0) == 0.0
-    assert len(seen.holders.now) == 1
+    assert watched.holders.overlap_seconds(0.0) == 0.0
+    assert len(watched.holders.now) == 1
 
 
 @pytest.mark.parametrize("is_late", [False, True], ids=["as it is", "late kernel"])
 def test_the_kernel_ends_it_when_all_of_ours_stands(
-    seen: Watched, *, is_late: bool
+    watched: WatchedAddress, *, is_late: bool
 ) -> None:
     """The filter silences it in time; its lifetime removes it, maybe after that.
 
     By itself the kernel is late now and then. Here it is made so: only the filter
     stands between the two nodes.
     """
-    node, heard = holder(seen.cluster, "address"), seen.heard_from_now_on()
+    node, responders = holder(watched.cluster, "address"), watched.track_responders()
     assert node is not None
 
-    node.send_signal(SIGSTOP, OURS)
+    node.send_signal(SIGSTOP, CLUSTERD_PROCESSES)
     if is_late:
         node.run(f"ip address replace {IP}/24 dev eth0".split())
-    seen.cut_off(node)
+    watched.cut_off(node)
 
-    assert len(heard()) == 2, "two answered for one address"
+    assert len(responders()) == 2, "two answered for one address"
     listed = 2 if is_late else 1
-    seen.until(f"{listed} in the lists", lambda: len(seen.holders.now) == listed)
+    watched.wait(f"{listed} in the lists", lambda: len(watched.holders.now) == listed)
 
 
-@pytest.mark.parametrize("frozen", ["", OURS], ids=["awake", "frozen"])
-def test_it_ends_also_while_its_start_is_under_way(seen: Watched, frozen: str) -> None:
+@pytest.mark.parametrize("frozen", ["", CLUSTERD_PROCESSES], ids=["awake", "frozen"])
+def test_it_ends_also_while_its_start_is_under_way(
+    watched: WatchedAddress, frozen: str
+) -> None:
     """An agent adds the address first, and may take long to announce it."""
-    node = seen.start_anew("slow-after")
-    heard = seen.heard_from_now_on()
+    node = watched.start_blocked("slow-after")
+    responders = watched.track_responders()
 
     if frozen:
         node.send_signal(SIGSTOP, frozen)
-    seen.cut_off(node)
+    watched.cut_off(node)
 
-    assert len(heard()) == 2, "two answered for one address"
+    assert len(responders()) == 2, "two answered for one address"
     if not frozen:
-        assert seen.holders.overlap_seconds(0.0) == 0.0
+        assert watched.holders.overlap_seconds(0.0) == 0.0
 
 
-@pytest.mark.parametrize("frozen", [RUNNER, OURS], ids=["runner", "all"])
+@pytest.mark.parametrize("frozen", [RUNNER, CLUSTERD_PROCESSES], ids=["runner", "all"])
 def test_a_start_that_outlasts_the_lease_brings_up_nothing(
-    seen: Watched, frozen: str
+    watched: WatchedAddress, frozen: str
 ) -> None:
     """The agent hung, and goes on when the address is somebody else's."""
-    node = seen.start_anew("slow-before")
+    node = watched.start_blocked("slow-before")
     node.send_signal(SIGSTOP, frozen)
-    seen.cut_off(node)
-    heard = seen.heard_from_now_on()
+    watched.cut_off(node)
+    responders = watched.track_responders()
 
     (node.disk / "srv/slow-before").unlink()
-    seen.until("the end of the agent", lambda: not node.pids("IPaddr2 start"))
+    watched.wait("the end of the agent", lambda: not node.pids("IPaddr2 start"))
     for _ in range(3):
-        seen.heard_from_now_on()
+        watched.track_responders()
 
-    assert len(heard()) == 1, "two answered for one address"
+    assert len(responders()) == 1, "two answered for one address"
 
 
 def test_a_process_in_disguise_ends_before_another_one_begins(cluster: Cluster) -> None:
@@ -230,7 +234,7 @@ def test_a_process_in_disguise_ends_before_another_one_begins(cluster: Cluster) 
     cluster.wait(
         "the server elsewhere",
         lambda: holder(cluster, "server", node) not in (None, node),
-        PATIENCE,
+        TIMEOUT,
     )
 
     assert node.pids("sleep 1000003") == []
@@ -245,10 +249,10 @@ def test_a_mounted_disk_waits_for_a_proof(cluster: Cluster) -> None:
     cluster.wait(
         "data waits",
         lambda: "data stopped: it may still be" in cluster.ctl(other, "status").stdout,
-        PATIENCE,
+        TIMEOUT,
     )
     assert holder(cluster, "data", node) is None
 
     node.end_black_hole()
 
-    cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), PATIENCE)
+    cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), TIMEOUT)

@@ -23,7 +23,7 @@ from tests.process.runner_harness import run_request, running_runner
 
 pytestmark = pytest.mark.lab
 
-FOREIGN, UNUSED = 5_000, 10_000
+UNRELATED, UNUSED = 5_000, 10_000
 KILLED = [f"daemon{number}" for number in range(250)]
 STOPPED = [f"flag{number}" for number in range(250)]
 STEP = StopStep(stop_timeout=10.0, within=10.0)
@@ -40,7 +40,7 @@ else rm "$FLAGS/$CLUSTERD_RESOURCE"; fi
 
 def test_500_resources_end_within_their_bounds(tmp_path):
     namespaces = ("--pid", "--net", "--fork", "--kill-child", "--mount-proc")
-    module = "tests.lab.test_guard_at_size"
+    module = "tests.lab.test_guard_at_scale"
     done = subprocess.run(
         ["unshare", *namespaces, sys.executable, "-m", module, tmp_path],
         cwd=Path(__file__).parents[2],
@@ -110,7 +110,7 @@ async def lose_lease(guard, pidfds):
 
 
 def main(directory):
-    for _ in range(FOREIGN):
+    for _ in range(UNRELATED):
         os.posix_spawnp("sleep", ["sleep", "600"], os.environ)
     flags = directory / "flags"
     flags.mkdir()

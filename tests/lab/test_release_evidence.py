@@ -20,14 +20,16 @@ import pytest
 from clusterd.host.agent_files import UNIT_PROGRAM
 from clusterd.host.runner_protocol import Exited, Run
 from tests.agents.image import IMAGE, LIMITS
-from tests.lab.container_store import filled_store
-from tests.lab.guard_process import Speaker
-from tests.lab.systemd_host import is_possible, systemd_host
+from tests.lab.container_store import store_setup_script
+from tests.lab.guard_process import GuardConnection
+from tests.lab.systemd_host import can_boot_systemd, systemd_host
 from tests.process.runner_harness import TIMEOUT, running_runner
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.skipif(os.geteuid() != 0 or not is_possible(), reason="needs systemd"),
+    pytest.mark.skipif(
+        os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
+    ),
 ]
 
 TREE = Path(__file__).resolve().parents[2]
@@ -59,7 +61,7 @@ class Node:
         return output.strip()
 
     def send(self, instance, argv, *, inspect=True, environment=(), **parameters):
-        order = Run(
+        request = Run(
             run=f"run{next(self._numbers)}",
             argv=tuple(map(str, argv)),
             instance=instance,
@@ -72,8 +74,8 @@ class Node:
             leased=True,
             inspect=inspect,
         )
-        self.daemon.send(order)
-        return order.run
+        self.daemon.send(request)
+        return request.run
 
     def result(self, run):
         return self.daemon.expect(Exited, run=run)
@@ -105,15 +107,15 @@ class Node:
 
 
 @pytest.fixture(scope="module")
-def folder():
+def directory():
     with tempfile.TemporaryDirectory() as path:
         yield Path(path)
 
 
 @pytest.fixture(scope="module")
-def host(folder):
-    shown = (TREE, Path(sys.prefix), Path(sys.base_prefix), folder)
-    with systemd_host(shown) as booted:
+def host(directory):
+    bind_mounts = (TREE, Path(sys.prefix), Path(sys.base_prefix), directory)
+    with systemd_host(bind_mounts) as booted:
         network = (
             "ip link add eth0 type veth peer name peer0; ip link set peer0 up;"
             "ip link set eth0 up; ip address add 192.0.2.1/24 dev eth0"
@@ -130,9 +132,9 @@ def _enter(host):
 
 
 @pytest.fixture(scope="module")
-def nodes(host, folder):
+def nodes(host, directory):
     """Start a runner with cgroups and one without, which share a guard."""
-    path = folder / "guard.sock"
+    path = directory / "guard.sock"
     command = (*_enter(host), sys.executable, "-m", "clusterd.guard", "--socket", path)
     with ExitStack() as stack:
         guard = stack.enter_context(subprocess.Popen(command))
@@ -141,19 +143,19 @@ def nodes(host, folder):
         while not path.exists():
             assert time.monotonic() < deadline, "the guard does not listen"
             time.sleep(0.01)
-        speaker = Speaker(path)
-        stack.callback(speaker.close)
-        speaker.ask(verb="attach")
-        speaker.lease(3600)
+        connection = GuardConnection(path)
+        stack.callback(connection.close)
+        connection.request(verb="attach")
+        connection.lease(3600)
         found = {}
         for name, cgroups in (("cgroups", CGROUPS), ("plain", None)):
-            (folder / name).mkdir()
+            (directory / name).mkdir()
             options = [
                 "--guard",
                 str(path),
                 *(["--cgroup", cgroups] if cgroups else []),
             ]
-            runner = running_runner(folder / name, *options, prefix=_enter(host))
+            runner = running_runner(directory / name, *options, prefix=_enter(host))
             found[name] = Node(host, stack.enter_context(runner), cgroups)
         yield found
 
@@ -411,9 +413,9 @@ def test_haproxy_is_process_and_is_killed(any_node):
     assert any_node.count(f".*haproxy .*{config}.*") == 0
 
 
-def test_podman_container_is_process_and_is_killed(node, name, folder):
+def test_podman_container_is_process_and_is_killed(node, name, directory):
     node.sh("mkdir -p /srv/containers; mount -t tmpfs none /srv/containers")
-    node.sh(filled_store(folder))
+    node.sh(store_setup_script(directory))
     options = LIMITS.replace("--network=host", "--pids-limit=0")
     container = {"image": IMAGE, "command": "sleep 1005", "options": options}
 

@@ -5,7 +5,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.lab.scene import LIMIT, Scene, configure, scene_of
+from tests.lab.observed_cluster import (
+    TIMEOUT,
+    ObservedCluster,
+    configure,
+    observed_cluster,
+)
 
 pytestmark = pytest.mark.lab
 
@@ -34,57 +39,65 @@ SWARM = (
 
 
 @pytest.fixture(scope="module")
-def scene() -> Iterator[Scene]:
+def observed() -> Iterator[ObservedCluster]:
     """Yield a cluster in which the swarm runs."""
-    with scene_of() as raised:
-        cluster = raised.cluster
+    with observed_cluster() as started:
+        cluster = started.cluster
         agent = cluster.agents / "test/Swarm"
         agent.parent.mkdir()
         agent.write_text(AGENT)
         agent.chmod(0o755)
         assert cluster.lab.client is not None
         configure(cluster, cluster.lab.client, more=SWARM)
-        cluster.wait("the swarm", lambda: _is_one_swarm(raised), LIMIT)
-        yield raised
+        cluster.wait("the swarm", lambda: _is_one_swarm(started), TIMEOUT)
+        yield started
 
 
 @pytest.fixture(autouse=True)
-def healthy(scene: Scene) -> None:
-    scene.cluster.wait("one swarm before the test", lambda: _is_one_swarm(scene), LIMIT)
+def healthy(observed: ObservedCluster) -> None:
+    observed.cluster.wait(
+        "one swarm before the test", lambda: _is_one_swarm(observed), TIMEOUT
+    )
 
 
-def _is_one_swarm(scene: Scene) -> bool:
-    sizes = sorted(len(each.pids(CHILD)) for each in scene.cluster.lab.nodes)
-    return sizes == [0, 0, FORKS] and scene.is_whole()
+def _is_one_swarm(observed: ObservedCluster) -> bool:
+    sizes = sorted(len(each.pids(CHILD)) for each in observed.cluster.lab.nodes)
+    return sizes == [0, 0, FORKS] and observed.is_converged()
 
 
 @pytest.mark.long
-def test_a_monitor_that_hangs_takes_all_its_children_along(scene: Scene) -> None:
+def test_a_monitor_that_hangs_takes_all_its_children_along(
+    observed: ObservedCluster,
+) -> None:
     """At its limit its whole process group is killed."""
-    cluster, began = scene.cluster, time.monotonic()
+    cluster, began = observed.cluster, time.monotonic()
     node = cluster.holder(cluster.status(), "swarm")
     assert node is not None
 
     (node.disk / "srv/hang").touch()
-    cluster.wait("it forks", lambda: bool(node.pids("^sleep 1000006")), LIMIT)
-    cluster.wait("all are gone", lambda: not node.pids("^sleep 1000006"), LIMIT)
-    cluster.wait("the swarm", lambda: _is_one_swarm(scene), LIMIT)
+    cluster.wait("it forks", lambda: bool(node.pids("^sleep 1000006")), TIMEOUT)
+    cluster.wait("all are gone", lambda: not node.pids("^sleep 1000006"), TIMEOUT)
+    cluster.wait("the swarm", lambda: _is_one_swarm(observed), TIMEOUT)
 
     assert not [each for each in cluster.history(0) if each["kind"] == "node-lost"]
-    assert len(scene.beacon.turns.since(began)) == 1, "the same process all the time"
+    assert len(observed.beacon.sightings.since(began)) == 1, (
+        "the same process all the time"
+    )
 
 
-def test_all_are_gone_before_the_first_begins_elsewhere(scene: Scene) -> None:
+def test_all_are_gone_before_the_first_begins_elsewhere(
+    observed: ObservedCluster,
+) -> None:
     """The bound of the class `process` holds for many, each in a session of its own."""
-    cluster = scene.cluster
+    cluster = observed.cluster
     node = cluster.holder(cluster.status(), "swarm")
     assert node is not None
     others = [each for each in cluster.lab.nodes if each is not node]
 
     node.black_hole()
-    cluster.wait("elsewhere", lambda: any(each.pids(CHILD) for each in others), LIMIT)
+    cluster.wait("elsewhere", lambda: any(each.pids(CHILD) for each in others), TIMEOUT)
     left = node.pids(CHILD)
     node.end_black_hole()
 
     assert left == []
-    cluster.wait("the swarm", lambda: _is_one_swarm(scene), LIMIT)
+    cluster.wait("the swarm", lambda: _is_one_swarm(observed), TIMEOUT)

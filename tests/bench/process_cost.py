@@ -15,7 +15,7 @@ class Cost:
 
     seconds: float
     megabytes: float
-    answer: str
+    output: str
 
 
 def cost_of(
@@ -30,12 +30,12 @@ def cost_of(
     ) as child:
         resource.prlimit(child.pid, resource.RLIMIT_CPU, (limit, limit))
         assert child.stdout is not None
-        answer = child.stdout.read()
+        output = child.stdout.read()
         _, status, used = os.wait4(child.pid, 0)
         child.returncode = os.waitstatus_to_exitcode(status)
     if child.returncode not in good:
         return None
-    return Cost(used.ru_utime + used.ru_stime, used.ru_maxrss / 1024, answer)
+    return Cost(used.ru_utime + used.ru_stime, used.ru_maxrss / 1024, output)
 
 
 def cpu_of_children(pid: int) -> float:

@@ -13,7 +13,12 @@ import pytest
 from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host
 from tests.lab.galera import sql
-from tests.lab.test_foreign_databases import AGENTS, begin, requires, running
+from tests.lab.test_third_party_clustering import (
+    AGENTS,
+    requires,
+    running_cluster,
+    start_node,
+)
 
 pytestmark = [
     pytest.mark.lab,
@@ -21,7 +26,7 @@ pytestmark = [
     pytest.mark.skipif(os.getuid() != 0, reason="services need their own users"),
     pytest.mark.skipif(not AGENTS.exists(), reason="no resource-agents installed"),
 ]
-PATIENCE = 120.0
+TIMEOUT = 120.0
 SCORES = ["1000", "1001", "990"]
 """What the agent of PAF gives the promoted copy and two that follow it."""
 ADDRESS = "203.0.113.20"
@@ -107,7 +112,7 @@ echo "primary_conninfo = 'host=ADDRESS user=postgres application_name=$(hostname
 recovery_target_timeline = 'latest'" >>/srv/pg/data/postgresql.conf
 [ $(hostname) = n1 ] || install -o postgres /dev/null /srv/pg/data/standby.signal
 """
-COPY_ANEW = """\
+RESYNC = """\
 rm -rf /srv/pg/data /srv/pg/run/PGSQL.lock
 su postgres -s /bin/sh -c 'BIN/pg_basebackup -h ADDRESS -U postgres -D /srv/pg/data'
 """
@@ -157,7 +162,7 @@ END
 """
 
 
-def filled(text: str) -> str:
+def substitute(text: str) -> str:
     """Put in where PostgreSQL is and where it answers."""
     return text.replace("BIN", str(INSTALLED[-1])).replace("ADDRESS", ADDRESS)
 
@@ -174,7 +179,7 @@ def original(tmp_path: Path) -> Path:
     (original / "run").mkdir(parents=True)
     for each in (original, original / "run"):
         shutil.chown(each, "postgres")
-    command = ["sh", "-ec", filled(INITIALIZE)]
+    command = ["sh", "-ec", substitute(INITIALIZE)]
     subprocess.run(command, cwd=original, user="postgres", check=True)
     return original
 
@@ -182,92 +187,92 @@ def original(tmp_path: Path) -> Path:
 @pytest.fixture
 def cluster(original: Path) -> Iterator[Cluster]:
     """Run three hosts with that database."""
-    with running(filled(POSTGRES), f"cp -a {original} /srv") as made:
-        yield made
+    with running_cluster(substitute(POSTGRES), f"cp -a {original} /srv") as cluster:
+        yield cluster
 
 
-def ask(node: Host, question: str) -> str:
+def psql(node: Host, query: str) -> str:
     """Return what the database on `node` itself says; nothing if it does not run."""
     command = [f"{INSTALLED[-1]}/psql", "-h", "/srv/pg/run", "-U", "postgres", "-Atc"]
-    return node.run([*command, question], check=False).stdout.strip()
+    return node.run([*command, query], check=False).stdout.strip()
 
 
 def writer(cluster: Cluster) -> Host | None:
     """Return the node that takes writes, if all others follow it."""
     alive = cluster.lab.alive()
-    says = "SELECT count(*) FROM pg_stat_replication WHERE NOT pg_is_in_recovery()"
-    followed = [each for each in alive if ask(each, says) == str(len(alive) - 1)]
+    query = "SELECT count(*) FROM pg_stat_replication WHERE NOT pg_is_in_recovery()"
+    followed = [each for each in alive if psql(each, query) == str(len(alive) - 1)]
     return followed[0] if len(followed) == 1 else None
 
 
-def is_followed(cluster: Cluster) -> bool:
+def are_replicas_streaming(cluster: Cluster) -> bool:
     """Tell whether the writer's agent knows that its replicas have all it has.
 
     Before, no replica would let itself be promoted.
     """
-    told = cluster.request("attributes", {"name": "db-data-status"})
-    found = re.findall(r"LATEST|STREAMING", json.dumps(told))
+    attributes = cluster.request("attributes", {"name": "db-data-status"})
+    found = re.findall(r"LATEST|STREAMING", json.dumps(attributes))
     return sorted(found) == ["LATEST", "STREAMING", "STREAMING"]
 
 
 def test_postgresql_is_promoted_failed_over_and_healed(cluster: Cluster) -> None:
     """What was written outlives the node, which comes back as a replica."""
-    cluster.wait("two replicas", lambda: writer(cluster) is not None, PATIENCE)
+    cluster.wait("two replicas", lambda: writer(cluster) is not None, TIMEOUT)
     first = writer(cluster)
     assert first is not None
-    ask(first, "CREATE TABLE t AS SELECT 7 AS i")
+    psql(first, "CREATE TABLE t AS SELECT 7 AS i")
     others = [each for each in cluster.lab.nodes if each is not first]
     cluster.wait(
-        "copies", lambda: all(ask(e, "TABLE t") == "7" for e in others), PATIENCE
+        "copies", lambda: all(psql(e, "TABLE t") == "7" for e in others), TIMEOUT
     )
-    cluster.wait("trust in them", lambda: is_followed(cluster), PATIENCE)
+    cluster.wait("trust in them", lambda: are_replicas_streaming(cluster), TIMEOUT)
 
     first.power_cut()
-    cluster.wait("another writer", lambda: writer(cluster) in others, PATIENCE)
+    cluster.wait("another writer", lambda: writer(cluster) in others, TIMEOUT)
     second = writer(cluster)
     assert second is not None
-    ask(second, "INSERT INTO t VALUES (8)")
+    psql(second, "INSERT INTO t VALUES (8)")
     first.boot()
-    begin(cluster, first, filled(COPY_ANEW))
+    start_node(cluster, first, substitute(RESYNC))
 
-    cluster.wait("two replicas again", lambda: writer(cluster) is second, PATIENCE)
-    assert ask(first, "TABLE t") == "7\n8"
+    cluster.wait("two replicas again", lambda: writer(cluster) is second, TIMEOUT)
+    assert psql(first, "TABLE t") == "7\n8"
 
 
 def test_paf_promotes_and_fails_over(original: Path) -> None:
     """Its agent, `pgsqlms`, rates the copies; the first promotion stays."""
     if not (AGENTS / "pgsqlms").exists():
         pytest.skip("resource-agents-paf is not installed")
-    follow = filled(FOLLOW).replace("ORIGINAL", str(original))
-    with running(filled(PAF), follow) as made:
-        made.wait("two replicas", lambda: writer(made) is not None, PATIENCE)
-        first = writer(made)
+    follow = substitute(FOLLOW).replace("ORIGINAL", str(original))
+    with running_cluster(substitute(PAF), follow) as cluster:
+        cluster.wait("two replicas", lambda: writer(cluster) is not None, TIMEOUT)
+        first = writer(cluster)
         assert first is not None
-        ask(first, "CREATE TABLE t AS SELECT 7 AS i")
-        others = [each for each in made.lab.nodes if each is not first]
-        made.wait(
-            "copies", lambda: all(ask(e, "TABLE t") == "7" for e in others), PATIENCE
+        psql(first, "CREATE TABLE t AS SELECT 7 AS i")
+        others = [each for each in cluster.lab.nodes if each is not first]
+        cluster.wait(
+            "copies", lambda: all(psql(e, "TABLE t") == "7" for e in others), TIMEOUT
         )
 
-        made.wait("trust in them", lambda: are_rated(made), PATIENCE)
-        assert writer(made) is first
+        cluster.wait("trust in them", lambda: have_promotion_scores(cluster), TIMEOUT)
+        assert writer(cluster) is first
 
         first.power_cut()
 
-        made.wait("another writer", lambda: writer(made) in others, PATIENCE)
+        cluster.wait("another writer", lambda: writer(cluster) in others, TIMEOUT)
 
 
-def are_rated(cluster: Cluster) -> bool:
+def have_promotion_scores(cluster: Cluster) -> bool:
     """Tell whether the promoted copy has rated all: nobody else can take its place."""
-    told = cluster.request("attributes", {"name": "master-db"})
-    return sorted(re.findall(r"1001|1000|990", json.dumps(told))) == SCORES
+    attributes = cluster.request("attributes", {"name": "master-db"})
+    return sorted(re.findall(r"1001|1000|990", json.dumps(attributes))) == SCORES
 
 
 def promoted(cluster: Cluster) -> Host | None:
     """Return the living node whose copy is promoted."""
     status = cluster.status()
-    copies = status["resources"][0]["members"] if status else []
-    names = [name for e in copies if e["role"] == "promoted" for name in e["nodes"]]
+    instances = status["resources"][0]["members"] if status else []
+    names = [name for e in instances if e["role"] == "promoted" for name in e["nodes"]]
     return next((e for e in cluster.lab.alive() if e.name in names), None)
 
 
@@ -276,22 +281,22 @@ def test_mysql_is_promoted_failed_over_and_healed() -> None:
     requires("mariadbd", "mysqld_safe")
 
     def have(rows: str) -> bool:
-        return all(sql(e, "SELECT i FROM shop.t") == rows for e in made.lab.nodes)
+        return all(sql(e, "SELECT i FROM shop.t") == rows for e in cluster.lab.nodes)
 
-    with running(MYSQL, PREPARE_MYSQL) as made:
-        made.wait("a promoted copy", lambda: promoted(made) is not None, PATIENCE)
-        first = promoted(made)
+    with running_cluster(MYSQL, PREPARE_MYSQL) as cluster:
+        cluster.wait("a promoted copy", lambda: promoted(cluster) is not None, TIMEOUT)
+        first = promoted(cluster)
         assert first is not None
         sql(first, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT)")
         sql(first, "INSERT INTO shop.t VALUES (7)")
-        made.wait("copies", lambda: have("7"), PATIENCE)
+        cluster.wait("copies", lambda: have("7"), TIMEOUT)
 
         first.power_cut()
-        made.wait("another promoted", lambda: promoted(made) is not None, PATIENCE)
-        second = promoted(made)
+        cluster.wait("another promoted", lambda: promoted(cluster) is not None, TIMEOUT)
+        second = promoted(cluster)
         assert second is not None
         sql(second, "INSERT INTO shop.t VALUES (8)")
         first.boot()
-        begin(made, first, PREPARE_MYSQL)
+        start_node(cluster, first, PREPARE_MYSQL)
 
-        made.wait("copies again", lambda: have("7\n8"), PATIENCE)
+        cluster.wait("copies again", lambda: have("7\n8"), TIMEOUT)

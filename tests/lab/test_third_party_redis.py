@@ -13,7 +13,7 @@ from scripts.lab.topology import lab
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 AGENT = Path("/usr/lib/ocf/resource.d/heartbeat/redis")
-PATIENCE = 90.0
+TIMEOUT = 90.0
 CONFIGURATION = """\
 cluster: {name: demo}
 resources:
@@ -45,11 +45,11 @@ chown redis /srv/redis /run/redis
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
     """Form a cluster whose hosts have what redis needs, and run it there."""
-    for package, there in (
+    for package, is_installed in (
         ("redis-server", shutil.which("redis-server", path="/usr/bin:/usr/sbin")),
         ("resource-agents", AGENT.exists()),
     ):
-        if not there:
+        if not is_installed:
             pytest.skip(f"the Debian package {package} is not installed")
     with lab(nodes=3) as built:
         names = "".join(f"{each.address} {each.name}\n" for each in built.nodes)
@@ -60,13 +60,13 @@ def cluster() -> Iterator[Cluster]:
             node.run(["sh", "-ec", PREPARE])
             made.start(node)
         made.form()
-        wanted = built.directory / "redis.yaml"
-        wanted.write_text(CONFIGURATION)
-        made.apply(wanted)
+        file = built.directory / "redis.yaml"
+        file.write_text(CONFIGURATION)
+        made.apply(file)
         yield made
 
 
-def _ask(node: Host, *words: str) -> str:
+def _redis_cli(node: Host, *words: str) -> str:
     """Return what redis on that node answers."""
     return node.run(["redis-cli", *words], check=False).stdout.strip()
 
@@ -75,20 +75,20 @@ def _masters(cluster: Cluster) -> list[Host]:
     """Return the nodes whose redis takes writes and has all others behind it."""
     alive = cluster.lab.alive()
     replicas = f"connected_slaves:{len(alive) - 1}"
-    told = {each.name: _ask(each, "info", "replication") for each in alive}
-    masters = [each for each in alive if "role:master" in told[each.name]]
-    return masters if all(replicas in told[each.name] for each in masters) else []
+    info = {each.name: _redis_cli(each, "info", "replication") for each in alive}
+    masters = [each for each in alive if "role:master" in info[each.name]]
+    return masters if all(replicas in info[each.name] for each in masters) else []
 
 
 def test_its_data_survive_the_node_that_was_promoted(cluster: Cluster) -> None:
     """Promotion scores, notifications and the helper commands are what it expects."""
-    cluster.wait("a master", lambda: len(_masters(cluster)) == 1, PATIENCE)
+    cluster.wait("a master", lambda: len(_masters(cluster)) == 1, TIMEOUT)
     (first,) = _masters(cluster)
-    assert _ask(first, "set", "key", "value") == "OK"
-    assert _ask(first, "wait", "2", "20000") == "2"
+    assert _redis_cli(first, "set", "key", "value") == "OK"
+    assert _redis_cli(first, "wait", "2", "20000") == "2"
 
     first.power_cut()
 
-    cluster.wait("another master", lambda: len(_masters(cluster)) == 1, PATIENCE)
+    cluster.wait("another master", lambda: len(_masters(cluster)) == 1, TIMEOUT)
     (second,) = _masters(cluster)
-    assert _ask(second, "get", "key") == "value"
+    assert _redis_cli(second, "get", "key") == "value"

@@ -11,12 +11,12 @@ from scripts.lab.cluster import ROOT
 from scripts.lab.topology import NETWORK, VIP, lab
 from scripts.lab.waiting import wait_until
 from tests.bench.pacemaker import PROGRAMS, is_installed
-from tests.lab.systemd_host import SystemdHost, is_possible, systemd_host
-from tests.lab.tutorial import blocks, words
+from tests.lab.systemd_host import SystemdHost, can_boot_systemd, systemd_host
+from tests.lab.tutorial import blocks, split_prompt
 
 PAGE = ROOT / "docs/explanation/setup-compared-with-pacemaker.md"
 TUTORIAL = ROOT / "docs/tutorial/three-machines.md"
-PATIENCE = 120.0
+TIMEOUT = 120.0
 NAMES = ("n1", "n2", "n3")
 
 
@@ -38,21 +38,21 @@ def test_our_steps_are_those_of_the_tutorial() -> None:
 @pytest.mark.lab
 @pytest.mark.long
 @pytest.mark.skipif(
-    os.geteuid() != 0 or not is_possible() or not is_installed(),
+    os.geteuid() != 0 or not can_boot_systemd() or not is_installed(),
     reason=f"needs root, systemd and {', '.join(PROGRAMS)}",
 )
 def test_pacemakers_steps_lead_to_the_same() -> None:
     """None is superfluous in the lab, and after the last one the address answers."""
     with _machines() as hosts:
         for line in _column(1):
-            host, command = words(line)
-            code, output = hosts[host].run("bash", "-c", command, timeout=PATIENCE)
+            host, command = split_prompt(line)
+            code, output = hosts[host].run("bash", "-c", command, timeout=TIMEOUT)
             assert code == 0, f"{line}: {output}"
 
         wait_until(
             "a page",
             lambda: "served by" in _page(hosts["n3"]),
-            timeout=PATIENCE,
+            timeout=TIMEOUT,
             interval=1.0,
             describe=lambda: hosts["n1"].run("pcs", "status")[1],
         )

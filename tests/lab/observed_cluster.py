@@ -9,9 +9,9 @@ from scripts.lab.host import Host
 from scripts.lab.storm.write_checker import WriteChecker
 from scripts.lab.topology import VIP, lab
 from tests.lab import beacon
-from tests.lab.arp import ArpWitness
+from tests.lab.arp import ArpObserver
 
-LIMIT = 30.0
+TIMEOUT = 30.0
 CONFIGURATION = """\
 cluster: {{properties: {{no-quorum-policy: {policy}}}}}
 resources:
@@ -28,16 +28,16 @@ groups:
 """
 
 
-class Scene:
+class ObservedCluster:
     """A cluster with one address and one service, and all who watch it."""
 
     def __init__(self, cluster: Cluster, client: Host) -> None:
         """Begin to watch."""
         self.cluster = cluster
         self.holders = AddressObserver(VIP)
-        self.arp = ArpWitness(client, VIP)
-        self.beacon = beacon.BeaconWitness(client)
-        self.ledger = WriteChecker(cluster)
+        self.arp = ArpObserver(client, VIP)
+        self.beacon = beacon.BeaconObserver(client)
+        self.writes = WriteChecker(cluster)
         for node in cluster.lab.nodes:
             self.watch(node)
 
@@ -48,10 +48,10 @@ class Scene:
 
     def stop(self) -> None:
         """End all watching."""
-        for each in (self.ledger, self.beacon, self.arp, self.holders):
+        for each in (self.writes, self.beacon, self.arp, self.holders):
             each.stop()
 
-    def is_whole(self) -> bool:
+    def is_converged(self) -> bool:
         """Tell whether everything runs."""
         return self.cluster.is_converged(self.cluster.status())
 
@@ -62,7 +62,7 @@ class Scene:
         return node
 
 
-def _form(cluster: Cluster, client: Host) -> None:
+def _bootstrap(cluster: Cluster, client: Host) -> None:
     first, *others = cluster.lab.nodes
     for node in cluster.lab.nodes:
         beacon.install(node)
@@ -88,16 +88,16 @@ def configure(
 
 
 @contextlib.contextmanager
-def scene_of(prefix: Sequence[str] = ()) -> Iterator[Scene]:
+def observed_cluster(prefix: Sequence[str] = ()) -> Iterator[ObservedCluster]:
     """Build the scene, with `prefix` before each daemon's command line."""
     with lab() as built:
         cluster = Cluster(built)
         cluster.prefix = prefix
         assert built.client is not None
-        _form(cluster, built.client)
-        found = Scene(cluster, built.client)
+        _bootstrap(cluster, built.client)
+        observed = ObservedCluster(cluster, built.client)
         try:
-            cluster.wait("everything runs", found.is_whole, LIMIT)
-            yield found
+            cluster.wait("everything runs", observed.is_converged, TIMEOUT)
+            yield observed
         finally:
-            found.stop()
+            observed.stop()

@@ -22,7 +22,7 @@ pytestmark = [
     pytest.mark.skipif(not AGENTS.exists(), reason="no resource-agents installed"),
 ]
 
-PATIENCE = 200.0
+TIMEOUT = 200.0
 
 GALERA = """\
 cluster: {name: demo}
@@ -95,22 +95,22 @@ chown -R rabbitmq /srv/lib /srv/log /run/rabbitmq
 
 
 @contextmanager
-def running(configuration: str, prepare: str) -> Iterator[Cluster]:
+def running_cluster(configuration: str, prepare: str) -> Iterator[Cluster]:
     """Form a cluster of prepared hosts and give it this configuration."""
     with lab(nodes=3) as built:
         made = Cluster(built)
         names = "".join(f"{each.address} {each.name}\n" for each in built.nodes)
         for node in built.nodes:
             (node.disk / "srv/hosts").write_text(f"127.0.0.1 localhost\n{names}")
-            begin(made, node, prepare)
+            start_node(made, node, prepare)
         made.form()
-        wanted = built.directory / "wanted.yaml"
-        wanted.write_text(configuration)
-        made.ctl(built.nodes[0], "config", "apply", str(wanted), "--yes", "--no-wait")
+        file = built.directory / "wanted.yaml"
+        file.write_text(configuration)
+        made.ctl(built.nodes[0], "config", "apply", str(file), "--yes", "--no-wait")
         yield made
 
 
-def begin(cluster: Cluster, node: Host, prepare: str) -> None:
+def start_node(cluster: Cluster, node: Host, prepare: str) -> None:
     """Do what its boot scripts would do, and start the daemon."""
     script = f"mount --bind /srv/hosts /etc/hosts\n{prepare}"
     node.run(["sh", "-ec", script], timeout=60)
@@ -131,18 +131,18 @@ def test_galera_is_promoted_failed_over_and_healed() -> None:
     def serves() -> bool:
         return is_serving(cluster)
 
-    with running(GALERA, PREPARE_GALERA) as cluster:
+    with running_cluster(GALERA, PREPARE_GALERA) as cluster:
         first, second, _ = cluster.lab.nodes
-        cluster.wait("a cluster of three", serves, PATIENCE)
+        cluster.wait("a cluster of three", serves, TIMEOUT)
 
         first.power_cut()
-        cluster.wait("a cluster of two", serves, PATIENCE)
+        cluster.wait("a cluster of two", serves, TIMEOUT)
         sql(second, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT PRIMARY KEY)")
         sql(second, "INSERT INTO shop.t VALUES (7)")
         first.boot()
-        begin(cluster, first, PREPARE_GALERA)
+        start_node(cluster, first, PREPARE_GALERA)
 
-        cluster.wait("a cluster of three again", serves, PATIENCE)
+        cluster.wait("a cluster of three again", serves, TIMEOUT)
         assert sql(first, "SELECT i FROM shop.t") == "7"
 
 
@@ -157,26 +157,30 @@ def test_rabbitmq_forms_a_cluster_fails_over_and_is_healed() -> None:
     """Its agents find each other by node attributes and notifications."""
     requires("rabbitmq-server")
 
-    def are_one(nodes: Sequence[Host]) -> bool:
+    def are_clustered(nodes: Sequence[Host]) -> bool:
         # Each question starts an Erlang machine: only when there is hope.
         status = cluster.status()
-        copies = [each["running"] for each in status["resources"]] if status else []
-        if sum(copies) < len(nodes):
+        instances = [each["running"] for each in status["resources"]] if status else []
+        if sum(instances) < len(nodes):
             return False
         names = [f"rabbit@{each.name}" for each in nodes]
-        told = [rabbitmqctl(n, "cluster_status", "--formatter", "json") for n in nodes]
-        return all(t and sorted(json.loads(t)["running_nodes"]) == names for t in told)
+        reports = [
+            rabbitmqctl(n, "cluster_status", "--formatter", "json") for n in nodes
+        ]
+        return all(
+            t and sorted(json.loads(t)["running_nodes"]) == names for t in reports
+        )
 
-    with running(RABBITMQ, PREPARE_RABBITMQ) as cluster:
+    with running_cluster(RABBITMQ, PREPARE_RABBITMQ) as cluster:
         nodes = cluster.lab.nodes
         first, *rest = nodes
-        cluster.wait("a cluster of three", lambda: are_one(nodes), PATIENCE)
+        cluster.wait("a cluster of three", lambda: are_clustered(nodes), TIMEOUT)
 
         first.power_cut()
-        cluster.wait("a cluster of two", lambda: are_one(rest), PATIENCE)
+        cluster.wait("a cluster of two", lambda: are_clustered(rest), TIMEOUT)
         rabbitmqctl(rest[0], "add_user", "shop", "secret")
         first.boot()
-        begin(cluster, first, PREPARE_RABBITMQ)
+        start_node(cluster, first, PREPARE_RABBITMQ)
 
-        cluster.wait("a cluster of three again", lambda: are_one(nodes), PATIENCE)
+        cluster.wait("a cluster of three again", lambda: are_clustered(nodes), TIMEOUT)
         assert "shop" in rabbitmqctl(first, "list_users")

@@ -1,8 +1,8 @@
-"""Make this checkout ready to run; only the standard library is needed.
+"""Prepare this checkout to run, using only the standard library.
 
-`python scripts/prepare.py run|dev`: the virtual environment `.venv` with this
-project installed in it (`dev`: with its tests' tools), and the Debian packages the
-lab needs. What is there already is left alone, so a second run takes a moment.
+`python scripts/prepare.py run|dev` creates the virtual environment `.venv`, installs
+this project into it (`dev`: with the test tools), and installs the Debian packages that
+the lab needs. Steps that are already done are skipped.
 """
 
 import fcntl
@@ -28,7 +28,7 @@ PROGRAMS = {
     "nsenter": "util-linux",
     "ping": "iputils-ping",
 }
-"""What the lab calls, and the Debian package that has it."""
+"""Programs that the lab calls, and their Debian packages."""
 SERVICES = {
     "/usr/bin/redis-server": "redis-server",
     "/usr/lib/ocf/resource.d/heartbeat/redis": "resource-agents",
@@ -41,7 +41,7 @@ SERVICES = {
     "/usr/bin/busybox": "busybox-static",
     "/usr/bin/pg_ctlcluster": "postgresql",
 }
-"""What tests run in their own namespaces, and the Debian package that has it."""
+"""Services that tests run in their own namespaces, and their Debian packages."""
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 SOURCES = ("clusterd", "resource_agents")
 QUIET_PIP = {"PIP_ROOT_USER_ACTION": "ignore", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
@@ -54,7 +54,7 @@ def main() -> None:
     extras = "[dev]" if sys.argv[1] == "dev" else ""
     directory = os.open(ROOT / "scripts", os.O_RDONLY)
     try:
-        # Two at once would fight over one environment; the second one waits.
+        # Serialize concurrent runs, which share one environment.
         fcntl.flock(directory, fcntl.LOCK_EX)
         if not extras:
             _install_debian_packages({})
@@ -80,7 +80,7 @@ def _install_debian_packages(files: dict[str, str]) -> None:
     words = " ".join(missing)
     if not _may_install():
         _fail(
-            f"missing here: {words} (Debian packages; installing them needs root "
+            f"missing Debian packages: {words} (installing them needs root"
             f"and apt-get)\nhint: sudo apt-get install {words}"
         )
     _log(f"installing Debian packages: {words}")
@@ -102,12 +102,12 @@ def _create_venv() -> None:
     python = VENV / "bin/python"
     if python.exists() and _succeeds(python, "-m", "pip", "--version"):
         return
-    _log(f"making the virtual environment .venv with Python {sys.version.split()[0]}")
+    _log(f"creating the virtual environment .venv with Python {sys.version.split()[0]}")
     shutil.rmtree(VENV, ignore_errors=True)
     if not _succeeds(sys.executable, "-c", "import ensurepip"):
         package = f"python{sys.version_info.major}.{sys.version_info.minor}-venv"
         if not _may_install():
-            _fail(f"Python has no venv here\nhint: sudo apt-get install {package}")
+            _fail(f"Python cannot create a venv\nhint: sudo apt-get install {package}")
         _log(f"installing the Debian package {package}")
         _apt("update")
         _apt("install", "--yes", "--no-install-recommends", package)
@@ -115,22 +115,22 @@ def _create_venv() -> None:
 
 
 def _install(extras: str) -> None:
-    """Install what has changed: everything, this project alone, or nothing."""
+    """Install what has changed: everything, only this project, or nothing."""
     wanted = _digest([ROOT / "pyproject.toml"]), _digest(_sources())
     old = STAMP.read_text().split() if STAMP.exists() else []
     old_extras = "[dev]" if "dev" in old[2:] else ""
     if old[:2] == list(wanted) and extras in ("", old_extras):
         return
-    # A build takes along what an older one left there.
+    # A build would include stale files from an earlier one.
     shutil.rmtree(ROOT / "build", ignore_errors=True)
     STAMP.unlink(missing_ok=True)
     pip = [str(VENV / "bin/python"), "-m", "pip", "install", "-qq"]
     if old[:1] == [wanted[0]] and extras in ("", old_extras):
-        _log("installing clusterd anew: its sources changed")
+        _log("reinstalling clusterd: its sources changed")
         _call([*pip, "--no-deps", "--force-reinstall", str(ROOT)], QUIET_PIP)
     else:
         extras = extras or old_extras
-        words = "clusterd and its tests' tools" if extras else "clusterd"
+        words = "clusterd and the test tools" if extras else "clusterd"
         _log(f"installing {words} into .venv (the first time takes a minute)")
         _call([*pip, "--upgrade", "pip", "setuptools"], QUIET_PIP)
         _call([*pip, f"{ROOT}{extras}"], QUIET_PIP)
@@ -154,13 +154,13 @@ def _digest(paths: Iterator[Path] | Sequence[Path]) -> str:
 
 
 def _succeeds(*words: str | Path) -> bool:
-    done = subprocess.run([str(word) for word in words], capture_output=True)  # noqa: S603, PLW1510  # Our own words; a failure is the answer.
+    done = subprocess.run([str(word) for word in words], capture_output=True)  # noqa: S603, PLW1510  # Fixed arguments.
     return done.returncode == 0
 
 
 def _call(words: Sequence[str], extra: dict[str, str] | None = None) -> None:
-    """Run a program with its talk on stderr; end if it fails."""
-    done = subprocess.run(  # noqa: S603  # Our own words.
+    """Run a program with its output on stderr; exit if it fails."""
+    done = subprocess.run(  # noqa: S603  # Fixed arguments.
         words,
         env={**os.environ, **(extra or {})},
         stdin=subprocess.DEVNULL,

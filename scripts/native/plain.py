@@ -1,8 +1,8 @@
-"""Rewrites a module so that its dataclasses are plain classes.
+"""Rewrite a module so that its dataclasses become plain classes.
 
-mypyc leaves a dataclass its interpreted `__init__` and `__eq__`, and `replace` looks
-every field up by name. Written out, all three become C. Nothing is frozen afterwards:
-that no value is changed is checked by mypy, and by every interpreted run.
+mypyc leaves a dataclass's `__init__` and `__eq__` interpreted, and `replace` looks up
+every field by name. Generated as source, all three compile to C. The classes are no
+longer frozen; mypy and the interpreted runs check that no value is mutated.
 """
 
 import ast
@@ -13,7 +13,7 @@ _IMPORTS = "import typing as _t\nfrom clusterd._records import KEEP, mimic_datac
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Field:
-    """One field; all but `name` is source text, and empty where there is none."""
+    """A dataclass field; the strings are source text, empty if absent."""
 
     name: str
     kind: str
@@ -46,7 +46,7 @@ def rewrite(source: str) -> str:
 
 
 class _Numbers(ast.NodeTransformer):
-    """Makes `float("inf")` a constant; else its text is read at every call."""
+    """Folds `float("inf")` into a constant, so that it is not parsed on each call."""
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
         match _call_of("float", node):
@@ -124,7 +124,7 @@ def _field(line: ast.AnnAssign) -> _Field:
 def _expand_dataclass(
     kind: ast.ClassDef, decorator: ast.Call, known: dict[str, list[_Field]]
 ) -> list[ast.stmt]:
-    """Give a class the methods of its decorator; return what has to follow it."""
+    """Generate a dataclass's methods; return the statements that must follow it."""
     options = _keywords(decorator)
     fields = [each for base in kind.bases for each in known.get(ast.unparse(base), ())]
     fields += [_field(each) for each in kind.body if isinstance(each, ast.AnnAssign)]
@@ -189,7 +189,7 @@ def _is_cached(method: ast.FunctionDef) -> bool:
 
 
 def _cache(method: ast.FunctionDef) -> list[str]:
-    """Put a property before the method: a compiled class has no `__dict__`."""
+    """Replace `cached_property`, because a compiled class has no `__dict__`."""
     name, kept = method.name, f"self._kept_{method.name}"
     method.name, method.decorator_list = f"_find_{name}", []
     return [

@@ -1,4 +1,4 @@
-"""`clusterd._records` of the compiled copy: what `plain` need not write out."""
+"""Run-time support for `plain`; copied into the build as `clusterd._records`."""
 
 import dataclasses
 import sys
@@ -7,10 +7,10 @@ from functools import partial
 from typing import Any, Final
 
 KEEP: Final = object()
-"""In place of a field that is not replaced."""
+"""Sentinel for a field that is not replaced or a value that is not yet cached."""
 
-# Members are equal only to themselves, and hashing their names is interpreted.
-setattr(Enum, "__hash__", object.__hash__)  # noqa: B010  # mypy forbids the plain way.
+# Enum members compare by identity, and the default hash is interpreted code.
+setattr(Enum, "__hash__", object.__hash__)  # noqa: B010  # mypy rejects an assignment.
 
 
 def mimic_dataclass(kind: Any, source: str) -> None:

@@ -1,1 +1,1 @@
-"""Measurements: what a node costs when idle, how quick its answers and plans are."""
+"""Benchmarks: idle cost, latency, failover time and scheduler performance."""

@@ -1,4 +1,4 @@
-"""`python -m tests.bench`: print what clusterd costs on this machine."""
+"""Run a benchmark: `python -m tests.bench [KIND]`."""
 
 import argparse
 import sys
@@ -39,7 +39,7 @@ CALLS = 20
 
 
 def main(arguments: list[str]) -> None:
-    """Measure and print."""
+    """Run the selected benchmark, or the default set, and print the results."""
     if arguments[:1] == ["policy"]:
         policy.main(arguments[1:])
         return
@@ -68,13 +68,13 @@ def main(arguments: list[str]) -> None:
 def _selected_benchmark(arguments: list[str]) -> str | None:
     parser = argparse.ArgumentParser(
         prog="scripts/bench",
-        description="Without a word: what an idle cluster of three costs.",
+        description="Without KIND: planning time, idle cost and `status` latency.",
     )
     kinds = parser.add_subparsers(dest="other", metavar="KIND")
     for name, module in BENCHMARKS.items():
         about = module.__doc__ or ""
         kinds.add_parser(name, help=about.partition("\n")[0], description=about)
-    kinds.add_parser("policy", help="What a decision costs, beside `crm_simulate`.")
+    kinds.add_parser("policy", help="Compare the scheduler with `crm_simulate`.")
     other: str | None = parser.parse_args(arguments).other
     return other
 
@@ -95,7 +95,7 @@ def _report(idle: Idle) -> None:
     for node, rate in idle.traffic.items():
         own = [c for c in idle.costs if c.node == node and _is_clusterd(c.part)]
         _print(
-            f"  {node}: clusterd in all {sum(c.cpu for c in own):.2f} % CPU, "
+            f"  {node}: clusterd total {sum(c.cpu for c in own):.2f} % CPU, "
             f"{sum(c.rss for c in own):.0f} MiB RSS, "
             f"{sum(c.pss for c in own):.0f} MiB PSS; "
             f"network {rate / 1000:.1f} kB/s, health checks included"

@@ -1,4 +1,4 @@
-"""Ways in which a CIB can be damaged: by hand, by bugs, by strangers."""
+"""Random mutations of a CIB, for fuzzing."""
 
 from collections.abc import Callable
 from copy import deepcopy
@@ -35,13 +35,13 @@ VALUES = (
     *("0:0;1:2:7:uuid", "0:0;1:2:7", "-1:-1;9:9:9:", ";;;:::", "1:2:7:uuid", "1:2:3"),
     *("INFINITY:INFINITY;1:2:3:4", "a" * 3000, "\u00e4\U0001f600", "<&>\"'", "\n\t"),
 )
-"""What an attribute may hold instead."""
+"""Replacement values for attributes."""
 
 Mutation: TypeAlias = Callable[[Element, Random], None]
 
 
 def mutated(text: bytes, random: Random) -> bytes:
-    """Return `text` with one to six damages."""
+    """Return `text` with one to six mutations."""
     root = ET.fromstring(text)  # noqa: S314  # Our own document.
     for _ in range(random.choice((1, 1, 2, 3, 6))):
         random.choice(_MUTATIONS)(root, random)
@@ -61,9 +61,9 @@ def _corrupt_bytes(text: bytes, random: Random) -> bytes:
 
 
 def _child(root: Element, random: Random) -> tuple[Element, Element] | None:
-    """Return a parent and one of its children, of every tag with the same chance.
+    """Return a parent and one of its children, choosing the tag uniformly.
 
-    Else most damage would hit the history, which is most of a CIB.
+    Otherwise most mutations would hit the operation history, which dominates a CIB.
     """
     pairs = [(parent, child) for parent in root.iter() for child in parent]
     if not pairs:
@@ -87,7 +87,7 @@ def _duplicate(root: Element, random: Random) -> None:
 
 
 def _rename_copy(root: Element, random: Random) -> None:
-    """Copy an element with its ids changed: a valid CIB grows odd twins otherwise."""
+    """Duplicate an element under new IDs, so that the CIB stays valid."""
     found = _child(root, random)
     if found is None:
         return
@@ -169,7 +169,7 @@ def _swap_values(root: Element, random: Random) -> None:
 
 
 def _same_name_value(root: Element, random: Random) -> None:
-    """Take the value of the same attribute elsewhere: mostly valid, often absurd."""
+    """Copy the attribute's value from another element; usually valid but odd."""
     picked = _pick(root, random)
     if picked is None:
         return
@@ -179,7 +179,7 @@ def _same_name_value(root: Element, random: Random) -> None:
 
 
 def _refer(root: Element, random: Random) -> None:
-    """Let an element stand for another one, or for itself."""
+    """Make an element an `id-ref` to another one, or to itself."""
     named = [each for each in root.iter() if "id" in each.attrib]
     if named:
         element, target = random.choice(named), random.choice(named)
@@ -189,7 +189,7 @@ def _refer(root: Element, random: Random) -> None:
 
 
 def _new_value(root: Element, random: Random) -> None:
-    """Change what an nvpair says: options, meta-attributes, parameters."""
+    """Change an nvpair's value: an option, meta-attribute or parameter."""
     pairs = list(root.iter("nvpair"))
     if pairs:
         random.choice(pairs).set("value", random.choice(VALUES))

@@ -1,8 +1,9 @@
-"""A commit with clusterd taken out: what gRPC, asyncio and the disk cost by themselves.
+"""Baseline for `commits`: the cost of gRPC, asyncio and the disk alone.
 
-`python -m tests.bench.commit_baseline FOLDER PORT` follows; with the ports of two followers it
-leads, at FOLDER/bare.sock. A line is answered when the leader and one follower have
-saved it. There is no Raft, no state, no encoding, no TLS and no heartbeat.
+`python -m tests.bench.commit_baseline DIRECTORY PORT` runs a follower. With the ports
+of two followers it runs the leader, at DIRECTORY/bare.sock. A line is acknowledged once
+the leader and one follower have saved it. There is no Raft, state, encoding, TLS or
+heartbeat.
 """
 
 import asyncio
@@ -19,7 +20,7 @@ from clusterd.net.streams import Stream
 
 
 class _Disk:
-    """The daemon's own log, one entry at a time."""
+    """The daemon's log store, written one entry at a time."""
 
     def __init__(self, path: Path) -> None:
         self._saved: asyncio.Queue[tuple[int, ...]] = asyncio.Queue()
@@ -83,7 +84,7 @@ async def _lead(directory: Path, ports: list[str]) -> None:
 
 
 def main(directory: str, *ports: str) -> None:
-    """Be one of the three, until killed."""
+    """Run a follower or the leader until killed."""
     enable_realtime()
     if len(ports) == 1:
         asyncio.run(_follow(Path(directory), ports[0]))

@@ -1,10 +1,10 @@
-"""How long a change takes to be safe, beside etcd, in one run on the same disk.
+"""Compare commit latency and throughput with etcd on the same disk.
 
-Three members each, on loopback. One client changes 800 bytes again and again
-through the leader; then `CLIENTS` do so at once. Both fsync on a majority before
-they answer. clusterd is asked as its users ask: a new connection to the socket each
-time, and the answer comes after the change is applied. `bare` is the same way
-over gRPC and the disk with nothing of the cluster on it.
+Each has three members on loopback. One client repeatedly writes 800 bytes through the
+leader; then 32 clients do so at once. Both systems fsync on a majority before they
+respond. Like real clients, the clusterd client reconnects for each request and gets its
+response after the change is applied. `bare` takes the same path through gRPC and the
+disk without any cluster logic.
 """
 
 import contextlib
@@ -44,7 +44,7 @@ def main() -> None:
 
 
 def _measure(make: Callable[[], Change], clients: int) -> list[float]:
-    """Return the seconds of every change that `clients` made at once."""
+    """Return the latency in seconds of every write by `clients` concurrent clients."""
     times: list[float] = []
     end = time.perf_counter() + SECONDS
 
@@ -88,7 +88,7 @@ def _clusterd() -> Iterator[Callable[[], Change]]:
             def change(number: int) -> None:
                 text[0] += 1
                 value = f"{text[0]:0{SIZE}}"
-                # Private: the scheduler need not think about it.
+                # Private attributes do not trigger the scheduler.
                 parameters = {
                     "name": f"bench-{number}",
                     "kind": "private",
@@ -124,7 +124,7 @@ def _baseline() -> Iterator[Callable[[], Change]]:
             start(port)
         leader = start(*ports)
         assert leader.stdout is not None
-        leader.stdout.readline()  # It says when it listens.
+        leader.stdout.readline()  # It prints a line once it listens.
 
         def change(_: int) -> None:
             with socket.socket(socket.AF_UNIX) as connection:
@@ -132,7 +132,7 @@ def _baseline() -> Iterator[Callable[[], Change]]:
                 connection.connect(f"{directory}/bare.sock")
                 connection.sendall(b"0" * SIZE + b"\n")
                 if not connection.recv(1):
-                    raise ConnectionError("the bare leader gave no answer")
+                    raise ConnectionError("the bare leader did not respond")
 
         yield lambda: change
 
@@ -187,7 +187,7 @@ def _etcd() -> Iterator[Callable[[], Change]]:
 
 
 def _leader(ports: list[tuple[int, int]]) -> str:
-    """Return where the leader answers: its own member id is that of the leader."""
+    """Return the client address of the etcd leader."""
     deadline = time.monotonic() + 20.0
     while time.monotonic() < deadline:
         for client, _ in ports:

@@ -1,9 +1,10 @@
-"""What the executor adds to the mere start of an agent, on this machine now.
+"""Measure the overhead of the executor and the runner on a monitor operation.
 
-Plain: `posix_spawn` and `waitpid` of the same file with the same environment. Ours: an
-operation goes into the executor's machine, over the socket to the runner, and its
-result comes back. Both take turns. What counts is the first decile: on a busy machine
-ours, with three processes, waits more often for a core than one does.
+`plain` is `posix_spawn` and `waitpid` of the same agent with the same environment.
+`ours` goes through the executor and the runner's socket. The two alternate. The first
+decile is reported, because on a busy machine three processes wait for a core more often
+than one. Agents that use the SDK are faster through the runner, which forks them with
+the SDK already imported.
 """
 
 import asyncio
@@ -46,21 +47,20 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Figures:
-    """Milliseconds for one monitor; operations a second with 16 under way."""
+    """Milliseconds per monitor, and operations per second with 16 concurrent."""
 
     plain: float
     ours: float
     cpu: float
-    """CPU of the agent's process alone, started by us."""
+    """CPU time of the agent process alone, when started by the runner."""
     plain_rate: float
     our_rate: float
 
 
 class Executor:
-    """The daemon's end: a machine and a connection, and whoever waits for a result."""
+    """The daemon's side: an executor state machine and a runner client."""
 
     def __init__(self, settings: RunnerSettings) -> None:
-        """Begin; `attach` connects."""
         self._machine = ExecutorMachine(NodeName("n1"))
         self._client = RunnerClient(settings, self._handle, lambda _: None)
         self._waiting: dict[str, asyncio.Future[OperationResult]] = {}
@@ -73,7 +73,7 @@ class Executor:
         await self._attached.wait()
 
     async def execute(self, operation: Operation) -> OperationResult:
-        """Return the result of an operation."""
+        """Run an operation and return its result."""
         done: asyncio.Future[OperationResult]
         done = asyncio.get_running_loop().create_future()
         self._waiting[operation.operation_id] = done
@@ -81,7 +81,7 @@ class Executor:
         return await done
 
     async def close(self) -> None:
-        """Let the runner go."""
+        """Shut down the runner."""
         self._client.shut_down_runner()
         await self._client.close()
 
@@ -104,7 +104,7 @@ class Executor:
 
 @dataclass(slots=True, kw_only=True)
 class _Subject:
-    """One agent, started either way."""
+    """One agent, run either directly or through the executor."""
 
     agent: str
     directories: Sequence[Path]
@@ -159,7 +159,8 @@ def main() -> None:
             stderr=own / "stderr",
         )
         with subprocess.Popen(settings.command()) as runner:
-            while not settings.socket.is_socket():  # Else another one is started.
+            # Otherwise the client starts another.
+            while not settings.socket.is_socket():
                 time.sleep(0.01)
             asyncio.run(_compare(settings, runner.pid))
 
@@ -177,9 +178,9 @@ def _agent_directories() -> Iterator[tuple[Path, Sequence[Path]]]:
 
 
 async def _compare(settings: RunnerSettings, runner: int) -> None:
-    _print(f"a monitor, {ROUNDS} times each way in turn; then {AT_ONCE} at once")
+    _print(f"a monitor, {ROUNDS} times each way; then {AT_ONCE} concurrently")
     _print(
-        f"  {'agent':16} {'plain':>9} {'ours':>9} {'added':>9} {'its CPU':>9}"
+        f"  {'agent':16} {'plain':>9} {'ours':>9} {'added':>9} {'agent CPU':>9}"
         f" {'plain/s':>9} {'ours/s':>9}"
     )
     executor = Executor(settings)
@@ -236,7 +237,7 @@ def _first_decile(times: list[float]) -> float:
 
 
 async def _start(subject: _Subject) -> None:
-    """Bring up what all monitors will find."""
+    """Start the instances that the monitors will check."""
     for instance in range(AT_ONCE):
         await subject.executor.execute(subject.operation("start", instance))
 

@@ -1,7 +1,7 @@
-"""How long a client is without its address after each fault, beside the inequality.
+"""Measure the client's outage after each fault, against the takeover wait.
 
-Three ways to be set up, each on several new clusters: one that fences the same node
-again and again would hold back. Last, all hosts of each cluster lose their power.
+Each of three setups runs on several fresh clusters, because repeated fencing of the
+same node is throttled. Finally, all hosts of each cluster lose power.
 """
 
 import sys
@@ -52,7 +52,7 @@ def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
             outages["all-off, from power on"].append(_blackout(built))
             overlap += built.holders.overlap_seconds(0.0)
     lines = [
-        f"{timing.name}, {'a' if fences else 'no'} fence device: the inequality gives"
+        f"{timing.name}, {'a' if fences else 'no'} fence device: takeover wait"
         f" {takeover_wait(timing, BOUNDS.kernel_filter):.2f} s;"
         f" two holders for {overlap:.3f} s",
         *(
@@ -65,7 +65,7 @@ def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
 
 
 def _blackout(built: Testbed) -> float:
-    """Return the seconds from the return of all power to the first answer."""
+    """Cut all power; return the seconds from power-on to the first response."""
     for node in built.lab.nodes:
         built.holders.unwatch(node.name)
         node.power_cut()

@@ -1,7 +1,7 @@
-"""How long three nodes take to start many resources, and to recover those of one.
+"""Measure the time to start many resources and to recover those of a lost node.
 
-Times are those of the history: when the log had it. The CPU seconds are those of all
-three nodes, which share this machine's cores.
+Times come from the cluster history. CPU seconds are summed over the three nodes, which
+share this machine's cores.
 """
 
 import sys
@@ -17,7 +17,7 @@ from tests.bench.idle import cpu_seconds, processes
 SIZES = (50, 200)
 TIMEOUT = 240.0
 POLL_INTERVAL = 1.0
-"""Seconds between two looks: a node that is asked has less time for its work."""
+"""Seconds between status requests; frequent ones would slow the node down."""
 HEARTBEAT_DUMMY = Path("/usr/lib/ocf/resource.d/heartbeat/Dummy")
 
 
@@ -28,7 +28,9 @@ def main() -> None:
         *(["heartbeat:Dummy"] if HEARTBEAT_DUMMY.exists() else []),
     ]
     _print("resources on three nodes: from the configuration to the last start, and")
-    _print("from a node's power cut to the last start elsewhere; CPU seconds by part")
+    _print(
+        "from a node's power cut to the last start elsewhere; CPU seconds by process"
+    )
     for agent in agents:
         for size in SIZES:
             with lab() as built:
@@ -63,7 +65,7 @@ def _measure(cluster: Cluster, agent: str, size: int) -> None:
 
 
 def wait_until_stable(cluster: Cluster) -> None:
-    """Return when all runs and nothing is under way. Raises LabFault."""
+    """Wait until all resources run and no transition is active. Raises LabError."""
 
     def is_stable() -> bool:
         status = cluster.status()
@@ -77,7 +79,9 @@ def wait_until_stable(cluster: Cluster) -> None:
     deadline = time.monotonic() + TIMEOUT
     while not is_stable():
         if time.monotonic() > deadline:
-            raise LabError(f"not all runs: {'; '.join(cluster.describe_state())}")
+            raise LabError(
+                f"not all resources run: {'; '.join(cluster.describe_state())}"
+            )
         time.sleep(POLL_INTERVAL)
 
 
@@ -96,14 +100,14 @@ def _last_start(cluster: Cluster, since: float) -> float:
 
 
 def _cpu_by_component(nodes: list[Host]) -> dict[str, float]:
-    """Return the CPU seconds so far of each part, and of the agents."""
+    """Return the CPU seconds used so far by each component and by the agents."""
     found: dict[str, float] = {}
     for node in nodes:
         for pid, part in processes(node).items():
             try:
                 own, children = cpu_seconds(pid)
             except FileNotFoundError:
-                continue  # An agent in a fork of the runner: it has ended meanwhile.
+                continue  # An agent forked by the runner has exited.
             found[part] = found.get(part, 0.0) + own
             found["agents"] = found.get("agents", 0.0) + children
     return found

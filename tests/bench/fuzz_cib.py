@@ -1,10 +1,10 @@
-"""Damages CIBs and asks for decisions: any answer is fine, no answer is a bug.
+"""Fuzz the CIB reader and the scheduler with mutated CIBs.
 
 `python -m tests.bench.fuzz_cib --dir DIR --seeds N [--first SEED] [--read-only]`
 
-Each seed damages one file of DIR. A failure is an exception other than `CibError`, a
-dead process or more than ten seconds; each kind of failure is told once, with its
-seed and the smallest CIB found that shows it.
+Each seed mutates one file in DIR. A failure is an exception other than `CibError`, a
+crash, or a run of more than ten seconds. Each kind of failure is reported once, with
+its seed and the smallest CIB found that reproduces it.
 """
 
 import argparse
@@ -27,7 +27,7 @@ from tests.bench.differential.shrink import shrink
 
 SECONDS_MAX = 10.0
 MEMORY_MAX = 3 << 30
-"""Bytes of address space of one attempt."""
+"""Address space limit of one attempt, in bytes."""
 
 SHRINK_TRIES = 300
 NOW_WALL = 1_600_000_000.0
@@ -43,7 +43,7 @@ def main(arguments: Sequence[str]) -> int:
     attempt = _read_only if options.read_only else _decide
     found: Counter[str] = Counter()
     for seed in range(options.first, options.first + options.seeds):
-        random = Random(seed)  # noqa: S311  # To be repeated, not secret.
+        random = Random(seed)  # noqa: S311  # Must be reproducible.
         file = random.choice(files)
         text = mutated(file.read_bytes(), random)
         failure = run_isolated(attempt, text)
@@ -57,7 +57,7 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def run_isolated(attempt: Callable[[bytes], None], text: bytes) -> str:
-    """Run `attempt` in a process of its own; return what went wrong, or nothing."""
+    """Run `attempt` in a child process; return a failure description or ""."""
     reader, writer = os.pipe()
     child = os.fork()
     if child == 0:
@@ -75,7 +75,7 @@ def run_isolated(attempt: Callable[[bytes], None], text: bytes) -> str:
     finally:
         os.close(reader)
     if not ready:
-        return f"no answer within {SECONDS_MAX:g} s"
+        return f"timeout after {SECONDS_MAX:g} s"
     return output if status == 0 else f"the process died: status {status}"
 
 
@@ -84,7 +84,7 @@ def _failure(attempt: Callable[[bytes], None], text: bytes) -> str:
         attempt(text)
     except CibError:
         return ""
-    except BaseException as error:  # noqa: BLE001  # That is what is looked for.
+    except BaseException as error:  # noqa: BLE001  # Any error is a finding.
         frames = traceback.extract_tb(error.__traceback__)
         place = f"{Path(frames[-1].filename).name}:{frames[-1].lineno}"
         trail = "".join(traceback.format_exception(error, limit=-12))
@@ -101,7 +101,7 @@ def _decide(text: bytes) -> None:
 
 
 def _smallest(attempt: Callable[[bytes], None], text: bytes, kind: str) -> bytes:
-    if kind.startswith("no answer"):
+    if kind.startswith("timeout"):
         return text
     return shrink(
         text, lambda each: run_isolated(attempt, each).startswith(kind), SHRINK_TRIES
@@ -122,11 +122,11 @@ def _print_summary(seeds: int, found: Counter[str]) -> None:
 
 def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--dir", type=Path, required=True, help="CIBs to damage")
-    parser.add_argument("--seeds", type=int, default=1000, help="how many")
+    parser.add_argument("--dir", type=Path, required=True, help="directory of CIBs")
+    parser.add_argument("--seeds", type=int, default=1000, help="number of seeds")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument(
-        "--read-only", action="store_true", help="read, but decide nothing"
+        "--read-only", action="store_true", help="parse only; do not run the scheduler"
     )
     return parser.parse_args(arguments)
 

@@ -1,8 +1,8 @@
-"""Whether much work disturbs heartbeats: 1,000 monitors every 10 s, and 200 starts.
+"""Measure heartbeat gaps under load: 1,000 monitors every 10 s, and 200 starts.
 
-They are seen on the wire, as they reach the nodes: on all connections that bring
-something several times a second. The largest gap between two packets from one node to
-another is what came closest to a node that is falsely lost.
+Packets are captured as they reach the nodes, on all connections that carry data several
+times a second. The largest gap between two packets from one node to another shows how
+close the cluster came to a false node loss.
 """
 
 import select
@@ -24,13 +24,13 @@ MONITORS = 1000
 STARTS = 200
 QUIET = 5.0
 BUSY = 20.0
-"""Seconds of nothing but monitors: each runs twice."""
+"""Seconds with only monitors running; each runs twice."""
 MIN_PACKET_RATE = 5.0
-"""Packets a second; a connection with fewer carries no heartbeats."""
+"""Packets per second; a slower connection carries no heartbeats."""
 
 _IPV4, _TCP = 0x0800, 6
 _SO_TIMESTAMPNS = 35
-"""SO_TIMESTAMPNS: when the kernel had it, however late we are."""
+"""Kernel receive timestamps, which are independent of this process's delays."""
 _TIME = struct.Struct("=qq")
 
 Connection = bytes
@@ -38,10 +38,9 @@ Connection = bytes
 
 
 class PacketCapture:
-    """What reaches some hosts: when each connection brought data."""
+    """Arrival times of TCP data at some hosts, per connection."""
 
     def __init__(self, hosts: Iterable[Host]) -> None:
-        """Begin to listen."""
         self._times: dict[Connection, list[float]] = {}
         taps = []
         for host in hosts:
@@ -53,7 +52,7 @@ class PacketCapture:
         threading.Thread(target=self._listen, args=(taps,), daemon=True).start()
 
     def gaps(self, since: float) -> list[float]:
-        """Return the seconds between two heartbeats since then, sorted."""
+        """Return the sorted gaps between heartbeats since `since`, in seconds."""
         links: dict[bytes, list[float]] = {}
         for connection, times in dict(self._times).items():
             recent = [each for each in times if each > since]
@@ -70,7 +69,7 @@ class PacketCapture:
             for tap in select.select(taps, [], [])[0]:
                 try:
                     frame, notes, _, _ = tap.recvmsg(128, 64)
-                except OSError:  # The host has no power any more.
+                except OSError:  # The host is powered off.
                     return
                 connection = _connection_of(frame)
                 if connection:
@@ -80,7 +79,7 @@ class PacketCapture:
 
 
 def _connection_of(frame: bytes) -> Connection:
-    """Return whose data this is; empty if there is none."""
+    """Return the connection of a TCP frame with payload, otherwise b""."""
     packet = frame[14:]
     if packet[9] != _TCP:
         return b""
@@ -99,7 +98,7 @@ def main() -> None:
         since = wall_time()
         threading.Event().wait(QUIET)
         _print("gaps between the heartbeats of three nodes")
-        _report("nothing to do", cluster, capture, since)
+        _report("idle", cluster, capture, since)
         for what, size in (("started", MONITORS), ("more started", MONITORS + STARTS)):
             since = wall_time()
             _configure(cluster, size)
@@ -120,12 +119,12 @@ def _configure(cluster: Cluster, size: int) -> None:
 
 def _report(what: str, cluster: Cluster, capture: PacketCapture, since: float) -> None:
     gaps = capture.gaps(since)
-    # The journals: a thousand starts leave no room for anything else in the history.
+    # Read the daemon logs: 1,000 starts push everything else out of the history.
     journals = [cluster.log_of(node).read_text() for node in cluster.lab.nodes]
     leads = max(each.count(" coordinator: ") for each in journals)
     losses = max(each.count(" node-lost: ") for each in journals)
     _print(
-        f"  {what:32} largest {1000 * gaps[-1]:5.0f} ms, one in a thousand "
+        f"  {what:32} largest {1000 * gaps[-1]:5.0f} ms, p99.9 "
         f"{1000 * gaps[-1 - len(gaps) // 1000]:5.0f} ms; "
         f"so far {leads} coordinators, {losses} nodes lost"
     )

@@ -1,4 +1,4 @@
-"""What a node costs while nothing happens: read from /proc, outside the hosts."""
+"""Measure the CPU, memory and traffic of idle nodes through /proc."""
 
 import os
 import time
@@ -17,12 +17,12 @@ PARTS = {
     "haproxy": "haproxy",
     "server.py": "api",
 }
-"""What is in a command line, and what we call the process; the first one counts."""
+"""Maps a command-line substring to a process label; the first match wins."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cost:
-    """What one process of a node costs: % of one core, MiB."""
+    """The usage of one process: CPU in percent of one core, memory in MiB."""
 
     node: str
     part: str
@@ -33,21 +33,21 @@ class Cost:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Idle:
-    """What all nodes cost; `traffic` is bytes a second per node, both directions."""
+    """The usage of all nodes; `traffic` is bytes per second, in both directions."""
 
     costs: tuple[Cost, ...]
     traffic: dict[str, float]
 
 
 def observe(nodes: list[Host], seconds: float) -> Idle:
-    """Leave the nodes alone for so long, then tell what they used."""
+    """Leave the nodes idle for `seconds` and return their usage."""
     found = {node.name: processes(node) for node in nodes}
     before = {pid: sum(cpu_seconds(pid)) for pids in found.values() for pid in pids}
     bytes_before = {node.name: _bytes(node) for node in nodes}
     began = time.monotonic()
-    time.sleep(seconds)  # Time itself is what is measured.
+    time.sleep(seconds)  # The measurement interval.
     elapsed = time.monotonic() - began
-    # What ended meanwhile was a run of an agent: its time is in its parent's.
+    # Processes that exited were agents; their CPU time counts for the parent.
     costs = [
         Cost(
             node=name,
@@ -67,7 +67,7 @@ def observe(nodes: list[Host], seconds: float) -> Idle:
 
 
 def processes(node: Host) -> dict[int, str]:
-    """Map the pids of a node's processes that we know (as seen here) to their part."""
+    """Map the PIDs of a node's known processes, as seen from here, to labels."""
     own = (PROC / str(node.pid) / "ns/pid").readlink()
     found: dict[int, str] = {}
     for directory in PROC.iterdir():
@@ -78,7 +78,7 @@ def processes(node: Host) -> dict[int, str]:
                 continue
             line = (directory / "cmdline").read_bytes().replace(b"\0", b" ").decode()
         except OSError:
-            continue  # It has ended meanwhile.
+            continue  # The process has exited.
         part = next((name for text, name in PARTS.items() if text in line), None)
         if part is not None:
             found[int(directory.name)] = part
@@ -86,7 +86,7 @@ def processes(node: Host) -> dict[int, str]:
 
 
 def cpu_seconds(pid: int) -> tuple[float, float]:
-    """Return the CPU seconds of a process, and of its children that have ended."""
+    """Return the CPU seconds of a process and of its exited children."""
     after_name = (PROC / str(pid) / "stat").read_text().rpartition(")")[2].split()
     user, system, *children = (int(word) / TICKS for word in after_name[11:15])
     return user + system, sum(children)

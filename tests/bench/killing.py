@@ -1,4 +1,4 @@
-"""Time to kill 500 resources beside 5,000 foreign processes, and to inspect them.
+"""Time to kill 500 resources beside 5,000 unrelated processes, and to inspect them.
 
 Runs in its own PID and network namespaces, with and without cgroups. The resources are
 started through a real runner; the kill passes are repeated as the guard repeats them.
@@ -41,7 +41,7 @@ def main():
 def _measure_all(cgroups):
     for _ in range(UNRELATED):
         os.posix_spawnp("sleep", ["sleep", "600"], os.environ)
-    _print(f"{RESOURCES} resources, {UNRELATED} foreign processes")
+    _print(f"{RESOURCES} resources, {UNRELATED} unrelated processes")
     for label, directory in (("with cgroups", cgroups), ("without cgroups", None)):
         rounds = [_measure(directory, inspect=bool(n % 2)) for n in range(ROUNDS)]
         starts, kills = zip(*rounds, strict=True)

@@ -1,8 +1,8 @@
-"""Large CIBs for measuring: many nodes, many resources, a full operation history.
+"""Generate large CIBs with a full operation history, for benchmarks.
 
-A fifth of the resources are clone instances (one on every node), three fifths are in
-groups of three, a fifth stands alone. Every node remembers every resource: what ran
-there with its start and monitor, and a probe of everything else.
+A fifth of the resources are clone instances (one per node), three fifths are in groups
+of three, and a fifth are standalone. Every node has history for every resource: a start
+and a monitor where it runs, and a probe elsewhere.
 """
 
 import hashlib
@@ -14,7 +14,7 @@ from xml.etree.ElementTree import Element, SubElement
 
 
 class Scenario(Enum):
-    """What the scheduler is asked."""
+    """The cluster situation to schedule."""
 
     COLD = "cold start"
     LOST = "one node lost"
@@ -31,15 +31,15 @@ RECURRING = _digest(' CRM_meta_timeout="20000"')
 
 
 @dataclass(frozen=True, slots=True)
-class Home:
-    """One primitive as nodes remember it, and the indices of the nodes it runs on."""
+class Placement:
+    """A primitive's name and the indices of the nodes it runs on."""
 
     name: str
     nodes: frozenset[int]
 
 
 def load(nodes: int, resources: int, scenario: Scenario) -> bytes:
-    """Return the CIB of a cluster of that size. Equal arguments, equal bytes."""
+    """Return the CIB of a cluster of this size. The output is deterministic."""
     cib = Element(
         "cib",
         {
@@ -57,11 +57,11 @@ def load(nodes: int, resources: int, scenario: Scenario) -> bytes:
     names = SubElement(parts, "nodes")
     for index in range(nodes):
         SubElement(names, "node", {"id": str(index + 1), "uname": f"node{index}"})
-    homes = list(_resources(SubElement(parts, "resources"), nodes, resources))
+    placements = list(_resources(SubElement(parts, "resources"), nodes, resources))
     SubElement(parts, "constraints")
     defaults = SubElement(parts, "rsc_defaults")
     _pairs(defaults, "meta_attributes", "defaults", {"resource-stickiness": "100"})
-    _status(SubElement(cib, "status"), nodes, homes, scenario)
+    _status(SubElement(cib, "status"), nodes, placements, scenario)
     return ET.tostring(cib)
 
 
@@ -77,7 +77,7 @@ def _options(config: Element) -> None:
     _pairs(config, "cluster_property_set", "cib-bootstrap-options", options)
 
 
-def _resources(parent: Element, nodes: int, resources: int) -> Iterator[Home]:
+def _resources(parent: Element, nodes: int, resources: int) -> Iterator[Placement]:
     everywhere = frozenset(range(nodes))
     clones = max(1, resources // 5 // nodes)
     for number in range(clones):
@@ -87,22 +87,24 @@ def _resources(parent: Element, nodes: int, resources: int) -> Iterator[Home]:
     for number in range(groups):
         group = SubElement(parent, "group", {"id": f"group{number}"})
         for place in range(3):
-            home = frozenset({number % nodes})
-            yield _primitive(group, f"member{number}-{place}", home)
+            placement = frozenset({number % nodes})
+            yield _primitive(group, f"member{number}-{place}", placement)
     for number in range(max(1, resources // 5)):
         yield _primitive(parent, f"single{number}", frozenset({number % nodes}))
 
 
-def _primitive(parent: Element, name: str, nodes: frozenset[int]) -> Home:
+def _primitive(parent: Element, name: str, nodes: frozenset[int]) -> Placement:
     agent = {"class": "ocf", "provider": "heartbeat", "type": "Dummy"}
     element = SubElement(parent, "primitive", {"id": name} | agent)
     operations = SubElement(element, "operations")
     monitor = {"id": f"{name}-monitor", "name": "monitor", "interval": "10s"}
     SubElement(operations, "op", monitor)
-    return Home(name, nodes)
+    return Placement(name, nodes)
 
 
-def _status(status: Element, nodes: int, homes: list[Home], scenario: Scenario) -> None:
+def _status(
+    status: Element, nodes: int, placements: list[Placement], scenario: Scenario
+) -> None:
     for index in range(nodes):
         lost = scenario is Scenario.LOST and index == 0
         state = SubElement(
@@ -121,21 +123,21 @@ def _status(status: Element, nodes: int, homes: list[Home], scenario: Scenario) 
         known = SubElement(lrm, "lrm_resources")
         if scenario is Scenario.COLD:
             continue
-        for home in homes:
-            _history(known, home, runs=index in home.nodes)
+        for placement in placements:
+            _history(known, placement, runs=index in placement.nodes)
 
 
-def _history(parent: Element, home: Home, *, runs: bool) -> None:
+def _history(parent: Element, placement: Placement, *, runs: bool) -> None:
     agent = {"class": "ocf", "provider": "heartbeat", "type": "Dummy"}
-    entry = SubElement(parent, "lrm_resource", {"id": home.name} | agent)
+    entry = SubElement(parent, "lrm_resource", {"id": placement.name} | agent)
     if not runs:
-        _operation(entry, home.name, "monitor", call=1, code=7, interval=0)
+        _operation(entry, placement.name, "monitor", call=1, code=7, interval=0)
         return
-    _operation(entry, home.name, "start", call=2, code=0, interval=0)
-    _operation(entry, home.name, "monitor", call=3, code=0, interval=10_000)
+    _operation(entry, placement.name, "start", call=2, code=0, interval=0)
+    _operation(entry, placement.name, "monitor", call=3, code=0, interval=10_000)
 
 
-def _operation(  # One line of history has this many parts.
+def _operation(
     entry: Element, name: str, task: str, *, call: int, code: int, interval: int
 ) -> None:
     key = f"{call}:1:{code}:00000000-0000-0000-0000-000000000000"

@@ -1,7 +1,7 @@
-"""Pacemaker and Corosync on the hosts of a lab, for figures beside ours.
+"""Run Pacemaker and Corosync on lab hosts, for comparison.
 
-Debian's packages `pacemaker`, `crmsh` and `pcs` must be installed. Outside the hosts
-nothing of them runs, and nothing is written.
+Needs the Debian packages `pacemaker`, `crmsh` and `pcs`. Nothing runs or is written
+outside the hosts.
 """
 
 import shutil
@@ -42,12 +42,12 @@ _NODE = "  node {{\n    ring0_addr: {0}\n    name: {1}\n    nodeid: {2}\n  }}\n"
 
 
 def is_installed() -> bool:
-    """Tell whether this machine has what a comparison needs."""
+    """Return whether all programs for a comparison are installed."""
     return all(map(shutil.which, PROGRAMS))
 
 
 def start_pacemaker(lab: Lab, resources: int) -> None:
-    """Form a cluster of all nodes, with so many resources. Raises LabFault."""
+    """Form a cluster of all nodes with `resources` dummies. Raises LabError."""
     nodes = "".join(
         _NODE.format(each.address, each.name, each.number) for each in lab.nodes
     )
@@ -73,9 +73,9 @@ def start_pacemaker(lab: Lab, resources: int) -> None:
 
 
 def _await(node: Host, command: str, text: str, times: int = 1) -> None:
-    """Look again and again until a command says `text` so often. Raises LabFault."""
+    """Poll a command until it prints `text` `times` times. Raises LabError."""
     deadline = time.monotonic() + TIMEOUT
     while node.run(command.split(), check=False).stdout.count(text) < times:
         if time.monotonic() > deadline:
-            raise LabError(f"{node.name}: {command} never says {text!r}")
-        time.sleep(0.5)  # Nothing announces it.
+            raise LabError(f"{node.name}: {command} did not print {text!r}")
+        time.sleep(0.5)  # Poll: there is no event to wait for.

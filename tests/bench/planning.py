@@ -1,4 +1,4 @@
-"""How long `policy.plan` takes for 100 resources on three nodes."""
+"""Measure `policy.plan` for 100 resources on three nodes."""
 
 import time
 from collections.abc import Iterator
@@ -22,16 +22,16 @@ NODES = ("n1", "n2", "n3")
 
 
 def measure() -> Iterator[tuple[str, float, int]]:
-    """Yield what was planned, the median seconds, and the number of actions."""
+    """Yield each scenario's name, median seconds and number of actions."""
     cluster = Cluster(
         configuration=_hundred(), members=dict.fromkeys(NODES, MemberState.ONLINE)
     )
     cluster.shared.add("haproxy")
-    yield "first probes of everything", *_timed(cluster)
+    yield "initial probes", *_timed(cluster)
     cluster.settle(rounds=100)
     yield "nothing to do", *_timed(cluster)
     cluster.members["n1"] = MemberState.OFFLINE
-    yield "a node has gone", *_timed(cluster)
+    yield "one node lost", *_timed(cluster)
 
 
 def _timed(cluster: Cluster) -> tuple[float, int]:

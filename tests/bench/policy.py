@@ -1,7 +1,7 @@
-"""`scripts/bench policy`: what a decision costs, beside Pacemaker's `crm_simulate`.
+"""Compare the scheduler's CPU time and memory with Pacemaker's `crm_simulate`.
 
-CPU seconds and peak memory of whole processes, and CPU seconds of `decide` alone in a
-process that has read its CIB and decided before.
+Reports CPU seconds and peak memory of whole processes, and CPU seconds of `decide`
+alone in a warm process that has already read its CIB.
 """
 
 import argparse
@@ -21,25 +21,25 @@ _ROW = "{:>9} {:14} {:>8} {:>7} {:>8} {:>7} {:>8} {:>8} {:>7} {:>6} {:>6}\n"
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One size and scenario. None: not run, or not to its end."""
+    """Results for one size and scenario; None means not run or not finished."""
 
     size: str
     scenario: Scenario
     oracle: Cost | None
     simulate: Cost | None
     warm: Cost | None
-    """Its memory is that of the process; `answer` is "SECONDS CHANGE_SECONDS"."""
+    """The warm process; its `output` is "SECONDS CHANGE_SECONDS"."""
 
 
 def main(arguments: list[str]) -> None:
-    """Measure and print as it goes."""
+    """Measure and print each row as it finishes."""
     parser = argparse.ArgumentParser(prog="scripts/bench policy", description=__doc__)
     parser.add_argument("--sizes", default=",".join(SIZES), help="NODESxRESOURCES,...")
     parser.add_argument(
-        "--limit", type=int, default=300, help="CPU seconds for each process"
+        "--limit", type=int, default=300, help="CPU time limit per process, in seconds"
     )
     parser.add_argument(
-        "--oracle-up-to", metavar="SIZE", help="do not run crm_simulate beyond"
+        "--oracle-up-to", metavar="SIZE", help="largest size for crm_simulate"
     )
     chosen = parser.parse_args(arguments)
     heads = ("crm s", "MB", "ctl s", "MB", "decide", "change", "MB", "ratio", "of")
@@ -72,7 +72,7 @@ def _product(size: str) -> int:
 
 
 def _generate(size: str, scenario: Scenario, path: Path) -> None:
-    """Write the CIB, in a process of its own: our memory would be our children's."""
+    """Write the CIB in a subprocess, because children inherit our peak memory."""
     nodes, _, resources = size.partition("x")
     module = [sys.executable, "-m", "tests.bench.policy_worker", "make"]
     command = [*module, nodes, resources, scenario.name, str(path)]

@@ -1,8 +1,8 @@
-"""The processes that `policy` measures.
+"""Subprocesses of the `policy` benchmark.
 
-`make NODES RESOURCES SCENARIO FILE` writes a load. `decide FILE` reads it and decides
-several times; it prints the CPU seconds of a whole decision (the least of several) and
-of one after a change of one resource that remembers the one before (the mean).
+`make NODES RESOURCES SCENARIO FILE` writes a CIB. `decide FILE` reads it and prints the
+CPU seconds of a full decision (the minimum of several) and of an incremental one after
+one resource has changed (the mean).
 """
 
 import sys
@@ -24,7 +24,7 @@ INCREMENTAL_ROUNDS = 20
 
 
 def main(arguments: list[str]) -> None:
-    """Do the one or the other."""
+    """Run `make` or `decide`."""
     match arguments:
         case ["make", nodes, resources, scenario, path]:
             text = load(int(nodes), int(resources), Scenario[scenario])

@@ -1,4 +1,4 @@
-"""What one process costs from its start to its end."""
+"""Measure the CPU time and peak memory of a process."""
 
 import os
 import resource
@@ -11,7 +11,7 @@ _TICKS = os.sysconf("SC_CLK_TCK")
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """CPU seconds (user and system), peak memory, and what it printed."""
+    """CPU seconds (user and system), peak memory and standard output."""
 
     seconds: float
     megabytes: float
@@ -21,11 +21,11 @@ class Cost:
 def cost_of(
     command: list[str], limit: int, *, good: tuple[int, ...] = (0,)
 ) -> Cost | None:
-    """Run it; None if it ends otherwise than `good` or needs more than `limit` s.
+    """Run a command; return None if its status is not in `good` or it times out.
 
-    The peak of a process that does not use more than its parent is the parent's.
+    `limit` is in CPU seconds. The reported peak memory is at least that of the parent.
     """
-    with subprocess.Popen(  # Measured on purpose.
+    with subprocess.Popen(
         command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
     ) as child:
         resource.prlimit(child.pid, resource.RLIMIT_CPU, (limit, limit))

@@ -1,6 +1,6 @@
-"""How soon a cluster of three notices what is gone, and mends it.
+"""Measure how soon a three-node cluster detects and recovers a failed resource.
 
-Times are those of the history: when the log had it.
+Times come from the cluster history.
 """
 
 import sys
@@ -15,7 +15,7 @@ from tests.lab import galera
 FAULTS = 20
 TIMEOUT = 60.0
 DETECTION_TIMEOUT = 5.0
-"""Seconds without news after which there will be none."""
+"""Seconds after which a fault counts as undetected."""
 
 
 def main() -> None:
@@ -32,7 +32,7 @@ def main() -> None:
 
 def _faults(cluster: Cluster) -> None:
     _configure(cluster, (ROOT / "examples/control-plane.yaml").read_text())
-    _print(f"faults in a cluster of three, {FAULTS} each: median and most")
+    _print(f"faults in a cluster of three, {FAULTS} each: median (maximum)")
     for name, resource, fault in (
         ("HAProxy killed", "haproxy", _kill("haproxy -W")),
         ("API killed", "api", _kill("/srv/api/server.py")),
@@ -43,9 +43,9 @@ def _faults(cluster: Cluster) -> None:
 
 
 def _database() -> None:
-    """Kill the servers of a Galera cluster in turn; mended is who has joined again."""
+    """Kill the Galera servers in turn; each has recovered once it has rejoined."""
     if why := galera.skip_reason():
-        _print(f"  no database killed: {why}")
+        _print(f"  Galera skipped: {why}")
         return
     with lab() as built:
         cluster = Cluster(built)
@@ -70,8 +70,8 @@ def _database() -> None:
 def _time_fault_on_holder(
     cluster: Cluster, resource: str, fault: Callable[[Host], str]
 ) -> tuple[float, float]:
-    """Do it where the address is."""
-    cluster.wait("all is well", lambda: cluster.is_converged(cluster.status()), TIMEOUT)
+    """Inject the fault on the node that has the address."""
+    cluster.wait("convergence", lambda: cluster.is_converged(cluster.status()), TIMEOUT)
     victim = cluster.holder(cluster.status())
     assert victim is not None
     return _time_fault(cluster, victim, fault, resource, "started")
@@ -84,13 +84,13 @@ def _time_fault(
     resource: str,
     end: str,
 ) -> tuple[float, float]:
-    """Do it; return when the log had the failure and `end`.
+    """Inject a fault; return the seconds until the `failed` and `end` events.
 
-    An address that goes while the guard prolongs it is back at once, and nothing was
-    noticed: then once more.
+    An address that is removed during a renewal is restored at once and no failure is
+    recorded. In that case, inject the fault again.
     """
     command = fault(victim)
-    # The shell says when it began: to enter the host takes longer than to notice.
+    # Take the time in the shell: entering the host takes longer than detection.
     began = float(victim.run(["sh", "-c", f"date +%s.%N; {command}"]).stdout)
     seen: dict[str, float] = {}
 
@@ -112,7 +112,7 @@ def _time_fault(
 
 
 def _kill(pattern: str) -> Callable[[Host], str]:
-    """Return what finds the oldest process of this kind, and the word that ends it."""
+    """Return a function that builds a command to kill the oldest matching process."""
 
     def command(node: Host) -> str:
         return f"kill -9 {min(node.pids(pattern))}"
@@ -128,7 +128,7 @@ def _configure(cluster: Cluster, text: str) -> None:
     file = cluster.lab.directory / "bench.yaml"
     file.write_text(text.replace("migration-threshold: 3", "migration-threshold: 0"))
     words = ("config", "apply", str(file), "--yes", f"--wait={TIMEOUT:g}s")
-    # It fails if a start did at first: on a busy machine one may come too late.
+    # This fails if a first start failed, which can happen on a busy machine.
     cluster.ctl(cluster.lab.nodes[0], *words, check=False, timeout=2 * TIMEOUT)
     cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), TIMEOUT)
 
@@ -136,7 +136,8 @@ def _configure(cluster: Cluster, text: str) -> None:
 def _report(name: str, times: list[tuple[float, float]]) -> None:
     detected, recovered = zip(*times, strict=True)
     _print(
-        f"  {name:16} noticed after {_median_and_max(detected)}, mended after {_median_and_max(recovered)}"
+        f"  {name:16} detected after {_median_and_max(detected)},"
+        f" recovered after {_median_and_max(recovered)}"
     )
 
 

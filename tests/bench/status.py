@@ -1,7 +1,7 @@
-"""How long it takes to see how the cluster is, beside Pacemaker's tools.
+"""Compare the run time of `clusterctl status` with `crm status` and `pcs status`.
 
-Both clusters run on the same three hosts, with as many resources; each tool is started
-in turn, and the whole process is timed.
+Both clusters run on the same three hosts with the same number of resources. The tools
+alternate, and each whole process is timed.
 """
 
 import sys
@@ -19,7 +19,7 @@ ROUNDS = 20
 
 
 def main() -> None:
-    """Measure in turn and print the figures. Raises LabFault."""
+    """Measure in turn and print the figures. Raises LabError."""
     if not is_installed():
         packages = "apt-get install --no-install-recommends pacemaker crmsh pcs"
         raise LabError(f"needs {', '.join(PROGRAMS)}; try: {packages}")

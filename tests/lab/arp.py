@@ -1,4 +1,4 @@
-"""Who answers for an address: an outsider that asks the whole network all the time."""
+"""Record which hosts answer ARP requests for an address."""
 
 import socket
 import struct
@@ -17,14 +17,13 @@ _BROADCAST = b"\xff" * 6
 
 
 class ArpObserver:
-    """Asks from a host's `eth0` for one IPv4 address; `turns` are the answering MACs.
+    """Sends ARP requests from a host; `sightings` has the MACs that reply.
 
-    Holding an address does harm only to whom it answers: one that the packet filter
-    silences is in the kernel's list, but nobody hears of it.
+    An address that the packet filter blocks is still configured in the kernel, but
+    causes no conflict. Only ARP shows the difference.
     """
 
     def __init__(self, host: Host, address: str) -> None:
-        """Begin."""
         assert host.pid is not None
         self.sightings = Sightings()
         self._socket = socket_in(host.pid, socket.AF_PACKET, socket.SOCK_RAW, 0)
@@ -36,7 +35,7 @@ class ArpObserver:
         self._thread.start()
 
     def stop(self) -> None:
-        """End the asking."""
+        """Stop sending requests."""
         self._stopping.set()
         self._thread.join()
         self._socket.close()

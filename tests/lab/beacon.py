@@ -1,7 +1,7 @@
-"""A service that says all the time that it lives, and who hears it.
+"""A service that keeps sending its instance ID, and an observer for it.
 
-Each start is another generation. One that speaks after a later one has begun should
-have been gone by then.
+Each start has a new ID. A datagram from an older instance after a newer one has
+started proves that both ran at once.
 """
 
 import socket
@@ -21,13 +21,13 @@ while True:
     try:
         channel.sendto(name, (sys.argv[1], {PORT}))
     except OSError:
-        pass  # The network is gone for a while.
+        pass  # The network is temporarily down.
     time.sleep(0.02)
 """
 
 
 def install(node: Host) -> None:
-    """Put the service on a node's disk."""
+    """Write the service's script to a node's disk."""
     (node.disk / "srv/beacon.py").write_text(_PROGRAM)
 
 
@@ -37,10 +37,9 @@ def command(listener: Host) -> str:
 
 
 class BeaconObserver:
-    """Listens on a host; `turns` are the generations."""
+    """Listens on a host; `sightings` has the instance IDs received."""
 
     def __init__(self, host: Host) -> None:
-        """Begin."""
         assert host.pid is not None
         self.sightings = Sightings()
         self._socket = socket_in(host.pid, socket.AF_INET, socket.SOCK_DGRAM, 0)
@@ -51,7 +50,7 @@ class BeaconObserver:
         self._thread.start()
 
     def stop(self) -> None:
-        """End the listening."""
+        """Stop listening."""
         self._stopping.set()
         self._thread.join()
         self._socket.close()

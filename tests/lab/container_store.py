@@ -1,4 +1,4 @@
-"""Containers for hosts of the lab: each has its own, out of one small image."""
+"""Give each lab host its own container store with one small image."""
 
 from pathlib import Path
 
@@ -17,9 +17,10 @@ podman import ARCHIVE IMAGE
 
 
 def store_setup_script(directory: Path) -> str:
-    """Return the script that gives a host containers of its own, and the image.
+    """Return a script that creates a host's container store and imports the image.
 
-    `folder`: where the image may lie. Skips the test where nothing runs containers.
+    The image archive is written to `directory`. Skips the test if podman cannot run
+    containers here.
     """
     archive = make_archive(directory)
     if archive is None:

@@ -1,4 +1,4 @@
-"""A Galera cluster on the lab's hosts, run by our agent, and what it says of itself."""
+"""Run a Galera cluster on lab hosts with the shipped agent, and query it."""
 
 import os
 import shutil
@@ -8,7 +8,7 @@ from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host
 
 TIMEOUT = 150.0
-"""Seconds within which three servers find together."""
+"""Seconds for three servers to form a cluster."""
 
 _PROVIDER = Path("/usr/lib/galera/libgalera_smm.so")
 _STATE = "SHOW STATUS WHERE Variable_name IN ('wsrep_cluster_size', 'wsrep_ready')"
@@ -38,7 +38,7 @@ clones:
 
 
 def skip_reason() -> str:
-    """Say what keeps a Galera cluster from running here; empty if nothing does."""
+    """Return why Galera cannot run here, or "" if it can."""
     if os.getuid() != 0:
         return "mariadbd needs its own user"
     programs = ("mariadbd", "rsync")
@@ -49,7 +49,7 @@ def skip_reason() -> str:
 
 
 def run_galera(cluster: Cluster) -> None:
-    """Form a cluster of hosts that are fresh, and tell it to run an empty database."""
+    """Form a cluster of fresh hosts and configure an empty Galera database."""
     nodes = cluster.lab.nodes
     for node in nodes:
         (node.disk / "srv/my.cnf").write_text(_SERVER)
@@ -62,13 +62,13 @@ def run_galera(cluster: Cluster) -> None:
 
 
 def sql(node: Host, text: str) -> str:
-    """Return what the server of that node answers; empty if it refuses."""
+    """Run a statement on a node's server; return the output, or "" on error."""
     command = ["mariadb", "--connect-timeout=2", "--skip-column-names", "-e", text]
     return node.run(command, check=False).stdout.strip()
 
 
 def is_serving(cluster: Cluster) -> bool:
-    """Tell whether all living nodes form one database cluster that takes writes."""
+    """Return whether all live nodes form one writable Galera cluster."""
     alive = cluster.lab.alive()
     expected = [f"wsrep_cluster_size\t{len(alive)}", "wsrep_ready\tON"]
     return all(sql(each, _STATE).splitlines() == expected for each in alive)

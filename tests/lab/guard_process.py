@@ -1,4 +1,4 @@
-"""A real guard in a namespace, and the two who speak to it: daemon and agent."""
+"""Run a real guard in a network namespace and connect as daemon or agent."""
 
 import contextlib
 import json
@@ -28,7 +28,7 @@ class GuardConnection:
         self._socket.connect(str(path))
 
     def close(self) -> None:
-        """Hang up."""
+        """Close the connection."""
         self._socket.close()
 
     def send(self, **message: object) -> None:
@@ -36,7 +36,7 @@ class GuardConnection:
         self._socket.send(json.dumps(message).encode())
 
     def receive(self) -> Any:
-        """Return the next message of the guard."""
+        """Return the guard's next message."""
         return json.loads(self._socket.recv(65536))
 
     def wait_for_event(self, event: str) -> Any:
@@ -47,12 +47,12 @@ class GuardConnection:
                 return message
 
     def request(self, **message: object) -> Any:
-        """Send one message and return its answer."""
+        """Send one message and return the response."""
         self.send(**message)
         return self.receive()
 
     def lease(self, seconds: float, session: int = 1, **exclusive: str) -> float:
-        """Grant a lease from now on; return its end."""
+        """Grant a lease of `seconds` from now; return its expiry time."""
         until = boottime() + seconds
         self.send(
             verb="lease",
@@ -64,7 +64,7 @@ class GuardConnection:
         return until
 
     def hold(self, ip: str) -> Any:
-        """Ask for an address, as an agent does."""
+        """Request an address, as an agent does."""
         return self.request(
             verb="hold",
             resource="vip",
@@ -75,12 +75,12 @@ class GuardConnection:
         )
 
     def release(self, ip: str) -> Any:
-        """Give an address back, as an agent does."""
+        """Release an address, as an agent does."""
         return self.request(verb="release", resource="vip", address=ip)
 
 
 class GuardProcess:
-    """One guard in the server's namespace; it can be killed and started anew."""
+    """A guard in the server namespace that can be killed and restarted."""
 
     def __init__(self, hosts: TwoHosts, directory: Path, *options: str) -> None:
         self.path = directory / "guard.sock"
@@ -102,7 +102,7 @@ class GuardProcess:
         self.close()
 
     def start(self) -> None:
-        """Start it and wait until it listens."""
+        """Start the guard and wait until it listens."""
         before = self.path.stat().st_ino if self.path.exists() else 0
         self._process = subprocess.Popen(
             [
@@ -114,19 +114,19 @@ class GuardProcess:
         )
         deadline = boottime() + 5
         while not self.path.exists() or self.path.stat().st_ino == before:
-            assert self._process.poll() is None, "the guard ended at once"
+            assert self._process.poll() is None, "the guard exited at startup"
             assert boottime() < deadline, "the guard does not listen"
-            time.sleep(0.005)  # A path that will appear: nothing to wait on.
+            time.sleep(0.005)  # Poll: there is no event to wait for.
 
     def signal(self, number: signal.Signals) -> None:
-        """Send it a signal; a kill is waited for."""
+        """Send a signal; after SIGKILL or SIGTERM, wait for the exit."""
         assert self._process is not None
         self._process.send_signal(number)
         if number in {signal.SIGKILL, signal.SIGTERM}:
             self._process.wait()
 
     def wait(self, timeout: float) -> int:
-        """Return its exit status once it has ended."""
+        """Wait for the guard to exit and return its exit status."""
         assert self._process is not None
         return self._process.wait(timeout)
 
@@ -137,7 +137,7 @@ class GuardProcess:
         return connection
 
     def close(self) -> None:
-        """End it, frozen or not."""
+        """Close all connections and kill the guard, even if it is stopped."""
         for each in self._connections:
             each.close()
         if self._process is not None and self._process.poll() is None:
@@ -146,13 +146,13 @@ class GuardProcess:
 
 
 def report(text: str) -> None:
-    """Say what was measured; `pytest -rP` or `-s` shows it."""
+    """Print a measurement; `pytest -rP` or `-s` shows it."""
     sys.stdout.write(f"{text}\n")
 
 
 @contextlib.contextmanager
 def marked_process(instance: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Start a process of a resource which also has a child of its own."""
+    """Start a process, with one child, that is marked as belonging to `instance`."""
     process = subprocess.Popen(
         ["sh", "-c", "sleep 300 & exec sleep 300"],
         env={**os.environ, "CLUSTERD_RESOURCE": instance},
@@ -167,17 +167,17 @@ def marked_process(instance: str) -> Iterator[subprocess.Popen[bytes]]:
 
 
 def wait_for_exit(process: subprocess.Popen[bytes], timeout: float) -> float:
-    """Wait until the process has ended; return when that was."""
+    """Wait until the process exits; return the boot time of its exit."""
     handle = os.pidfd_open(process.pid)
     with selectors.DefaultSelector() as selector:
         selector.register(handle, selectors.EVENT_READ)
-        assert selector.select(timeout), "the process lives on"
+        assert selector.select(timeout), "the process is still running"
     os.close(handle)
     return boottime()
 
 
 def count_marked(instance: str) -> int:
-    """Count the living processes that carry the marker of `instance`."""
+    """Count the live processes that are marked as belonging to `instance`."""
     marker = f"CLUSTERD_RESOURCE={instance}".encode()
     found = 0
     for each in Path("/proc").glob("[0-9]*/environ"):
@@ -188,7 +188,7 @@ def count_marked(instance: str) -> int:
 
 @contextlib.contextmanager
 def own_cgroups() -> Iterator[Path]:
-    """Make a folder for cgroups (version 2), or skip the test where one cannot."""
+    """Create a cgroup v2 directory, or skip the test if that is not possible."""
     mounts = [line.split() for line in Path("/proc/mounts").read_text().splitlines()]
     roots = [Path(mount[1]) for mount in mounts if mount[2] == "cgroup2"]
     if not roots:

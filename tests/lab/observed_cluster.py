@@ -1,4 +1,4 @@
-"""One address and one service on three nodes, with every witness there is."""
+"""A three-node cluster with one address and one service, and their observers."""
 
 import contextlib
 from collections.abc import Iterator, Sequence
@@ -29,10 +29,9 @@ groups:
 
 
 class ObservedCluster:
-    """A cluster with one address and one service, and all who watch it."""
+    """A cluster with observers for addresses, ARP, the beacon and writes."""
 
     def __init__(self, cluster: Cluster, client: Host) -> None:
-        """Begin to watch."""
         self.cluster = cluster
         self.holders = AddressObserver(VIP)
         self.arp = ArpObserver(client, VIP)
@@ -47,12 +46,12 @@ class ObservedCluster:
         self.holders.watch(node.name, node.pid)
 
     def stop(self) -> None:
-        """End all watching."""
+        """Stop all observers."""
         for each in (self.writes, self.beacon, self.arp, self.holders):
             each.stop()
 
     def is_converged(self) -> bool:
-        """Tell whether everything runs."""
+        """Return whether all resources run."""
         return self.cluster.is_converged(self.cluster.status())
 
     def holder(self) -> Host:
@@ -77,7 +76,7 @@ def _bootstrap(cluster: Cluster, client: Host) -> None:
 def configure(
     cluster: Cluster, client: Host, *, policy: str = "stop", more: str = ""
 ) -> None:
-    """Apply address and service; `more`: one line with another resource."""
+    """Configure the address and the service; `more` is one more resource line."""
     command = beacon.command(client)
     file = cluster.lab.directory / "cluster.yaml"
     file.write_text(
@@ -89,7 +88,7 @@ def configure(
 
 @contextlib.contextmanager
 def observed_cluster(prefix: Sequence[str] = ()) -> Iterator[ObservedCluster]:
-    """Build the scene, with `prefix` before each daemon's command line."""
+    """Build the cluster, with `prefix` before each daemon's command line."""
     with lab() as built:
         cluster = Cluster(built)
         cluster.prefix = prefix

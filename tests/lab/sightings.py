@@ -1,21 +1,20 @@
-"""Who was heard, one after the other; two that are there at once take turns."""
+"""Record who was seen when; two senders that are active at once alternate."""
 
 import time
 
 
 class Sightings:
-    """What a witness has heard. Instants: `time.monotonic`."""
+    """The senders that an observer has seen. Times are from `time.monotonic`."""
 
     def __init__(self) -> None:
-        """Begin with nothing heard."""
         self._records: list[tuple[float, str]] = []
 
     def record(self, sender: str) -> None:
-        """Note that `who` was heard just now."""
+        """Record that `sender` was seen now."""
         self._records.append((time.monotonic(), sender))
 
     def since(self, start: float) -> list[str]:
-        """Return who was heard since then, each time another one was."""
+        """Return the senders seen since `start`, without consecutive repeats."""
         senders: list[str] = []
         for at, sender in list(self._records):
             if at >= start and senders[-1:] != [sender]:
@@ -23,6 +22,6 @@ class Sightings:
         return senders
 
     def has_overlap(self, start: float) -> bool:
-        """Tell whether somebody spoke again after another one had."""
+        """Return whether a sender was seen again after another had taken over."""
         senders = self.since(start)
         return len(senders) != len(set(senders))

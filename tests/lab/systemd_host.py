@@ -1,4 +1,4 @@
-"""A host whose process 1 is systemd, over the files of this machine."""
+"""A host with systemd as PID 1, on an overlay of this machine's root."""
 
 import os
 import shutil
@@ -32,7 +32,7 @@ mount -t cgroup2 c sys/fs/cgroup
 mount -t tmpfs run run -o mode=755
 mount --rbind /dev dev
 # Only what the tests write, and the file systems that the overlay does not show.
-for folder in "$@"; do mkdir -p ".$folder"; mount --rbind "$folder" ".$folder"; done
+for path in "$@"; do mkdir -p ".$path"; mount --rbind "$path" ".$path"; done
 if [ ! -e etc/systemd/system/lab.target ]; then
     rm -rf etc/systemd/system/*.wants
     printf '[Unit]\nRequires=basic.target\n' >etc/systemd/system/lab.target
@@ -47,12 +47,12 @@ exec /lib/systemd/systemd --unit=lab.target --log-target=null
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SystemdHost:
-    """A booted host; `units` of it are files in its /run/systemd/system."""
+    """A booted host; `pid` is its systemd as seen from outside."""
 
     pid: int
 
     def run(self, *command: str, timeout: float = 60.0) -> tuple[int, str]:
-        """Run a command there; return its exit code and all that it printed."""
+        """Run a command on the host; return its exit code and combined output."""
         inside = ("nsenter", f"--target={self.pid}", "--all", "--", *command)
         done = subprocess.run(
             inside,
@@ -65,30 +65,30 @@ class SystemdHost:
         return done.returncode, done.stdout
 
     def clusterctl(self, *words: str) -> tuple[int, str]:
-        """Run `clusterctl agent run ...` there."""
+        """Run `clusterctl agent ...` on the host."""
         return self.run(sys.executable, "-m", "clusterd.cli.main", "agent", *words)
 
     def add(self, units: Mapping[str, str]) -> None:
-        """Write units, and let systemd read them."""
+        """Write unit files and reload systemd."""
         for name, text in units.items():
             self.write(f"/etc/systemd/system/{name}", text)
         self.run("systemctl", "daemon-reload")
 
     def write(self, path: str, text: str, mode: int = 0o644) -> None:
-        """Write a file of the host, with its directories."""
+        """Write a file on the host, creating its directories."""
         file = Path(f"/proc/{self.pid}/root{path}")
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)
         file.chmod(mode)
 
     def wait_until(self, condition: str) -> None:
-        """Wait until a shell command succeeds there."""
+        """Wait until a shell command succeeds on the host."""
         loop = f"until {condition}; do sleep 0.05; done"
         code, output = self.run("timeout", "30", "sh", "-c", loop)
         assert code == 0, f"{condition}: {output[-2000:]}"
 
     def state(self, unit: str) -> str:
-        """Return what systemd says of a unit."""
+        """Return a unit's active state."""
         return self.run("systemctl", "is-active", unit)[1].strip()
 
 
@@ -103,7 +103,7 @@ def host_disk() -> Iterator[Path]:
 def systemd_host(
     bind_mounts: Sequence[Path], disk: Path | None = None
 ) -> Iterator[SystemdHost]:
-    """Boot a host that sees these folders, too; switch it off afterwards.
+    """Boot a host that also sees `bind_mounts`; power it off afterwards.
 
     It boots into `lab.target`: `systemctl add-wants lab.target UNIT` enables a unit.
     """
@@ -153,13 +153,13 @@ def _own_cgroup() -> Iterator[Path]:
 
 
 def can_boot_systemd() -> bool:
-    """Tell whether this machine has what it takes."""
+    """Return whether systemd and the required tools are installed."""
     tools = ("unshare", "nsenter", "dbus-daemon", "systemctl")
     return SYSTEMD.exists() and all(map(shutil.which, tools))
 
 
 def _init_pid(outer: subprocess.Popen[bytes]) -> int:
-    """Return the pid, seen from outside, of the host's process 1."""
+    """Return the PID of the host's init process as seen from outside."""
     children = Path(f"/proc/{outer.pid}/task/{outer.pid}/children")
     deadline = time.monotonic() + BOOT_SECONDS
     while time.monotonic() < deadline and outer.poll() is None:

@@ -1,4 +1,4 @@
-"""Containers with an address and a folder for each copy, on three hosts."""
+"""Bundles with an IP address and a directory per replica, on three hosts."""
 
 import os
 import subprocess
@@ -53,17 +53,17 @@ CIB = f"""\
 </primitive>
 </bundle></resources><constraints/></configuration><status/></cib>
 """
-"""As Pacemaker's documentation has it."""
+"""Bundles in Pacemaker's CIB syntax."""
 PREPARE = """\
 mkdir -p /srv/cni /var/lib/cni
 mount --bind /srv/cni /var/lib/cni
 """
-"""The networks of containers, too, are each host's own."""
+"""Gives each host its own container network state."""
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """Run three hosts with what is made of the CIB."""
+    """Run three hosts with the configuration imported from the CIB."""
     directory = tmp_path_factory.mktemp("image")
     store = store_setup_script(directory)
     cib = directory / "cib.xml"
@@ -86,7 +86,7 @@ def healthy(cluster: Cluster) -> None:
 def replica_nodes(
     cluster: Cluster, bundle: str = "web", role: str = "", *, lost: Host | None = None
 ) -> dict[str, str]:
-    """Return where each copy runs, of one role if that is given."""
+    """Return the node of each replica, optionally only those in `role`."""
     status = cluster.status(avoid=lost)
     return {
         each["name"]: each["nodes"][0]
@@ -98,15 +98,15 @@ def replica_nodes(
 
 
 def fetch_replica_name(cluster: Cluster, number: int) -> str:
-    """Return what the client reads at the address of a copy."""
+    """Return the name that the client gets from a replica's address."""
     assert cluster.lab.client is not None
     url = f"http://{NETWORK}.{FIRST + number}:8080/who"
     result = cluster.lab.client.run(["curl", "-s", "-m", "2", url], check=False)
     return result.stdout.strip()
 
 
-def test_copies_with_addresses_have_roles(cluster: Cluster) -> None:
-    """Their agent knows them by the name of the resource inside."""
+def test_replicas_with_addresses_are_promoted(cluster: Cluster) -> None:
+    """The agent sees the name of the inner resource, not that of the replica."""
 
     def promoted() -> dict[str, str]:
         return replica_nodes(cluster, "db", "promoted")
@@ -129,10 +129,9 @@ def test_copies_with_addresses_have_roles(cluster: Cluster) -> None:
     cluster.wait("the other promoted", is_another, TIMEOUT)
 
 
-def test_each_copy_has_its_address_and_folder_wherever_it_runs(
+def test_replica_keeps_its_address_and_directory_after_move_and_failover(
     cluster: Cluster,
 ) -> None:
-    """One is moved beside another, their node is cut off; no address is there twice."""
     names = ["web-0", "web-1", "web-2"]
 
     def all_answer() -> bool:

@@ -1,4 +1,4 @@
-"""Containers with a promotable service inside, on three hosts."""
+"""Bundles with a promotable resource inside, on three hosts."""
 
 import os
 import subprocess
@@ -58,7 +58,7 @@ CIB = f"""\
  with-rsc-role="Promoted" score="INFINITY"/>
 </constraints></configuration><status/></cib>
 """
-"""As TripleO's tools write it for Redis, and for what runs once, such as Cinder."""
+"""In TripleO's style: one bundle like Redis, and one exclusive like Cinder's."""
 
 GALERA_BUNDLE = f"""\
 bundles:
@@ -72,20 +72,20 @@ bundles:
       - {{source-dir: /srv/hosts, target-dir: /etc/hosts}}
       - {{source-dir: /run/mysqld, target-dir: /run/mysqld}}
 """
-"""The image is what is installed here: nothing it writes reaches this machine."""
+"""The image is an overlay of this machine's root, so writes do not reach it."""
 PER_REPLICA_STORAGE = "      - {source-dir-root: /srv/own, target-dir: /mnt}\n"
-"""With it each copy has a name."""
+"""Per-replica storage gives each replica a stable name."""
 
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory: pytest.TempPathFactory) -> str:
-    """Return what gives a host containers of its own, the image among them."""
+    """Return the script that sets up a host's container store."""
     return store_setup_script(tmp_path_factory.mktemp("image"))
 
 
 @pytest.fixture
 def cluster(store: str, tmp_path: Path) -> Iterator[Cluster]:
-    """Run three hosts with what is made of the CIB."""
+    """Run three hosts with the configuration imported from the CIB."""
     cib = tmp_path / "cib.xml"
     cib.write_text(CIB)
     command = [str(BIN / "clusterctl"), "config", "import", str(cib)]
@@ -95,9 +95,9 @@ def cluster(store: str, tmp_path: Path) -> Iterator[Cluster]:
 
 
 def promoted(cluster: Cluster, *, lost: Host | None = None) -> Host | None:
-    """Return where one is promoted, `only` beside it, and all others online run theirs.
+    """Return the promoted node, once all replicas run and `only` is colocated.
 
-    `lost` is not asked: it knows nothing of the others.
+    `lost` is not queried, because its view is stale.
     """
     status = cluster.status(avoid=lost)
     if status is None:
@@ -113,21 +113,20 @@ def promoted(cluster: Cluster, *, lost: Host | None = None) -> Host | None:
 
 
 def service_pid(node: Host) -> str:
-    """Return the service's process, as it is called in its container; none: nothing."""
+    """Return the service's PID inside its container, or "" if there is none."""
     command = ["podman", "exec", "db", "cat", "/run/resource-agents/db.pid"]
     return node.run(command, check=False).stdout.strip()
 
 
 def container_pid(node: Host) -> str:
-    """Return the main process of the container, as the host calls it."""
+    """Return the container's main PID as seen by the host."""
     inspect = ["podman", "inspect", "--format", "{{.State.Pid}}", "db"]
     return node.run(inspect, check=False).stdout.strip()
 
 
-def test_a_service_in_containers_is_promoted_mended_and_failed_over(
+def test_bundle_recovers_from_process_container_link_and_node_failure(
     cluster: Cluster, store: str
 ) -> None:
-    """From a CIB; its process ends, its container, its link, its node."""
 
     def is_converged() -> bool:
         return cluster.has_all_nodes(cluster.status()) and promoted(cluster) is not None
@@ -166,9 +165,10 @@ def test_a_service_in_containers_is_promoted_mended_and_failed_over(
 
 @pytest.mark.long
 @pytest.mark.skipif(not AGENTS.exists(), reason="no resource-agents installed")
-@pytest.mark.parametrize("own", ["", PER_REPLICA_STORAGE], ids=["alike", "named"])
-def test_clusterlabs_agent_for_galera_works_in_containers(store: str, own: str) -> None:
-    """It begins the cluster, loses a node, and takes it back."""
+@pytest.mark.parametrize("own", ["", PER_REPLICA_STORAGE], ids=["anonymous", "named"])
+def test_clusterlabs_galera_agent_bootstraps_and_rejoins_in_a_bundle(
+    store: str, own: str
+) -> None:
     requires("mariadbd", "mysqld_safe", "rsync")
     configuration = GALERA.partition("clones:")[0] + GALERA_BUNDLE + own
     prepare = store + PREPARE_GALERA

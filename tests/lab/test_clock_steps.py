@@ -1,7 +1,7 @@
-"""Wall clocks that are set while the cluster runs: no lease is counted by them.
+"""Stepping the wall clock does not affect leases.
 
-Time namespaces have no wall clock of their own, so libfaketime gives one to the daemon
-and to all that it starts.
+Time namespaces do not cover the wall clock, so the daemon and its children run under
+libfaketime.
 """
 
 import time
@@ -17,12 +17,12 @@ from tests.lab.observed_cluster import TIMEOUT, ObservedCluster, observed_cluste
 pytestmark = pytest.mark.lab
 
 STEP = 1800
-"""Seconds; certificates of a new cluster are valid since an hour."""
+"""Seconds; less than the hour by which new certificates are backdated."""
 
 
 @pytest.fixture
 def observed() -> Iterator[ObservedCluster]:
-    """Yield a cluster whose nodes read from `/srv/clock` how wrong their clocks are."""
+    """Yield a cluster whose nodes read their clock offset from `/srv/clock`."""
     library = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
     if library is None:
         pytest.skip("needs the Debian package faketime")
@@ -53,10 +53,10 @@ def _has_clock_offset(observed: ObservedCluster, node: Host, seconds: int) -> bo
 
 
 @pytest.mark.parametrize("step", [-STEP, pytest.param(STEP, marks=pytest.mark.long)])
-def test_steps_move_nothing_and_a_cut_ends_the_lease(
+def test_clock_steps_move_nothing_and_the_lease_still_expires(
     observed: ObservedCluster, step: int
 ) -> None:
-    """The holder's clock goes one way, the others' the other; and back in the cut."""
+    """Holder and peers step in opposite directions, and back during the partition."""
     cluster, holder = observed.cluster, observed.holder()
     began, booted = time.monotonic(), boot_now()
     steps = [(each, step if each is holder else -step) for each in cluster.lab.nodes]
@@ -68,9 +68,7 @@ def test_steps_move_nothing_and_a_cut_ends_the_lease(
     enough = observed.writes.acknowledged + 10  # Two leases at least.
     cluster.wait("writes", lambda: observed.writes.acknowledged >= enough, TIMEOUT)
 
-    assert len(observed.beacon.sightings.since(began)) == 1, (
-        "the same process all the time"
-    )
+    assert len(observed.beacon.sightings.since(began)) == 1, "the service was restarted"
     assert not [each for each in cluster.history(0) if each["kind"] == "node-lost"]
 
     holder.black_hole()

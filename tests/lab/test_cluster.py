@@ -1,7 +1,7 @@
-"""Three real nodes: what an operator relies on, on real addresses and processes.
+"""Smoke tests of a three-node cluster with real addresses and processes.
 
-Each test waits until all runs, not until the cluster has no complaint: a link that
-these faults broke three times counts as flapping for some minutes, and rightly so.
+The tests wait for convergence, not for full health: a link that these faults broke
+three times is correctly reported as flapping for some minutes.
 """
 
 import json
@@ -27,7 +27,7 @@ TIMEOUT = 60.0
 
 @pytest.fixture(scope="module")
 def shared() -> Iterator[Testbed]:
-    """Run the control plane of the examples."""
+    """Run the example control plane."""
     with example_testbed(Screen((), on_stderr=True), keep=False) as built:
         yield built
 
@@ -58,8 +58,7 @@ def _fetch(running: Testbed) -> dict[str, object]:
     return found
 
 
-def test_the_address_answers_and_is_on_one_node(running: Testbed) -> None:
-    """The example serves as it stands: address, HAProxy, API, and one custom agent."""
+def test_example_serves_requests_from_exactly_one_node(running: Testbed) -> None:
     status = running.cluster.status()
 
     assert _fetch(running)["ok"] is True
@@ -73,7 +72,6 @@ def test_the_address_answers_and_is_on_one_node(running: Testbed) -> None:
 def test_power_cut_moves_the_address_without_overlap(
     running: Testbed,
 ) -> None:
-    """A lost node's address starts elsewhere only when its lease has ended."""
     trial = run_trial(running, BY_NAME["power-cut-vip"])
 
     assert trial.recovered, trial.error
@@ -81,27 +79,23 @@ def test_power_cut_moves_the_address_without_overlap(
     assert trial.outage_s > 0, "the client noticed the fault"
 
 
-def test_a_daemon_that_comes_back_adopts_what_runs(running: Testbed) -> None:
-    """Resources outlive the daemon: SIGKILL and a new start restart nothing.
-
-    The address may move: where the start takes longer than the lease, it has to.
-    """
+def test_restarted_daemon_adopts_running_resources(running: Testbed) -> None:
+    """The address may move: it must if the restart takes longer than the lease."""
     node = running.vip_node()
     pids = _service_pids(node)
     start = running.injected_at = boot_now()
     node.send_signal(SIGKILL, DAEMON)
 
     running.cluster.start(node)
-    running.cluster.wait("all runs again", running.is_converged, TIMEOUT)
-    running.cluster.ctl(node, "cleanup", "--yes")  # What the address may have left.
-    running.cluster.wait("all well again", running.is_converged, TIMEOUT)
+    running.cluster.wait("convergence after the restart", running.is_converged, TIMEOUT)
+    running.cluster.ctl(node, "cleanup", "--yes")  # The address may have failed.
+    running.cluster.wait("convergence", running.is_converged, TIMEOUT)
 
     assert _service_pids(node) == pids
     assert running.holders.overlap_seconds(start) == 0
 
 
-def test_a_new_process_takes_over_and_nothing_moves(running: Testbed) -> None:
-    """SIGHUP at the worst place: the coordinator, which has the address."""
+def test_reload_of_the_coordinator_moves_nothing(running: Testbed) -> None:
     node = running.coordinator()
     running.move_vip(node)
     pids, before = _service_pids(node), set(node.pids(DAEMON))
@@ -116,15 +110,14 @@ def test_a_new_process_takes_over_and_nothing_moves(running: Testbed) -> None:
         lambda: bool(now := set(node.pids(DAEMON))) and not now & before,
         TIMEOUT,
     )
-    cluster.wait("all well", running.is_converged, TIMEOUT)
+    cluster.wait("convergence", running.is_converged, TIMEOUT)
     assert _service_pids(node) == pids
     assert running.vip_node() is node
     assert {each["kind"] for each in cluster.history(since)} <= {"coordinator"}
     assert running.holders.overlap_seconds(start) == 0
 
 
-def test_status_answers_without_quorum(running: Testbed) -> None:
-    """Reading needs no majority; what changes something is refused with status 7."""
+def test_without_quorum_status_works_and_changes_are_refused(running: Testbed) -> None:
     first, second, last = running.lab.nodes
     for node in (first, second):
         running.holders.unwatch(node.name)
@@ -143,4 +136,4 @@ def test_status_answers_without_quorum(running: Testbed) -> None:
         running.watch(node)
         running.cluster.start(node)
     running.injected_at = boot_now()
-    running.cluster.wait("all well again", running.is_converged, TIMEOUT)
+    running.cluster.wait("convergence", running.is_converged, TIMEOUT)

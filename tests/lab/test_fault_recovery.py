@@ -1,6 +1,7 @@
-"""Bad luck on three real nodes: killed companions, lost disks, doubled identities.
+"""Recovery from killed processes, full or corrupt disks and cloned nodes.
 
-After each the cluster is as it was, and what it said on the way was of use.
+After each fault the three-node cluster must return to a healthy state, and its
+messages must tell the operator what to do.
 """
 
 import shutil
@@ -23,15 +24,15 @@ pytestmark = pytest.mark.lab
 CANNOT_RUN = 78
 TIMEOUT = 30.0
 LEASE_MAX = 3.0
-"""Seconds after which no kernel has an address that nobody prolongs."""
+"""Seconds after which the kernel has removed an address that is not renewed."""
 SLOW_SECONDS = 4
 KEPT = {"on-doubt": "keep"}
-"""The guard leaves it alone when the daemon's lease ends: it can be adopted."""
+"""The guard does not stop the resource at lease expiry, so it can be adopted."""
 HAPROXY = "haproxy -W"
 CONTROL_PLANE = ROOT / "examples/control-plane.yaml"
 SLOW = f"""\
 #!/bin/sh
-# Counts its starts, and takes its time for each.
+# Logs each start and makes it slow.
 state=/run/$OCF_RESOURCE_INSTANCE.running
 case "$1" in
     start)
@@ -55,10 +56,9 @@ esac
 
 
 class Site:
-    """The cluster of this module, with the daemon of each node and an observer."""
+    """The shared cluster, with each node's daemon and an address observer."""
 
     def __init__(self, cluster: Cluster) -> None:
-        """Begin; the nodes have power and nothing runs on them."""
         self.cluster = cluster
         self.nodes = cluster.lab.nodes
         self.daemons: dict[str, subprocess.Popen[bytes]] = {}
@@ -76,71 +76,71 @@ class Site:
         return self.cluster.holder(self.cluster.status())
 
     def coordinator(self) -> Host:
-        """Return the node that coordinates."""
+        """Return the coordinator."""
         status = self.cluster.status()
         assert status is not None
         assert status["coordinator"] is not None
         return self.cluster.lab.node(status["coordinator"])
 
     def move_vip(self, to: Host) -> None:
-        """Bring the VIP there, as an operator does, and leave no hold behind."""
+        """Move the VIP with `clusterctl move` and wait until the cluster is healthy."""
         if self.holder() is not to:
             self.cluster.ctl(to, "move", "vip", to.name, "--yes", "--no-wait")
         self.wait(f"the VIP on {to.name}", lambda: self.holder() is to)
         self.wait_until_healthy()
 
     def wait(self, what: str, condition: object) -> None:
-        """Wait for it."""
+        """Wait until `condition` holds."""
         assert callable(condition)
         self.cluster.wait(what, condition, TIMEOUT)
 
     def is_healthy(self) -> bool:
-        """Tell whether the cluster has nothing to complain about."""
+        """Return whether the cluster reports no problems."""
         return self.cluster.is_healthy(self.cluster.status())
 
     def cleanup_and_check_health(self) -> bool:
-        """Tell whether all is well but for what failed before, which is forgotten."""
+        """Clear past failures, then return whether the cluster is healthy."""
         self.cluster.ctl(self.nodes[0], "cleanup", "--yes", "--no-wait")
         return self.is_healthy()
 
     def wait_until_healthy(self) -> None:
-        """Wait until the cluster has nothing to complain about."""
+        """Wait until the cluster reports no problems."""
         try:
-            self.wait("all well", self.is_healthy)
+            self.wait("a healthy cluster", self.is_healthy)
         except LabError as error:
             raise LabError(
                 f"{error}; the last status: {self.cluster.status()}"
             ) from error
 
     def log(self, node: Host) -> str:
-        """Return what the daemons of a node wrote."""
+        """Return a node's daemon log."""
         return self.cluster.log_of(node).read_text()
 
     def event_kinds(self, since: float) -> set[str]:
-        """Return the kinds of all that happened since then."""
+        """Return the kinds of all history events since `since`."""
         return {each["kind"] for each in self.cluster.history(since)}
 
     def resource_events(self, since: float, resource: str) -> list[str]:
-        """Return the kinds of what happened to a resource since then."""
+        """Return the kinds of a resource's history events since `since`."""
         history = self.cluster.history(since)
         return [each["kind"] for each in history if each["resource"] == resource]
 
     def apply(self, document: object) -> None:
-        """Apply a configuration and do not wait for what comes of it."""
+        """Apply a configuration without waiting for the transition."""
         file = self.cluster.lab.directory / "changed.yaml"
         file.write_text(yaml.safe_dump(document, sort_keys=False))
         words = ("config", "apply", str(file), "--yes", "--no-wait")
         self.cluster.ctl(self.nodes[0], *words)
 
     def restore_configuration(self) -> None:
-        """Go back to the configuration of the examples."""
+        """Apply the example configuration again."""
         self.apply(yaml.safe_load(CONTROL_PLANE.read_text()))
         self.wait_until_healthy()
 
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[Site]:
-    """Run the control plane of the examples; n3 keeps its data on a small disk."""
+    """Run the example control plane; n3 keeps its data on a small disk."""
     with lab() as built:
         cluster = Cluster(built)
         cluster.prepare_services()
@@ -166,16 +166,16 @@ def healthy(site: Site) -> Iterator[None]:
     site.wait("a healthy cluster before the test", site.is_healthy)
     begun = boot_now()
     yield
-    site.wait("all well again", site.cleanup_and_check_health)
+    site.wait("a healthy cluster after the test", site.cleanup_and_check_health)
     site.restore_configuration()
     assert site.holders.overlap_seconds(begun) == 0.0
 
 
 @pytest.mark.parametrize("child", ["planner", "runner", "guard"])
-def test_a_killed_companion_is_replaced_and_nothing_is_restarted(
+def test_killed_child_process_is_replaced_without_restarting_resources(
     site: Site, child: str
 ) -> None:
-    """On the node where it hurts most: it has the VIP, and coordinates."""
+    """Uses the worst case: the coordinator, which also has the VIP."""
     node = site.coordinator()
     site.move_vip(node)
     proxies, since = node.pids(HAPROXY), wall_now()
@@ -184,18 +184,18 @@ def test_a_killed_companion_is_replaced_and_nothing_is_restarted(
     node.send_signal(SIGKILL, f"clusterd.{child} ")
 
     site.wait(
-        "another one",
+        "a new process",
         lambda: set(node.pids(f"clusterd.{child} ")) - set(before),
     )
     is_healthy = site.is_healthy
     if child == "runner":
-        # What runs there is looked for anew: until then it counts as stopped.
-        site.wait("a look", lambda: "runner-anew" in site.event_kinds(since))
+        # Resources count as stopped until the new runner has probed them.
+        site.wait("the new runner", lambda: "runner-anew" in site.event_kinds(since))
     if child == "guard":
-        # What only the old one had prolonged ends now: that counts as a failure.
-        site.wait("its last word", lambda: wall_now() > since + LEASE_MAX)
+        # Addresses that only the old guard renewed now expire, which is a failure.
+        site.wait("lease expiry", lambda: wall_now() > since + LEASE_MAX)
         is_healthy = site.cleanup_and_check_health
-    site.wait("all well", is_healthy)
+    site.wait("a healthy cluster", is_healthy)
     assert node.pids(HAPROXY) == proxies
     assert site.resource_events(since, "haproxy") == []
     if child != "guard":
@@ -206,10 +206,9 @@ def test_a_killed_companion_is_replaced_and_nothing_is_restarted(
 @pytest.mark.parametrize(
     "place", [pytest.param("elsewhere", marks=pytest.mark.long), "on the coordinator"]
 )
-def test_a_coordinator_killed_while_a_start_is_under_way(
+def test_start_runs_once_if_the_coordinator_is_killed_during_it(
     site: Site, place: str
 ) -> None:
-    """The start goes on, is done once, its result is recorded, all settles."""
     coordinator = site.coordinator()
     others = [each for each in site.nodes if each is not coordinator]
     starter = coordinator if place == "on the coordinator" else others[0]
@@ -224,7 +223,7 @@ def test_a_coordinator_killed_while_a_start_is_under_way(
     since = wall_now()
 
     site.apply(document)
-    site.wait("a start under way", starts.exists)
+    site.wait("a running start", starts.exists)
     coordinator.send_signal(SIGKILL, DAEMON)
     site.wait("another coordinator", lambda: _has_other_coordinator(site, coordinator))
     site.start(coordinator)
@@ -243,10 +242,9 @@ def _has_other_coordinator(site: Site, former: Host) -> bool:
 
 
 @pytest.mark.long
-def test_an_agent_that_one_node_lacks_is_used_on_the_others(
+def test_resource_starts_elsewhere_if_its_agent_is_missing_on_one_node(
     site: Site,
 ) -> None:
-    """A package forgotten on one machine: said, and worked around."""
     lacking = site.coordinator()
     document = yaml.safe_load(CONTROL_PLANE.read_text())
     document["nodes"] = {each.name: {} for each in site.nodes}
@@ -273,10 +271,10 @@ def _location(site: Site, name: str) -> Host | None:
     return site.cluster.holder(site.cluster.status(), name)
 
 
-def test_a_full_disk_ends_the_daemon_with_a_reason_and_the_vip_moves(
+def test_full_disk_stops_the_daemon_with_a_reason_and_moves_the_vip(
     site: Site,
 ) -> None:
-    """What cannot be saved must not be promised; freeing space is the whole cure."""
+    """Freeing space is all that recovery needs."""
     node = site.nodes[2]
     site.move_vip(node)
     since = wall_now()
@@ -291,7 +289,7 @@ def test_a_full_disk_ends_the_daemon_with_a_reason_and_the_vip_moves(
         site.cluster.ctl(first, "online", "n2", "--yes", "--no-wait")
         if daemon.poll() is not None:
             break
-    site.wait("its end", lambda: daemon.poll() is not None)
+    site.wait("the daemon's exit", lambda: daemon.poll() is not None)
     site.wait("the VIP elsewhere", lambda: site.holder() not in (None, node))
     again = site.cluster.launch(node).wait(TIMEOUT)
     log = site.log(node)
@@ -313,8 +311,9 @@ def node_root(node: Host) -> Path:
     return Path(f"/proc/{node.pid}/root")
 
 
-def test_a_copied_data_folder_is_refused_by_everybody(site: Site) -> None:
-    """A cloned machine: the copy says what it is, and the first one goes on."""
+def test_cloned_data_directory_is_rejected_and_the_original_continues(
+    site: Site,
+) -> None:
     node, copy = site.nodes[1], site.cluster.lab.client
     assert copy is not None
     copied = node_root(copy) / "var/lib/clusterd"
@@ -336,8 +335,7 @@ def test_a_copied_data_folder_is_refused_by_everybody(site: Site) -> None:
     assert not event_kinds & {"node-lost", "coordinator", "failed"}
 
 
-def test_a_corrupted_log_is_cured_by_joining_again(site: Site) -> None:
-    """The steps of the message, one by one, as they are printed."""
+def test_node_with_corrupt_log_rejoins_by_the_steps_in_the_error(site: Site) -> None:
     node, member = site.nodes[1], site.nodes[0]
     site.move_vip(node)
     node.send_signal(SIGKILL, DAEMON)

@@ -1,4 +1,4 @@
-"""A power switch that real nodes reach through a fence agent."""
+"""Fencing of real nodes through a fence agent and a simulated power switch."""
 
 from collections.abc import Iterator
 
@@ -18,18 +18,18 @@ pytestmark = [pytest.mark.lab, pytest.mark.smoke]
 TIMEOUT = 30.0
 FEEDS = ("first", "second")
 GATE = "gate"
-"""Lets nodes in; it is in no level, so it keeps nobody out."""
+"""An unfencing device. It is in no fencing level, so it never fences."""
 DATABASE = {
     "agent": "clusterd:Dummy",
     "params": {"fail_stop": 1},
     "meta": {"release": "fence"},
 }
-"""Only fencing frees it from a node, and it never stops by itself."""
+"""A resource whose stop always fails, so only fencing releases it."""
 
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[tuple[Testbed, PowerSwitch]]:
-    """Run the control plane, a database, and two ways to switch a node off."""
+    """Run the control plane, a database and two fencing levels."""
     screen = Screen((), on_stderr=True)
     with bootstrapped_cluster(screen, keep=False) as cluster:
         switch = PowerSwitch(cluster)
@@ -66,8 +66,9 @@ def _database(built: Testbed) -> Host | None:
     return built.cluster.holder(built.cluster.status(), "database")
 
 
-def test_a_power_cut_is_proven_by_the_switch(site: tuple[Testbed, PowerSwitch]) -> None:
-    """The lost node is fenced, its address moves, and it is unfenced on its return."""
+def test_lost_node_is_fenced_and_unfenced_on_return(
+    site: tuple[Testbed, PowerSwitch],
+) -> None:
     built, switch = site
 
     trial = run_trial(built, BY_NAME["power-cut-vip"])
@@ -78,10 +79,9 @@ def test_a_power_cut_is_proven_by_the_switch(site: tuple[Testbed, PowerSwitch]) 
     assert switch.log == [("first", "off", trial.node), (GATE, "on", trial.node)]
 
 
-def test_what_does_not_stop_is_fenced_by_the_device_that_still_works(
+def test_failed_stop_is_fenced_by_the_second_level_if_the_first_fails(
     site: tuple[Testbed, PowerSwitch],
 ) -> None:
-    """The stop fails, killing does not help, the first level fails: the second."""
     built, switch = site
     switch.broken.add("first")
     holder = _database(built)

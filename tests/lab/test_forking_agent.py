@@ -1,4 +1,4 @@
-"""An agent that forks 500 processes: none is left over, and nobody else suffers."""
+"""An agent that forks 500 processes leaks none and disturbs no other resource."""
 
 import time
 from collections.abc import Iterator
@@ -40,7 +40,7 @@ SWARM = (
 
 @pytest.fixture(scope="module")
 def observed() -> Iterator[ObservedCluster]:
-    """Yield a cluster in which the swarm runs."""
+    """Yield a cluster that runs the forking resource `swarm`."""
     with observed_cluster() as started:
         cluster = started.cluster
         agent = cluster.agents / "test/Swarm"
@@ -66,10 +66,9 @@ def _is_one_swarm(observed: ObservedCluster) -> bool:
 
 
 @pytest.mark.long
-def test_a_monitor_that_hangs_takes_all_its_children_along(
+def test_monitor_timeout_kills_its_whole_process_group(
     observed: ObservedCluster,
 ) -> None:
-    """At its limit its whole process group is killed."""
     cluster, began = observed.cluster, time.monotonic()
     node = cluster.holder(cluster.status(), "swarm")
     assert node is not None
@@ -80,15 +79,13 @@ def test_a_monitor_that_hangs_takes_all_its_children_along(
     cluster.wait("the swarm", lambda: _is_one_swarm(observed), TIMEOUT)
 
     assert not [each for each in cluster.history(0) if each["kind"] == "node-lost"]
-    assert len(observed.beacon.sightings.since(began)) == 1, (
-        "the same process all the time"
-    )
+    assert len(observed.beacon.sightings.since(began)) == 1, "the service was restarted"
 
 
-def test_all_are_gone_before_the_first_begins_elsewhere(
+def test_all_processes_are_killed_before_failover(
     observed: ObservedCluster,
 ) -> None:
-    """The bound of the class `process` holds for many, each in a session of its own."""
+    """The `process` release bound holds even if each has its own session."""
     cluster = observed.cluster
     node = cluster.holder(cluster.status(), "swarm")
     assert node is not None

@@ -1,4 +1,4 @@
-"""Galera in a cluster of three: no fault loses data, and none needs an operator."""
+"""A three-node Galera cluster recovers from power loss without an operator."""
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -19,7 +19,7 @@ pytestmark = [
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    """Form a cluster that is to run an empty Galera cluster."""
+    """Form a cluster with an empty Galera database."""
     with lab(nodes=3) as built:
         made = Cluster(built)
         run_galera(made)
@@ -27,15 +27,15 @@ def cluster() -> Iterator[Cluster]:
 
 
 def boot(cluster: Cluster, nodes: list[Host]) -> None:
-    """Give them power again, all at once."""
+    """Power the nodes on and start their daemons concurrently."""
     for each in nodes:
         each.boot()
     with ThreadPoolExecutor() as pool:
         list(pool.map(cluster.start, nodes))
 
 
-def test_nothing_is_lost_when_all_lose_their_power(cluster: Cluster) -> None:
-    """The node that missed the last write must not be the one that begins."""
+def test_no_write_is_lost_when_all_nodes_lose_power(cluster: Cluster) -> None:
+    """The node that missed the last write must not bootstrap the cluster."""
     first, second, third = cluster.lab.nodes
     cluster.wait("a cluster of three", lambda: is_serving(cluster), TIMEOUT)
     sql(first, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT PRIMARY KEY)")

@@ -1,4 +1,7 @@
-"""The guard on a real kernel: what is held, what is not, and for how long."""
+"""The guard on a real kernel: holding, renewing and releasing at lease expiry.
+
+In the reports, T is the expiry time of the lease.
+"""
 
 import json
 import os
@@ -32,14 +35,13 @@ BOTH = pytest.mark.parametrize("ip", [VIP, VIP6])
 
 @pytest.fixture
 def hosts() -> Iterator[TwoHosts]:
-    """Two hosts, raised for one test."""
     with TwoHosts() as hosts:
         yield hosts
 
 
 @pytest.fixture
 def guard(hosts: TwoHosts, tmp_path: Path) -> Iterator[GuardProcess]:
-    """Start a guard on the first of them."""
+    """Start a guard in the server namespace."""
     with GuardProcess(hosts, tmp_path) as guard:
         yield guard
 
@@ -50,10 +52,9 @@ def _responds_to_ping(hosts: TwoHosts, ip: str) -> bool:
 
 
 @BOTH
-def test_hold_and_release_bring_an_address_up_and_down(
+def test_hold_adds_the_address_and_release_removes_it(
     hosts: TwoHosts, guard: GuardProcess, ip: str
 ) -> None:
-    """The agent's whole life with the guard: two datagrams."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
     daemon.wait_for_event("attached")
@@ -70,10 +71,9 @@ def test_hold_and_release_bring_an_address_up_and_down(
 
 
 @BOTH
-def test_an_address_is_used_as_the_agent_said_also_after_renewals(
+def test_renewal_preserves_address_options(
     hosts: TwoHosts, guard: GuardProcess, ip: str
 ) -> None:
-    """A renewal tells the kernel everything anew."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
     daemon.wait_for_event("heard")
@@ -93,8 +93,8 @@ def test_an_address_is_used_as_the_agent_said_also_after_renewals(
     assert found["valid_life_time"] > 20
 
 
-def test_releasing_what_is_not_there_succeeds(guard: GuardProcess) -> None:
-    """`stop` of an agent must be repeatable."""
+def test_release_of_an_absent_address_succeeds(guard: GuardProcess) -> None:
+    """An agent's `stop` must be idempotent."""
     agent = guard.connect()
 
     assert agent.release(VIP) == {"ok": True}
@@ -103,7 +103,6 @@ def test_releasing_what_is_not_there_succeeds(guard: GuardProcess) -> None:
 def test_hold_without_a_lease_is_refused_with_a_reason(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """Nothing exclusive begins on a node that may not have it."""
     agent = guard.connect()
 
     refused = agent.hold(VIP)
@@ -115,7 +114,6 @@ def test_hold_without_a_lease_is_refused_with_a_reason(
 def test_hold_on_a_missing_interface_is_refused_and_leaves_nothing(
     guard: GuardProcess,
 ) -> None:
-    """The reason names the interface, and nothing is held afterwards."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
     daemon.wait_for_event("attached")
@@ -132,7 +130,6 @@ def test_hold_on_a_missing_interface_is_refused_and_leaves_nothing(
 def test_renewal_keeps_an_address_beyond_its_first_lease(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """A lease of 0.6 s renewed for 2.5 s: the address answers all the time."""
     daemon, agent = guard.connect(), guard.connect()
     first = daemon.lease(0.6)
     daemon.wait_for_event("attached")
@@ -153,10 +150,9 @@ def test_renewal_keeps_an_address_beyond_its_first_lease(
 
 
 @BOTH
-def test_a_lapsed_lease_ends_the_address_at_its_deadline(
+def test_guard_removes_the_address_at_lease_expiry_and_reports_when(
     hosts: TwoHosts, guard: GuardProcess, ip: str
 ) -> None:
-    """A living guard deletes the address at T and tells the daemon when."""
     daemon, agent = guard.connect(), guard.connect()
     with hosts.watch(ip) as seen:
         until = daemon.lease(1.7, vip="kernel")
@@ -167,9 +163,7 @@ def test_a_lapsed_lease_ends_the_address_at_its_deadline(
 
         gone = hosts.gone_at(ip, timeout=1)
     late = (released["at"] - until) * 1000
-    report(
-        f"{ip}: released {late:.1f} ms after T, last word {_last_frames(seen, until)}"
-    )
+    report(f"{ip}: released {late:.1f} ms after T, {_last_frames(seen, until)}")
     assert until <= released["at"] < until + 0.1
     assert gone < until + 0.3
     assert seen[-1].at > until - 0.1
@@ -177,10 +171,10 @@ def test_a_lapsed_lease_ends_the_address_at_its_deadline(
 
 
 @BOTH
-def test_a_frozen_guard_is_silent_at_the_deadline_and_the_address_goes(
+def test_kernel_expires_the_address_if_the_guard_is_frozen(
     hosts: TwoHosts, guard: GuardProcess, ip: str
 ) -> None:
-    """The kernel ends it: packets within 20 ms after T, the address within 1.3 s."""
+    """Packets stop within 20 ms of lease expiry; the address goes within 1.3 s."""
     daemon, agent = guard.connect(), guard.connect()
     with hosts.watch(ip) as seen:
         until = daemon.lease(1.5)
@@ -191,7 +185,7 @@ def test_a_frozen_guard_is_silent_at_the_deadline_and_the_address_goes(
 
         gone = hosts.gone_at(ip, timeout=4)
     report(
-        f"{ip}: frozen guard: last word {_last_frames(seen, until)},"
+        f"{ip}: frozen guard: {_last_frames(seen, until)},"
         f" address gone {(gone - until) * 1000:.0f} ms after T"
     )
     assert seen[-1].at < until + 0.02
@@ -199,10 +193,9 @@ def test_a_frozen_guard_is_silent_at_the_deadline_and_the_address_goes(
     assert gone <= until + 1.3
 
 
-def test_a_killed_guard_leaves_the_clocks_of_the_kernel_running(
+def test_kernel_expires_the_address_if_the_guard_is_killed(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """Nobody starts it again: the same bounds hold."""
     daemon, agent = guard.connect(), guard.connect()
     with hosts.watch(VIP) as seen:
         until = daemon.lease(1.5)
@@ -212,17 +205,14 @@ def test_a_killed_guard_leaves_the_clocks_of_the_kernel_running(
         guard.signal(signal.SIGKILL)
 
         gone = hosts.gone_at(VIP, timeout=4)
-    report(
-        f"killed guard: last word {_last_frames(seen, until)}, gone {gone - until:.3f} s"
-    )
+    report(f"killed guard: {_last_frames(seen, until)}, gone {gone - until:.3f} s")
     assert seen[-1].at < until + 0.02
     assert gone <= until + 1.3
 
 
-def test_a_new_guard_goes_on_holding_what_the_killed_one_held(
+def test_guard_restart_within_the_lease_does_not_interrupt_the_address(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """Killed and started within the lease: the address never falls silent."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3, vip="kernel")
     daemon.wait_for_event("attached")
@@ -245,10 +235,9 @@ def test_a_new_guard_goes_on_holding_what_the_killed_one_held(
     assert max(gaps) < 0.5
 
 
-def test_a_new_guard_that_hears_no_lease_lets_go_at_the_old_deadline(
+def test_restarted_guard_without_renewal_releases_at_the_old_deadline(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """The deadline outlives the guard that knew it, for processes too."""
     daemon, agent = guard.connect(), guard.connect()
     until = daemon.lease(2.5, vip="kernel", db="process")
     daemon.wait_for_event("attached")
@@ -266,10 +255,10 @@ def test_a_new_guard_that_hears_no_lease_lets_go_at_the_old_deadline(
     assert gone < until + 0.5
 
 
-def test_a_lease_that_is_over_releases_at_once(
+def test_expired_lease_releases_immediately(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """The daemon gives up on purpose: stop, eviction."""
+    """The daemon sends one to give up its lease at shutdown or eviction."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(10, vip="kernel")
     daemon.wait_for_event("attached")
@@ -282,10 +271,9 @@ def test_a_lease_that_is_over_releases_at_once(
     assert not agent.hold(VIP)["ok"]
 
 
-def test_processes_of_an_exclusive_resource_die_with_the_lease(
+def test_lease_expiry_kills_only_resources_of_class_process(
     guard: GuardProcess,
 ) -> None:
-    """Class `process`: children too; others and other classes are left alone."""
     daemon = guard.connect()
     with marked_process("db") as victim, marked_process("web") as spared:
         until = daemon.lease(0.5, db="process", web="fence")
@@ -299,10 +287,9 @@ def test_processes_of_an_exclusive_resource_die_with_the_lease(
         assert spared.poll() is None
 
 
-def test_processes_in_a_cgroup_die_even_without_the_marker(
+def test_lease_expiry_kills_unmarked_processes_in_the_cgroup(
     hosts: TwoHosts, tmp_path: Path
 ) -> None:
-    """One write ends a whole cgroup."""
     with own_cgroups() as cgroups:
         group = cgroups / "db:1"
         group.mkdir()
@@ -321,10 +308,9 @@ def test_processes_in_a_cgroup_die_even_without_the_marker(
     assert until <= killed < until + 0.3
 
 
-def test_a_removed_address_is_not_brought_back(
+def test_renewal_does_not_restore_an_externally_removed_address(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """A renewal must not undo what an operator or another program did."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
     daemon.wait_for_event("attached")
@@ -339,10 +325,10 @@ def test_a_removed_address_is_not_brought_back(
     assert not hosts.has(VIP)
 
 
-def test_flushed_rules_are_back_with_the_next_renewal(
+def test_renewal_restores_flushed_nftables_rules(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """A reload of the firewall flushes every table, ours too."""
+    """A firewall reload flushes every table, including the guard's."""
     daemon, agent = guard.connect(), guard.connect()
     daemon.lease(3)
     daemon.wait_for_event("attached")
@@ -362,10 +348,9 @@ def test_flushed_rules_are_back_with_the_next_renewal(
     assert VIP in json.dumps(json.loads(shown))
 
 
-def test_an_earlier_daemon_cannot_end_the_lease_of_its_successor(
+def test_superseded_daemon_cannot_end_the_lease_of_its_successor(
     hosts: TwoHosts, guard: GuardProcess
 ) -> None:
-    """A daemon that was frozen while another took its place speaks of the past."""
     former, daemon, agent = guard.connect(), guard.connect(), guard.connect()
     former.lease(3)
     former.wait_for_event("attached")
@@ -407,11 +392,12 @@ def _last_frames(seen: list[Frame], until: float) -> str:
     words = {}
     for each in seen:
         words[each.kind] = f"{(each.at - until) * 1000:+.1f} ms"
-    return f"relative to T: {words}"
+    return f"last frames relative to T: {words}"
 
 
-def test_a_guard_that_nobody_needs_ends(hosts: TwoHosts, tmp_path: Path) -> None:
-    """Its daemon was killed for good; before, everything it held is gone."""
+def test_guard_without_clients_releases_everything_and_exits(
+    hosts: TwoHosts, tmp_path: Path
+) -> None:
     with GuardProcess(hosts, tmp_path, "--patience", "0.3") as guard:
         daemon, agent = guard.connect(), guard.connect()
         until = daemon.lease(1)

@@ -1,4 +1,4 @@
-"""The release bounds hold for 500 resources beside 5,000 foreign processes.
+"""The release bounds hold for 500 resources beside 5,000 unrelated processes.
 
 A real guard and runner, in PID and network namespaces that end with the test. The lease
 also names 10,000 resources that do not run, which is far more than one datagram holds.

@@ -1,4 +1,4 @@
-"""The daemon's end of the guard, with a real guard in a namespace of its own."""
+"""`GuardClient` against a real guard in its own network namespace."""
 
 import asyncio
 import os
@@ -24,7 +24,7 @@ pytestmark = [
 
 @dataclass
 class Daemon:
-    """Collects what the client tells, and lets a test wait for it."""
+    """Records the client's callbacks and lets a test wait for them."""
 
     released: list[int] = field(default_factory=list)
     attached: list[tuple[bool, int]] = field(default_factory=list)
@@ -33,30 +33,26 @@ class Daemon:
     changed: asyncio.Event = field(default_factory=asyncio.Event)
 
     def on_released(self, at: float, session: int, asked: float) -> None:
-        """Collect."""
         assert at > 0
         assert asked == 0
         self.released.append(session)
         self.changed.set()
 
     def on_attached(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
-        """Collect."""
         assert watchdog == 0
         self.attached.append((has_filter, forfeited))
         self.changed.set()
 
     def on_stalled(self) -> None:
-        """Collect."""
         self.stalls += 1
         self.changed.set()
 
     def on_note(self, note: Note) -> None:
-        """Collect."""
         self.notes.append(note)
         self.changed.set()
 
     def client(self, path: Path) -> GuardClient:
-        """Return a client that tells this daemon."""
+        """Return a client whose callbacks are recorded here."""
         return GuardClient(
             path,
             on_attached=self.on_attached,
@@ -67,22 +63,22 @@ class Daemon:
         )
 
     async def wait_until(self, condition: Callable[[], bool]) -> None:
-        """Wait until something is so."""
+        """Wait until `condition` holds."""
         async with asyncio.timeout(5):
             while not condition():
                 await self.changed.wait()
                 self.changed.clear()
 
     def kill_guard(self) -> None:
-        """Kill the newest guard; nobody else does."""
+        """Kill the most recent guard, which would otherwise outlive the test."""
         with suppress(ProcessLookupError, ChildProcessError):
             os.kill(self.guard(), signal.SIGKILL)
             os.waitpid(self.guard(), 0)
 
     def guard(self) -> int:
-        """Return the process of the newest guard."""
+        """Return the PID of the most recent guard."""
         started = [each for each in self.notes if each.name == "guard-started"]
-        return int(started[-1].text.removeprefix("process "))
+        return int(started[-1].text.partition("(pid ")[2].removesuffix(")"))
 
 
 @asynccontextmanager
@@ -97,8 +93,7 @@ async def _client(path: Path) -> AsyncIterator[tuple[GuardClient, Daemon]]:
         daemon.kill_guard()
 
 
-def test_a_guard_is_started_and_tells_how_it_enforces(tmp_path: Path) -> None:
-    """The lease sent before there was a guard is the first thing it hears."""
+def test_client_starts_a_guard_and_delivers_the_pending_lease(tmp_path: Path) -> None:
 
     async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
@@ -113,8 +108,7 @@ def test_a_guard_is_started_and_tells_how_it_enforces(tmp_path: Path) -> None:
     assert daemon.released == [3]
 
 
-def test_a_killed_guard_is_replaced_and_hears_the_lease_again(tmp_path: Path) -> None:
-    """The daemon hears that there was none for a moment."""
+def test_killed_guard_is_replaced_and_its_loss_is_logged(tmp_path: Path) -> None:
 
     async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
@@ -133,8 +127,7 @@ def test_a_killed_guard_is_replaced_and_hears_the_lease_again(tmp_path: Path) ->
     assert "guard-lost" in [each.name for each in daemon.notes]
 
 
-def test_a_running_guard_is_found_not_doubled(tmp_path: Path) -> None:
-    """A restarted daemon meets the guard of its predecessor."""
+def test_restarted_daemon_attaches_to_the_running_guard(tmp_path: Path) -> None:
 
     async def scenario() -> tuple[Daemon, Daemon]:
         async with _client(tmp_path / "guard.sock") as (client, former):
@@ -156,8 +149,7 @@ def test_a_running_guard_is_found_not_doubled(tmp_path: Path) -> None:
     assert daemon.attached == [(True, 0)]
 
 
-def test_an_ended_guard_lets_go_and_is_gone(tmp_path: Path) -> None:
-    """The machine left the cluster: nothing of us stays behind."""
+def test_shut_down_guard_makes_it_exit_cleanly(tmp_path: Path) -> None:
 
     async def scenario() -> tuple[bool, int]:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
@@ -175,8 +167,9 @@ def test_an_ended_guard_lets_go_and_is_gone(tmp_path: Path) -> None:
     assert status == 0
 
 
-def test_a_guard_that_stands_still_is_noticed(tmp_path: Path) -> None:
-    """Once; and when it goes on, it is heard again."""
+def test_stalled_guard_is_reported_once_and_works_after_resuming(
+    tmp_path: Path,
+) -> None:
 
     async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
@@ -184,7 +177,7 @@ def test_a_guard_that_stands_still_is_noticed(tmp_path: Path) -> None:
             os.kill(daemon.guard(), signal.SIGSTOP)
             while not daemon.stalls:
                 client.send_lease(boot_time() + 5.0, 3, {})
-                await asyncio.sleep(0.05)  # As heartbeats come.
+                await asyncio.sleep(0.05)  # The heartbeat interval.
             client.send_lease(boot_time() + 5.0, 3, {})
             os.kill(daemon.guard(), signal.SIGCONT)
             client.send_lease(boot_time() - 1.0, 3, {})

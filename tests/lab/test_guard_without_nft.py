@@ -1,4 +1,4 @@
-"""The guard where nftables cannot be used: only lifetimes end an address."""
+"""The guard without nftables, where only address lifetimes enforce the lease."""
 
 import os
 import signal
@@ -22,23 +22,22 @@ VIP = "10.77.0.9"
 
 @pytest.fixture
 def hosts() -> Iterator[TwoHosts]:
-    """Two hosts, raised for one test."""
     with TwoHosts() as hosts:
         yield hosts
 
 
 @pytest.fixture
 def guard_without_nft(hosts: TwoHosts, tmp_path: Path) -> Iterator[GuardProcess]:
-    """Start a guard that has only the lifetimes of addresses."""
+    """Start a guard that does not use nftables."""
     with GuardProcess(hosts, tmp_path, "--without-nft") as guard:
         yield guard
 
 
 @pytest.mark.parametrize("disturbed", [False, True])
-def test_without_nftables_a_frozen_guard_loses_the_address_within_its_bound(
+def test_address_of_a_frozen_guard_expires_within_the_bound(
     hosts: TwoHosts, guard_without_nft: GuardProcess, *, disturbed: bool
 ) -> None:
-    """S = 1.25 s, also when other addresses change and delay the kernel's check."""
+    """The bound is 1.25 s, even if other address changes delay the kernel's check."""
     guard = guard_without_nft
     daemon, agent = guard.connect(), guard.connect()
     until = daemon.lease(1.95)
@@ -57,10 +56,10 @@ def test_without_nftables_a_frozen_guard_loses_the_address_within_its_bound(
     assert until - 1.0 < gone <= until + 1.25
 
 
-def test_without_nftables_a_living_guard_keeps_the_address_until_the_deadline(
+def test_running_guard_keeps_the_address_until_the_deadline(
     hosts: TwoHosts, guard_without_nft: GuardProcess
 ) -> None:
-    """Lifetimes rounded down to whole seconds are wound up once more in time."""
+    """Lifetimes are rounded down to whole seconds, so it needs a final renewal."""
     guard = guard_without_nft
     daemon, agent = guard.connect(), guard.connect()
     until = daemon.lease(1.95)

@@ -1,4 +1,4 @@
-"""A node that is cut off gives up what agents of others started there, or all wait."""
+"""An isolated node releases resources of third-party agents, or failover waits."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -21,7 +21,7 @@ TIMEOUT = 30.0
 CLUSTERD_PROCESSES = f"{DAEMON}|{GUARD}|{RUNNER}"
 ADDRESS_AGENT = """\
 #!/bin/sh
-# Adds an address as agents do that know of no lease.
+# Adds an address like a third-party agent that is unaware of leases.
 slow() { while [ -e "/srv/slow-$1" ]; do touch /srv/waiting; sleep 0.05; done; }
 case "$1" in
     start)
@@ -46,7 +46,7 @@ esac
 """
 SERVER_AGENT = """\
 #!/bin/sh
-# Starts its process as agents of databases do: with nothing that tells whose it is.
+# Starts its process with a cleared environment, as database agents do.
 case "$1" in
     start) env -i setsid sleep 1000003 >/dev/null 2>&1 </dev/null & ;;
     stop) pkill -f "sleep 1000003"; exit 0 ;;
@@ -75,7 +75,7 @@ resources:
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    """Run both resources on three nodes."""
+    """Run the address, the server and the file system on three nodes."""
     with lab() as built:
         made = Cluster(built)
         (made.agents / "test").mkdir()
@@ -94,15 +94,14 @@ def cluster() -> Iterator[Cluster]:
 
 
 def holder(cluster: Cluster, name: str, besides: Host | None = None) -> Host | None:
-    """Return where a resource runs, as all but `besides` see it."""
+    """Return where a resource runs, according to a node other than `besides`."""
     return cluster.holder(cluster.status(avoid=besides), name)
 
 
 class WatchedAddress:
-    """The cluster, who has its address in the kernel's list, and who answers for it."""
+    """A cluster with observers for its address, in the kernel and by ARP."""
 
     def __init__(self, cluster: Cluster) -> None:
-        """Begin to watch."""
         assert cluster.lab.client is not None
         self.cluster = cluster
         self.holders = AddressObserver(IP)
@@ -116,27 +115,27 @@ class WatchedAddress:
         self.holders.watch(node.name, node.pid)
 
     def wait(self, what: str, condition: Callable[[], object]) -> None:
-        """Wait for it."""
+        """Wait until `condition` holds."""
         self.cluster.wait(what, lambda: bool(condition()), TIMEOUT)
 
     def track_responders(self) -> Callable[[], list[str]]:
-        """Wait for an answer; return what tells who answered since, in turns."""
+        """Wait for an ARP reply; return a function that lists new responders."""
         responders = partial(self.arp.sightings.since, time.monotonic())
-        self.wait("an answer", responders)
+        self.wait("an ARP reply", responders)
         return responders
 
     def cut_off(self, node: Host) -> None:
-        """Part it from the others until one took over. It still hears ARP."""
+        """Isolate a node until another takes over. It still receives ARP requests."""
         BY_NAME["deaf"].inject(self, node)
         self.wait(
             "the address elsewhere",
             lambda: holder(self.cluster, "address", node) not in (None, node),
         )
-        for _ in range(3):  # Two that answer need some questions to take turns.
+        for _ in range(3):  # Two responders need a few requests to alternate.
             self.track_responders()
 
     def start_blocked(self, blocker: str) -> Host:
-        """Move the address to a node whose agent has this trouble; return that."""
+        """Move the address to a node whose start hangs on `blocker`; return it."""
         old = holder(self.cluster, "address")
         node = next(each for each in self.cluster.lab.nodes if each is not old)
         (node.disk / "srv" / blocker).touch()
@@ -154,10 +153,9 @@ def watched(cluster: Cluster) -> Iterator[WatchedAddress]:
     watched.holders.stop()
 
 
-def test_an_address_of_a_foreign_agent_is_never_on_two_nodes(
+def test_guard_removes_third_party_address_at_lease_expiry(
     watched: WatchedAddress,
 ) -> None:
-    """The guard removes it with the lease."""
     node = holder(watched.cluster, "address")
     assert node is not None
 
@@ -167,14 +165,13 @@ def test_an_address_of_a_foreign_agent_is_never_on_two_nodes(
     assert len(watched.holders.now) == 1
 
 
-@pytest.mark.parametrize("is_late", [False, True], ids=["as it is", "late kernel"])
-def test_the_kernel_ends_it_when_all_of_ours_stands(
+@pytest.mark.parametrize("is_late", [False, True], ids=["normal", "late kernel"])
+def test_kernel_silences_the_address_when_all_clusterd_processes_are_frozen(
     watched: WatchedAddress, *, is_late: bool
 ) -> None:
-    """The filter silences it in time; its lifetime removes it, maybe after that.
+    """The packet filter blocks it on time; its lifetime may remove it later.
 
-    By itself the kernel is late now and then. Here it is made so: only the filter
-    stands between the two nodes.
+    `is_late` simulates a late removal, so that only the filter prevents a conflict.
     """
     node, responders = holder(watched.cluster, "address"), watched.track_responders()
     assert node is not None
@@ -184,16 +181,16 @@ def test_the_kernel_ends_it_when_all_of_ours_stands(
         node.run(f"ip address replace {IP}/24 dev eth0".split())
     watched.cut_off(node)
 
-    assert len(responders()) == 2, "two answered for one address"
+    assert len(responders()) == 2, "two nodes answered ARP"
     listed = 2 if is_late else 1
-    watched.wait(f"{listed} in the lists", lambda: len(watched.holders.now) == listed)
+    watched.wait(f"{listed} holders", lambda: len(watched.holders.now) == listed)
 
 
 @pytest.mark.parametrize("frozen", ["", CLUSTERD_PROCESSES], ids=["awake", "frozen"])
-def test_it_ends_also_while_its_start_is_under_way(
+def test_address_expires_while_its_start_is_still_running(
     watched: WatchedAddress, frozen: str
 ) -> None:
-    """An agent adds the address first, and may take long to announce it."""
+    """An agent adds the address first and may take long to announce it."""
     node = watched.start_blocked("slow-after")
     responders = watched.track_responders()
 
@@ -201,31 +198,30 @@ def test_it_ends_also_while_its_start_is_under_way(
         node.send_signal(SIGSTOP, frozen)
     watched.cut_off(node)
 
-    assert len(responders()) == 2, "two answered for one address"
+    assert len(responders()) == 2, "two nodes answered ARP"
     if not frozen:
         assert watched.holders.overlap_seconds(0.0) == 0.0
 
 
 @pytest.mark.parametrize("frozen", [RUNNER, CLUSTERD_PROCESSES], ids=["runner", "all"])
-def test_a_start_that_outlasts_the_lease_brings_up_nothing(
+def test_start_that_resumes_after_failover_does_not_activate_the_address(
     watched: WatchedAddress, frozen: str
 ) -> None:
-    """The agent hung, and goes on when the address is somebody else's."""
     node = watched.start_blocked("slow-before")
     node.send_signal(SIGSTOP, frozen)
     watched.cut_off(node)
     responders = watched.track_responders()
 
     (node.disk / "srv/slow-before").unlink()
-    watched.wait("the end of the agent", lambda: not node.pids("IPaddr2 start"))
+    watched.wait("the agent's exit", lambda: not node.pids("IPaddr2 start"))
     for _ in range(3):
         watched.track_responders()
 
-    assert len(responders()) == 1, "two answered for one address"
+    assert len(responders()) == 1, "two nodes answered ARP"
 
 
-def test_a_process_in_disguise_ends_before_another_one_begins(cluster: Cluster) -> None:
-    """Without its environment, and without a cgroup, only its descent betrays it."""
+def test_unmarked_process_is_killed_before_failover(cluster: Cluster) -> None:
+    """With no marker and no cgroup, only its ancestry identifies it."""
     node = holder(cluster, "server")
     assert node is not None
     assert node.pids("sleep 1000003")
@@ -240,8 +236,10 @@ def test_a_process_in_disguise_ends_before_another_one_begins(cluster: Cluster) 
     assert node.pids("sleep 1000003") == []
 
 
-def test_a_mounted_disk_waits_for_a_proof(cluster: Cluster) -> None:
-    """Nobody can end a mount in time; its node is the proof when it is back."""
+def test_file_system_does_not_fail_over_until_its_node_returns(
+    cluster: Cluster,
+) -> None:
+    """An unmount cannot be guaranteed in time, so lease expiry is not enough."""
     node = holder(cluster, "data")
     assert node is not None
     other = next(each for each in cluster.lab.nodes if each is not node)

@@ -1,4 +1,4 @@
-"""Leased addresses against the real kernel: what they must leave intact, and at size.
+"""Leased addresses against the real kernel: side effects and scale.
 
 The guard code runs in this thread. A frozen guard is one whose methods are not
 called; a killed one is replaced by a new `Guard` on the same directory.
@@ -203,7 +203,7 @@ def test_routes_outlive_their_source_address(guard, hosts, end):
 
 
 @ENDINGS
-def test_displaced_loopback_copy_and_secondary_survive(guard, hosts, end):
+def test_displaced_loopback_address_and_secondary_survive(guard, hosts, end):
     sh("""
     echo 0 > /proc/sys/net/ipv4/conf/all/promote_secondaries
     echo 0 > /proc/sys/net/ipv4/conf/eth0/promote_secondaries

@@ -1,4 +1,4 @@
-"""Two links between the nodes: either may die under load, and nobody notices."""
+"""With two links between the nodes, the loss of either has no effect."""
 
 import json
 import time
@@ -14,7 +14,7 @@ from tests.lab.test_witness import ONE_VIP, as_file
 pytestmark = pytest.mark.lab
 
 CUT_FOR = 4.0
-"""Seconds: several losses, leases and elections of the profile `fast`."""
+"""Seconds: several failure timeouts, leases and elections of the `fast` profile."""
 
 
 def _links(cluster: Cluster, node: Host) -> dict[str, str]:
@@ -34,7 +34,7 @@ def _form(cluster: Cluster) -> None:
     cluster.wait("a coordinator", cluster.has_quorum, 10.0)
     for node, addresses in zip(others, both, strict=True):
         cluster.ctl(node, "cluster", "join", cluster.token(), *addresses)
-    # The founder had one; the second comes later, while everything runs.
+    # The first node bootstrapped with one link; add its second at run time.
     cluster.ctl(first, "node", "link", "add", first.name, first.second_address, "--yes")
     cluster.wait("online", lambda: cluster.has_all_nodes(cluster.status()), 30.0)
     cluster.wait("links", lambda: _are_all_up(cluster), 30.0)
@@ -46,7 +46,7 @@ def _are_all_up(cluster: Cluster) -> bool:
 
 
 def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
-    """Cut one link of the address's node for a while: nothing must come of it."""
+    """Cut one link of the address's node for a while and assert that nothing moves."""
     assert holder.pid is not None
     seen = AddressObserver(VIP)
     seen.watch(holder.name, holder.pid)
@@ -57,7 +57,7 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
     end = time.monotonic() + CUT_FOR
     while time.monotonic() < end:
         held.add(seen.now)
-        time.sleep(0.02)  # The observer looks at its own pace.
+        time.sleep(0.02)  # The observer updates asynchronously.
     status = cluster.status()
     events = cluster.history(since)
     holder.end_black_hole(second=second)
@@ -66,7 +66,8 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
     assert held == {(holder.name,)}, "the address never left"
     assert events == [], "no election, nobody was lost"
     assert status is not None
-    problems = [each["text"] for each in status["problems"]]  # The other may flap yet.
+    # The other link may still be flapping.
+    problems = [each["text"] for each in status["problems"]]
     dead = holder.second_address if second else holder.address
     network = dead.rpartition(".")[0]
     assert any(f"link {network}." in each for each in problems), "a dead link is named"
@@ -74,8 +75,7 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
 
 
 @pytest.mark.long
-def test_a_dead_link_costs_nothing() -> None:
-    """Neither the first nor the second; status names it, and it heals."""
+def test_loss_of_either_link_is_reported_and_causes_no_failover() -> None:
     with lab(has_two_links=True) as built:
         cluster = Cluster(built)
         _form(cluster)

@@ -1,4 +1,4 @@
-"""The log on a disk that fills up: a small tmpfs."""
+"""The Raft log store and atomic writes on a full or read-only tmpfs."""
 
 import os
 import subprocess
@@ -36,10 +36,9 @@ def _fill(store: LogStore, saved: list[int]) -> None:
         saved.append(index)
 
 
-def test_a_full_disk_is_a_clear_fault_and_loses_nothing_saved(
+def test_full_disk_raises_storage_full_and_keeps_acknowledged_entries(
     small_disk: Path,
 ) -> None:
-    """What was acknowledged before is there, what failed is not, not even half."""
     path = small_disk / "log.db"
     store = LogStore(path)
     saved: list[int] = []
@@ -57,8 +56,7 @@ def test_a_full_disk_is_a_clear_fault_and_loses_nothing_saved(
     assert stored.hard_state == str(saved[-1]).encode()
 
 
-def test_a_read_only_disk_is_a_clear_fault(small_disk: Path) -> None:
-    """What a file system does to itself after an error."""
+def test_read_only_remount_raises_storage_denied(small_disk: Path) -> None:
     path = small_disk / "log.db"
     LogStore(path).close()
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)
@@ -69,8 +67,9 @@ def test_a_read_only_disk_is_a_clear_fault(small_disk: Path) -> None:
     assert "read-only" in caught.value.hint
 
 
-def test_a_file_that_does_not_fit_leaves_the_former_one(small_disk: Path) -> None:
-    """Nothing half, and no temporary file that keeps the disk full."""
+def test_failed_atomic_write_keeps_the_old_file_and_no_temporary_file(
+    small_disk: Path,
+) -> None:
     path = small_disk / "state"
     write_atomically(path, b"old")
 

@@ -1,6 +1,7 @@
-"""`examples/openstack` on five hosts: Keystone, Galera, RabbitMQ and HAProxy are real.
+"""`examples/openstack` on five hosts with real Keystone, Galera, RabbitMQ and HAProxy.
 
-The hosts have no systemd: Keystone runs by its command, other units are stand-ins.
+The hosts have no systemd, so Keystone runs as a plain process and placeholders
+replace the other units.
 """
 
 import json
@@ -52,7 +53,7 @@ LOGIN = {
 
 
 def _adapt_to_lab(text: str) -> str:
-    """Put the names and addresses of the lab in the place of the example's."""
+    """Replace the example's node names and addresses with those of the lab."""
     text = re.sub(r"control(\d)", r"n\1", text)
     text = re.sub(r"compute(\d)", lambda found: f"n{3 + int(found[1])}", text)
     text = text.replace("192.0.2.10", VIP)
@@ -60,7 +61,7 @@ def _adapt_to_lab(text: str) -> str:
 
 
 def _replace_unit(resource: dict[str, Any]) -> None:
-    """Run something where the example has a unit of systemd."""
+    """Replace a systemd unit of the example with a plain process."""
     params = resource.setdefault("params", {})
     unit = params.pop("unit", None)
     if unit == "keystone":
@@ -87,7 +88,7 @@ def _configuration() -> str:
 
 
 def _install_files(node: Host, others: str, keys: Path) -> None:
-    """Give a host the files of its services, which lie elsewhere on a real one."""
+    """Install the configuration files and keys of a host's services."""
     disk = node.disk
     (disk / "etc/haproxy.cfg").write_text(
         _adapt_to_lab((ROOT / "examples/openstack/haproxy.cfg").read_text())
@@ -122,7 +123,7 @@ def _install_files(node: Host, others: str, keys: Path) -> None:
 
 @pytest.fixture
 def cloud() -> Iterator[Cluster]:
-    """Raise three control nodes and two compute nodes."""
+    """Start three control nodes and two compute nodes."""
     with lab(5) as built:
         made = Cluster(built)
         lines = [f"{each.address} {each.name}" for each in built.nodes]
@@ -149,7 +150,7 @@ def _responds(cluster: Cluster) -> Any:
 
 
 def _has_token(cluster: Cluster) -> bool:
-    """Log in as a client of the cloud does."""
+    """Return whether a client can get a Keystone token through the VIP."""
     assert cluster.lab.client is not None
     body = json.dumps({"auth": {"identity": LOGIN}})
     words = ["curl", "-s", "-m5", "-o/dev/null", "-w%{http_code}", "-d", body]
@@ -159,8 +160,9 @@ def _has_token(cluster: Cluster) -> bool:
     return done.stdout == "201"
 
 
-def test_the_cloud_survives_the_loss_of_a_control_node(cloud: Cluster) -> None:
-    """The one with the address, which has the database that all clients use."""
+def test_keystone_survives_loss_of_the_control_node_with_the_vip(
+    cloud: Cluster,
+) -> None:
     first = cloud.lab.nodes[0]
     sql(first, "CREATE DATABASE keystone")
     sql(first, "CREATE USER keystone IDENTIFIED BY 'pw'")

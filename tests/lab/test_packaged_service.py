@@ -1,4 +1,4 @@
-"""The unit file that is shipped, under a real systemd: each resource has a cgroup."""
+"""The packaged unit files under a real systemd, with a cgroup per resource."""
 
 import json
 import os
@@ -37,12 +37,12 @@ resources:
     params: {command: sh -c "env -i setsid sleep 1001 & exec sleep 1000"}
   web: {agent: systemd:web}
 """
-"""One process has left session and environment: only its cgroup tells whose it is."""
+"""One process leaves its session and environment; only its cgroup identifies it."""
 
 
 @pytest.fixture
 def host() -> Iterator[SystemdHost]:
-    """Boot a host that runs the service, and found a cluster of one there."""
+    """Boot a host that runs the service as a one-node cluster."""
     with systemd_host(BIND_MOUNTS) as booted:
         install(booted)
         yield booted
@@ -60,26 +60,25 @@ def install(host: SystemdHost) -> None:
 
 
 def ctl(host: SystemdHost, words: str) -> str:
-    """Call `clusterctl` there for something that has to succeed."""
+    """Run `clusterctl` on the host and assert that it succeeds."""
     code, output = host.run(f"{PROGRAMS}/clusterctl", *shlex.split(words))
     assert code == 0, output
     return output
 
 
 def configure(host: SystemdHost) -> None:
-    """Put the configuration in force and wait until it is carried out."""
+    """Apply the configuration and wait for the transition."""
     host.run("sh", "-c", f"printf %s {shlex.quote(CONFIGURATION)} >/etc/demo.yaml")
     ctl(host, "config apply /etc/demo.yaml --yes --wait")
 
 
 def processes(host: SystemdHost, name: str = "job") -> list[int]:
-    """Return the processes that are shown of a resource."""
+    """Return the PIDs that `resource show` reports for a resource."""
     (shown,) = json.loads(ctl(host, f"resource show {name} -o json"))["items"]
     return [pid for usage in shown["usage"] for pid in usage["pids"]]
 
 
-def test_a_process_that_hides_is_found_and_ended(host: SystemdHost) -> None:
-    """Its cgroup betrays it when the node has lost its right to run it; a unit, too."""
+def test_lease_expiry_kills_unmarked_processes_and_units(host: SystemdHost) -> None:
     configure(host)
     before, unit = processes(host), processes(host, "web")
     assert len(before) == len(unit) == 2
@@ -88,19 +87,20 @@ def test_a_process_that_hides_is_found_and_ended(host: SystemdHost) -> None:
     alive = " ".join(f"/proc/{pid}" for pid in (*before, *unit))
     deadline = time.monotonic() + TIMEOUT
     while host.run("sh", "-c", f"ls -d {alive} 2>&1 | grep -v cannot")[0] == 0:
-        assert time.monotonic() < deadline, "the guard has left something"
+        assert time.monotonic() < deadline, "the guard left processes running"
         time.sleep(0.1)
 
-    # Also a daemon whose cgroup is in use below can be started by systemd.
+    # systemd can start the daemon although its child cgroups are in use.
     assert host.run("systemctl", "start", "clusterd")[0] == 0
     while len(after := processes(host)) != 2:
-        assert time.monotonic() < deadline, "it is not started again"
+        assert time.monotonic() < deadline, "the resource was not restarted"
         time.sleep(0.1)
     assert not {*before} & {*after}
 
 
-def test_a_reload_replaces_the_daemon_alone(host: SystemdHost) -> None:
-    """Systemd looks after the new process as it did after the old one."""
+def test_reload_replaces_only_the_daemon_and_systemd_supervises_the_new_one(
+    host: SystemdHost,
+) -> None:
     configure(host)
     before, first = processes(host), main_process(host)
 
@@ -113,30 +113,30 @@ def test_a_reload_replaces_the_daemon_alone(host: SystemdHost) -> None:
 
     host.run("kill", "-KILL", str(second))
     wait_for_new_main_process(host, second)
-    assert host.run("systemctl", "start", "clusterd")[0] == 0  # Until it has started.
+    assert host.run("systemctl", "start", "clusterd")[0] == 0  # Waits for the restart.
     ctl(host, "wait")
     assert host.run("systemctl", "stop", "clusterd")[0] == 0
     assert host.run("pgrep", "-f", "bin/clusterd ")[0] == 1
 
 
 def main_process(host: SystemdHost) -> int:
-    """Return the process that systemd takes for the daemon; 0: none."""
+    """Return the daemon's MainPID, or 0 if it has none."""
     return int(host.run("systemctl", "show", "-P", "MainPID", "clusterd")[1])
 
 
 def wait_for_new_main_process(host: SystemdHost, former: int) -> int:
-    """Return it as soon as there is another one than `former`."""
+    """Wait until MainPID differs from `former`, and return it."""
     deadline = time.monotonic() + TIMEOUT
     while (found := main_process(host)) in (0, former):
-        assert time.monotonic() < deadline, "nobody takes over"
+        assert time.monotonic() < deadline, "no new main process"
         time.sleep(0.1)
     return found
 
 
-def test_a_machine_that_goes_down_gives_its_services_away_first(
+def test_stopping_the_drain_unit_puts_the_node_in_standby_until_reboot(
     host: SystemdHost,
 ) -> None:
-    """At a shutdown systemd stops this unit before the daemon and the network."""
+    """At shutdown, systemd stops this unit before the daemon and the network."""
     configure(host)
 
     assert host.run("systemctl", "stop", "clusterd-drain")[0] == 0
@@ -147,8 +147,8 @@ def test_a_machine_that_goes_down_gives_its_services_away_first(
     assert (hold["kind"], hold["until_reboot"]) == ("standby", True)
 
 
-def test_containers_outlive_the_farewell_of_their_machine(host: SystemdHost) -> None:
-    """Engines name their scopes; systemd stops those that begin earlier later."""
+def test_container_scopes_stop_after_the_drain_unit(host: SystemdHost) -> None:
+    """Units stop in reverse start order, hence `Before=`."""
     for engine in ("libpod", "docker"):
         order, scope = f"{engine}-.scope.d/clusterd.conf", f"{engine}-5e12.scope"
         host.add({order: (UNITS / order).read_text()})

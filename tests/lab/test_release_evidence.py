@@ -35,7 +35,7 @@ pytestmark = [
 TREE = Path(__file__).resolve().parents[2]
 DAEMON = "setsid sleep 1000 >/dev/null 2>&1 &"
 CGROUPS = "/sys/fs/cgroup/resources"
-OWN_CGROUP = "/sys/fs/cgroup/companions"
+OWN_CGROUP = "/sys/fs/cgroup/children"
 KILL = """
 import json, sys, time
 from pathlib import Path

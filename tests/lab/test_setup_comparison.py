@@ -1,4 +1,4 @@
-"""The commands that a page counts are all there are, ours and Pacemaker's."""
+"""The setup steps that the comparison with Pacemaker lists are complete."""
 
 import os
 import re
@@ -21,13 +21,13 @@ NAMES = ("n1", "n2", "n3")
 
 
 def _column(number: int) -> list[str]:
-    """Return the commands of a column, each behind the name of its host."""
+    """Return the commands in a table column, each with its host prompt."""
     rows = re.findall(r"^\| \d+ \|(.*)\|(.*)\|$", PAGE.read_text(), re.MULTILINE)
     return [each for row in rows if (each := row[number].strip(" `"))]
 
 
-def test_our_steps_are_those_of_the_tutorial() -> None:
-    """Which is played word for word; what it does before, nobody may leave out."""
+def test_clusterd_steps_match_the_start_of_the_tutorial() -> None:
+    """`test_tutorial` executes the tutorial, so no step can be missing."""
     typed = [b.lines[0] for b in blocks(TUTORIAL) if b.kind == "console"]
     ours = _column(0)
 
@@ -41,8 +41,7 @@ def test_our_steps_are_those_of_the_tutorial() -> None:
     os.geteuid() != 0 or not can_boot_systemd() or not is_installed(),
     reason=f"needs root, systemd and {', '.join(PROGRAMS)}",
 )
-def test_pacemakers_steps_lead_to_the_same() -> None:
-    """None is superfluous in the lab, and after the last one the address answers."""
+def test_pacemaker_steps_succeed_and_serve_the_page() -> None:
     with _machines() as hosts:
         for line in _column(1):
             host, command = split_prompt(line)
@@ -65,7 +64,7 @@ def _page(host: SystemdHost) -> str:
 
 @contextmanager
 def _machines() -> Iterator[dict[str, SystemdHost]]:
-    """Boot three machines as Debian's packages leave them, on one switch."""
+    """Boot three hosts with Debian's default package setup, on one switch."""
     (page,) = (b for b in blocks(TUTORIAL) if b.title == "/etc/haproxy/haproxy.cfg")
     known = "\n".join(f"{NETWORK}.{101 + n} {name}" for n, name in enumerate(NAMES))
     with ExitStack() as stack:

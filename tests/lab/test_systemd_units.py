@@ -1,4 +1,4 @@
-"""Units of a real systemd as resources, through executor and runner."""
+"""systemd units as resources, run through the executor and the runner."""
 
 import os
 import sys
@@ -52,16 +52,15 @@ def host() -> Iterator[SystemdHost]:
         yield booted
 
 
-def test_a_life(host: SystemdHost) -> None:
-    """Stopped, started twice, stopped twice; exit 2 is "not running"."""
+def test_start_and_stop_are_idempotent(host: SystemdHost) -> None:
+    """Exit status 2 means "not running"."""
     actions = ("monitor", "start", "start", "monitor", "stop", "stop", "monitor")
     codes = [host.clusterctl("run", "systemd:web", each)[0] for each in actions]
 
     assert codes == [2, 0, 0, 0, 0, 0, 2]
 
 
-def test_systemd_does_not_restart_what_is_ours(host: SystemdHost) -> None:
-    """Restart= would fight with the cluster; after the stop it is as it was."""
+def test_restart_setting_is_disabled_between_start_and_stop(host: SystemdHost) -> None:
     host.clusterctl("run", "systemd:web", "start")
     during = host.run("systemctl", "show", "-P", "Restart", "web")[1].strip()
     host.clusterctl("run", "systemd:web", "stop")
@@ -70,8 +69,7 @@ def test_systemd_does_not_restart_what_is_ours(host: SystemdHost) -> None:
     assert (during, after) == ("no", "always")
 
 
-def test_a_start_returns_when_the_unit_is_active(host: SystemdHost) -> None:
-    """Not when the job was queued."""
+def test_start_and_stop_wait_for_the_job_to_finish(host: SystemdHost) -> None:
     began = time.monotonic()
     code, _ = host.clusterctl("run", "systemd:slow", "start")
 
@@ -82,16 +80,14 @@ def test_a_start_returns_when_the_unit_is_active(host: SystemdHost) -> None:
     assert host.state("slow") == "inactive"
 
 
-def test_a_monitor_waits_for_a_unit_on_its_way(host: SystemdHost) -> None:
-    """Activating is pending, not failed."""
+def test_monitor_waits_for_an_activating_unit(host: SystemdHost) -> None:
     host.run("systemctl", "start", "--no-block", "slow")
 
     assert host.clusterctl("run", "systemd:slow", "monitor")[0] == 0
     host.clusterctl("run", "systemd:slow", "stop")
 
 
-def test_a_start_without_end_is_a_timeout_and_withdrawn(host: SystemdHost) -> None:
-    """Nothing goes on behind the cluster's back; the stop clears up."""
+def test_start_timeout_cancels_the_job(host: SystemdHost) -> None:
     code, text = host.clusterctl("run", "systemd:never", "start", "--timeout", "1500ms")
 
     assert code == 124, text
@@ -101,10 +97,8 @@ def test_a_start_without_end_is_a_timeout_and_withdrawn(host: SystemdHost) -> No
 
 
 @pytest.mark.parametrize("then", ["monitor", "start", "stop"])
-def test_a_start_that_is_queued_ends_with_the_lease(
-    host: SystemdHost, then: str
-) -> None:
-    """It has no process yet that could be killed. A start or a stop lifts the block."""
+def test_queued_start_is_blocked_at_lease_expiry(host: SystemdHost, then: str) -> None:
+    """There is no process to kill yet. A start or a stop lifts the block."""
     start = "CLUSTERD_RESOURCE=it $0 -m clusterd.runner.unit queued start"
     host.run("mkfifo", "/run/gate")
     host.run(
@@ -128,10 +122,10 @@ def test_a_start_that_is_queued_ends_with_the_lease(
 @pytest.mark.parametrize(
     ("name", "unit"), [("web", "web"), ("www", "web"), ("lots@7", "many@7")]
 )
-def test_a_unit_ends_with_the_lease_by_any_name(
+def test_unit_configured_by_alias_is_killed_at_lease_expiry(
     host: SystemdHost, name: str, unit: str
 ) -> None:
-    """As `mysql` is an alias of `mariadb`; only the latter has a cgroup."""
+    """For example, `mysql` is an alias of `mariadb`, and only that has a cgroup."""
     links = "ln -sf web.service www.service; ln -sf many@.service lots@.service"
     host.run("sh", "-c", f"cd /etc/systemd/system; {links}; systemctl daemon-reload")
     assert host.clusterctl("run", f"systemd:{name}", "start")[0] == 0
@@ -144,10 +138,9 @@ def test_a_unit_ends_with_the_lease_by_any_name(
 
 
 @pytest.mark.parametrize(("guard", "restart"), [("/run/g", "no"), ("", "always")])
-def test_a_unit_that_was_found_is_not_revived_after_the_lease(
+def test_probe_disables_restart_only_for_a_leased_unit(
     host: SystemdHost, guard: str, restart: str
 ) -> None:
-    """What the guard kills has to stay dead. Without a lease a look changes nothing."""
     host.run("sh", "-c", "systemctl reset-failed; systemctl start web")
     probe = (sys.executable, "-m", "clusterd.runner.unit", "web", "status")
 
@@ -157,8 +150,7 @@ def test_a_unit_that_was_found_is_not_revived_after_the_lease(
     host.clusterctl("run", "systemd:web", "stop")
 
 
-def test_a_failed_job_tells_why(host: SystemdHost) -> None:
-    """The result of the job, not only that it failed."""
+def test_failed_job_reports_its_result_and_exit_status(host: SystemdHost) -> None:
     code, text = host.clusterctl("run", "systemd:bad", "start")
 
     assert code == 1
@@ -166,23 +158,22 @@ def test_a_failed_job_tells_why(host: SystemdHost) -> None:
     assert "exit status 4" in host.clusterctl("run", "systemd:bad", "monitor")[1]
 
 
-def test_a_template_has_instances(host: SystemdHost) -> None:
-    """The file is the template's, the unit is not."""
+def test_template_instance_starts_and_stops(host: SystemdHost) -> None:
     assert host.clusterctl("run", "systemd:many@7", "start")[0] == 0
     assert host.state("many@7") == "active"
     assert host.clusterctl("run", "service:many@7", "stop")[0] == 0
 
 
-def test_a_unit_that_does_not_exist_is_not_installed(host: SystemdHost) -> None:
-    """And a word near it is offered."""
+def test_unknown_unit_is_not_installed_and_a_similar_name_is_suggested(
+    host: SystemdHost,
+) -> None:
     code, text = host.clusterctl("run", "systemd:wep", "start")
 
     assert code == 5
     assert "Did you mean systemd:web?" in text
 
 
-def test_the_bus_may_start_anew_under_a_monitor(host: SystemdHost) -> None:
-    """A monitor asks again instead of failing everything at once."""
+def test_monitor_survives_a_restart_of_systemd_and_dbus(host: SystemdHost) -> None:
     host.clusterctl("run", "systemd:web", "start")
     again = "systemctl daemon-reexec & systemctl restart dbus.service & wait"
     host.run("sh", "-c", f"({again}) >/dev/null 2>&1 &")
@@ -193,8 +184,7 @@ def test_the_bus_may_start_anew_under_a_monitor(host: SystemdHost) -> None:
     host.clusterctl("run", "systemd:web", "stop")
 
 
-def test_the_main_process_is_watched(host: SystemdHost) -> None:
-    """Its end is then noticed at once, not at the next monitor."""
+def test_start_reports_the_main_pid_to_watch(host: SystemdHost) -> None:
     program = "CLUSTERD_WATCH=/run/watched exec $0 -m clusterd.runner.unit web start"
     code, text = host.run("sh", "-c", program, sys.executable)
 
@@ -204,8 +194,7 @@ def test_the_main_process_is_watched(host: SystemdHost) -> None:
     host.clusterctl("run", "systemd:web", "stop")
 
 
-def test_an_api_that_is_a_unit_is_asked_as_well(host: SystemdHost) -> None:
-    """Running is not enough: one that hangs is a failure, and is started anew."""
+def test_api_service_monitor_fails_if_its_active_unit_hangs(host: SystemdHost) -> None:
 
     def run(action: str, *more: str) -> int:
         words = ("unit=api", "url=http://127.0.0.1:8081/", "timeout=500ms", *more)
@@ -228,15 +217,16 @@ def test_an_api_that_is_a_unit_is_asked_as_well(host: SystemdHost) -> None:
         0,
     ]
 
-    # By somebody else: it is recognised, not started twice.
+    # A unit that was restarted externally is recognized as running.
     assert host.run("systemctl", "restart", "api")[0] == 0
     assert run("monitor") == 0
     assert run("stop") == 0
     assert host.state("api") in ("inactive", "failed")
 
 
-def test_a_process_writes_into_the_journal(host: SystemdHost) -> None:
-    """Under the name of its resource, and with the priority that a line says."""
+def test_process_agent_logs_to_the_journal_with_tag_and_priority(
+    host: SystemdHost,
+) -> None:
 
     def run(action: str, program: str) -> tuple[int, str]:
         words = (f"command=sh -c '{program}'", "log_file=journal", "--instance", "shop")

@@ -1,4 +1,4 @@
-"""Whatever stands still, is lost or killed: one address, one service, no write lost."""
+"""Under freezes, kills and network faults, nothing runs twice and no write is lost."""
 
 import time
 from collections.abc import Iterator
@@ -16,12 +16,12 @@ from tests.lab.observed_cluster import (
 pytestmark = pytest.mark.lab
 
 FAULT_DURATION = 2.5
-"""Seconds of what the cluster may well bear: some leases of the profile `fast`."""
+"""Seconds for which a tolerable fault lasts: several `fast` leases."""
 
 
 @pytest.fixture(scope="module")
 def observed() -> Iterator[ObservedCluster]:
-    """Yield the cluster all faults of this module strike, one after the other."""
+    """Yield the cluster that all tests of this module share."""
     with observed_cluster() as started:
         yield started
 
@@ -36,10 +36,10 @@ def healthy(observed: ObservedCluster) -> None:
 def _inject_and_heal(
     observed: ObservedCluster, faults: list[Fault], *, moves: bool
 ) -> float:
-    """Strike the address's node, and heal it; return when that began."""
+    """Inject faults on the address's node and heal them; return the start time."""
     node, began = observed.holder(), time.monotonic()
     observed.cluster.wait(
-        "heard", lambda: bool(observed.arp.sightings.since(began)), TIMEOUT
+        "an ARP reply", lambda: bool(observed.arp.sightings.since(began)), TIMEOUT
     )
     for fault in faults:
         fault.inject(observed, node)
@@ -47,7 +47,7 @@ def _inject_and_heal(
         sightings = observed.arp.sightings
         observed.cluster.wait("moved", lambda: len(sightings.since(began)) > 1, TIMEOUT)
     else:
-        time.sleep(FAULT_DURATION)  # It may go unnoticed.
+        time.sleep(FAULT_DURATION)  # The cluster may not react at all.
     for fault in faults:
         fault.heal(observed, node)
     observed.cluster.wait("everything runs", observed.is_converged, TIMEOUT)
@@ -64,12 +64,14 @@ def _inject_and_heal(
         "disk-full",
     ],
 )
-def test_another_node_takes_over(observed: ObservedCluster, name: str) -> None:
-    """The one that had it is silenced before, although nobody there can act."""
+def test_faulty_node_is_silenced_before_another_takes_over(
+    observed: ObservedCluster, name: str
+) -> None:
     began = _inject_and_heal(observed, [BY_NAME[name]], moves=True)
 
-    assert not observed.arp.sightings.has_overlap(began), "two answered for one address"
-    if name != "guard-stopped":  # Nobody kills: docs/explanation/leases.md.
+    assert not observed.arp.sightings.has_overlap(began), "two nodes answered ARP"
+    # A frozen guard cannot kill processes; see docs/explanation/leases.md.
+    if name != "guard-stopped":
         assert not observed.beacon.sightings.has_overlap(began), "a service ran twice"
     assert observed.writes.audit() == []
 
@@ -83,19 +85,19 @@ def test_another_node_takes_over(observed: ObservedCluster, name: str) -> None:
     ],
     ids=" ".join,
 )
-def test_what_may_be_borne_is_never_doubled(
+def test_tolerable_faults_cause_no_overlap(
     observed: ObservedCluster, names: list[str]
 ) -> None:
-    """Whether it stays or moves."""
     began = _inject_and_heal(observed, [BY_NAME[each] for each in names], moves=False)
 
-    assert not observed.arp.sightings.has_overlap(began), "two answered for one address"
+    assert not observed.arp.sightings.has_overlap(began), "two nodes answered ARP"
     assert not observed.beacon.sightings.has_overlap(began), "a service ran twice"
     assert observed.writes.audit() == []
 
 
-def test_frozen_nothing_is_interrupted(observed: ObservedCluster) -> None:
-    """`no-quorum-policy: freeze`: a node that is cut off keeps what it has."""
+def test_isolated_node_keeps_its_resources_under_no_quorum_policy_freeze(
+    observed: ObservedCluster,
+) -> None:
     cluster, client = observed.cluster, observed.cluster.lab.client
     assert client is not None
     configure(cluster, client, policy="freeze")
@@ -103,12 +105,10 @@ def test_frozen_nothing_is_interrupted(observed: ObservedCluster) -> None:
     node, began = observed.holder(), time.monotonic()
 
     node.black_hole()
-    time.sleep(FAULT_DURATION)  # It would have lost everything by then.
+    time.sleep(FAULT_DURATION)  # Long enough for the lease to expire.
     meanwhile = observed.holders.now
     node.end_black_hole()
     cluster.wait("everything runs", observed.is_converged, TIMEOUT)
 
     assert meanwhile == observed.holders.now == (node.name,)
-    assert len(observed.beacon.sightings.since(began)) == 1, (
-        "the same process all the time"
-    )
+    assert len(observed.beacon.sightings.since(began)) == 1, "the service was restarted"

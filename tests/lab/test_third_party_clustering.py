@@ -1,4 +1,4 @@
-"""ClusterLabs' agents for databases and queues that cluster by themselves."""
+"""The ClusterLabs agents for Galera and RabbitMQ in a real cluster."""
 
 import json
 import os
@@ -79,9 +79,9 @@ clones:
   mqs: {resource: mq, notify: true, ordered: true}
 """
 PREPARE_RABBITMQ = """\
-for folder in lib/rabbitmq log/rabbitmq; do
-    mkdir -p /srv/$folder
-    mount --bind /srv/$folder /var/$folder
+for path in lib/rabbitmq log/rabbitmq; do
+    mkdir -p /srv/$path
+    mount --bind /srv/$path /var/$path
 done
 mkdir -p /srv/etc /run/rabbitmq
 mount --bind /srv/etc /etc/rabbitmq
@@ -96,7 +96,7 @@ chown -R rabbitmq /srv/lib /srv/log /run/rabbitmq
 
 @contextmanager
 def running_cluster(configuration: str, prepare: str) -> Iterator[Cluster]:
-    """Form a cluster of prepared hosts and give it this configuration."""
+    """Run `prepare` on three hosts, form a cluster and apply `configuration`."""
     with lab(nodes=3) as built:
         made = Cluster(built)
         names = "".join(f"{each.address} {each.name}\n" for each in built.nodes)
@@ -111,21 +111,20 @@ def running_cluster(configuration: str, prepare: str) -> Iterator[Cluster]:
 
 
 def start_node(cluster: Cluster, node: Host, prepare: str) -> None:
-    """Do what its boot scripts would do, and start the daemon."""
+    """Run the `prepare` script on a booted node and start its daemon."""
     script = f"mount --bind /srv/hosts /etc/hosts\n{prepare}"
     node.run(["sh", "-ec", script], timeout=60)
     cluster.start(node)
 
 
 def requires(*programs: str) -> None:
-    """Skip the test where a service is not installed."""
+    """Skip the test unless these programs are installed."""
     for each in programs:
         if shutil.which(each, path="/usr/sbin:/usr/bin") is None:
             pytest.skip(f"{each} is not installed")
 
 
-def test_galera_is_promoted_failed_over_and_healed() -> None:
-    """The lost node comes back and has what was written without it."""
+def test_galera_node_rejoins_with_the_writes_it_missed() -> None:
     requires("mariadbd", "mysqld_safe", "rsync")
 
     def serves() -> bool:
@@ -147,18 +146,18 @@ def test_galera_is_promoted_failed_over_and_healed() -> None:
 
 
 def rabbitmqctl(node: Host, *words: str) -> str:
-    """Return what RabbitMQ on that node answers; nothing if it does not."""
-    # Its own limit does not count while it waits for a node that is gone.
+    """Run `rabbitmqctl` on a node and return its standard output."""
+    # Its own timeout does not apply while it waits for a lost node.
     command = ["timeout", "30", "env", "HOME=/var/lib/rabbitmq", "rabbitmqctl", "-q"]
     return node.run([*command, *words], check=False, timeout=60).stdout
 
 
-def test_rabbitmq_forms_a_cluster_fails_over_and_is_healed() -> None:
-    """Its agents find each other by node attributes and notifications."""
+def test_rabbitmq_node_rejoins_with_the_changes_it_missed() -> None:
+    """The agent finds its peers through node attributes and notifications."""
     requires("rabbitmq-server")
 
     def are_clustered(nodes: Sequence[Host]) -> bool:
-        # Each question starts an Erlang machine: only when there is hope.
+        # Each query starts an Erlang VM, so check the cluster status first.
         status = cluster.status()
         instances = [each["running"] for each in status["resources"]] if status else []
         if sum(instances) < len(nodes):

@@ -1,4 +1,4 @@
-"""An agent that nobody here wrote, in a real cluster: redis of ClusterLabs."""
+"""The ClusterLabs `redis` agent in a real cluster."""
 
 import shutil
 from collections.abc import Iterator
@@ -44,7 +44,7 @@ chown redis /srv/redis /run/redis
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    """Form a cluster whose hosts have what redis needs, and run it there."""
+    """Prepare three hosts for Redis and run it as a promotable clone."""
     for package, is_installed in (
         ("redis-server", shutil.which("redis-server", path="/usr/bin:/usr/sbin")),
         ("resource-agents", AGENT.exists()),
@@ -67,12 +67,11 @@ def cluster() -> Iterator[Cluster]:
 
 
 def _redis_cli(node: Host, *words: str) -> str:
-    """Return what redis on that node answers."""
     return node.run(["redis-cli", *words], check=False).stdout.strip()
 
 
 def _masters(cluster: Cluster) -> list[Host]:
-    """Return the nodes whose redis takes writes and has all others behind it."""
+    """Return the masters, provided that all other live nodes replicate from them."""
     alive = cluster.lab.alive()
     replicas = f"connected_slaves:{len(alive) - 1}"
     info = {each.name: _redis_cli(each, "info", "replication") for each in alive}
@@ -80,8 +79,8 @@ def _masters(cluster: Cluster) -> list[Host]:
     return masters if all(replicas in info[each.name] for each in masters) else []
 
 
-def test_its_data_survive_the_node_that_was_promoted(cluster: Cluster) -> None:
-    """Promotion scores, notifications and the helper commands are what it expects."""
+def test_data_survives_loss_of_the_promoted_node(cluster: Cluster) -> None:
+    """Covers promotion scores, notifications and the `crm_*` commands."""
     cluster.wait("a master", lambda: len(_masters(cluster)) == 1, TIMEOUT)
     (first,) = _masters(cluster)
     assert _redis_cli(first, "set", "key", "value") == "OK"

@@ -1,4 +1,4 @@
-"""Agents of the field for databases of which one copy writes: PostgreSQL, MySQL."""
+"""Third-party agents for PostgreSQL and MySQL primary/replica setups."""
 
 import json
 import os
@@ -28,7 +28,7 @@ pytestmark = [
 ]
 TIMEOUT = 120.0
 SCORES = ["1000", "1001", "990"]
-"""What the agent of PAF gives the promoted copy and two that follow it."""
+"""The promotion scores that PAF gives to the primary and two replicas."""
 ADDRESS = "203.0.113.20"
 INSTALLED = sorted(Path("/usr/lib/postgresql").glob("*/bin"))
 
@@ -94,7 +94,7 @@ clones:
 constraints:
   colocation:
     - {resource: address, with: dbs, with-role: promoted, score: mandatory}
-  order:  # Replicas follow the address: it stays until they have all.
+  order:  # Replicas follow the address: it stays until they have caught up.
     - first: dbs
       first-action: promote
       then: address
@@ -163,18 +163,18 @@ END
 
 
 def substitute(text: str) -> str:
-    """Put in where PostgreSQL is and where it answers."""
+    """Fill in PostgreSQL's program directory and service address."""
     return text.replace("BIN", str(INSTALLED[-1])).replace("ADDRESS", ADDRESS)
 
 
 @pytest.fixture
 def original(tmp_path: Path) -> Path:
-    """Return a database with which all hosts begin, as replicas must."""
+    """Return the initial data directory; replicas must start from the same one."""
     if not INSTALLED:
         pytest.skip("postgresql is not installed")
     for each in (tmp_path, *tmp_path.parents):
         if "pytest-of" in str(each):
-            each.chmod(0o755)  # The database's user has to get there.
+            each.chmod(0o755)  # The postgres user needs access.
     original = tmp_path / "pg"
     (original / "run").mkdir(parents=True)
     for each in (original, original / "run"):
@@ -186,19 +186,19 @@ def original(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def cluster(original: Path) -> Iterator[Cluster]:
-    """Run three hosts with that database."""
+    """Run PostgreSQL on three hosts."""
     with running_cluster(substitute(POSTGRES), f"cp -a {original} /srv") as cluster:
         yield cluster
 
 
 def psql(node: Host, query: str) -> str:
-    """Return what the database on `node` itself says; nothing if it does not run."""
+    """Run a query on a node's own server; return the output, or "" on error."""
     command = [f"{INSTALLED[-1]}/psql", "-h", "/srv/pg/run", "-U", "postgres", "-Atc"]
     return node.run([*command, query], check=False).stdout.strip()
 
 
 def writer(cluster: Cluster) -> Host | None:
-    """Return the node that takes writes, if all others follow it."""
+    """Return the primary, provided that all other live nodes replicate from it."""
     alive = cluster.lab.alive()
     query = "SELECT count(*) FROM pg_stat_replication WHERE NOT pg_is_in_recovery()"
     followed = [each for each in alive if psql(each, query) == str(len(alive) - 1)]
@@ -206,26 +206,29 @@ def writer(cluster: Cluster) -> Host | None:
 
 
 def are_replicas_streaming(cluster: Cluster) -> bool:
-    """Tell whether the writer's agent knows that its replicas have all it has.
+    """Return whether the agent has marked both replicas as up to date.
 
-    Before, no replica would let itself be promoted.
+    Until then, the agent refuses to promote them.
     """
     attributes = cluster.request("attributes", {"name": "db-data-status"})
     found = re.findall(r"LATEST|STREAMING", json.dumps(attributes))
     return sorted(found) == ["LATEST", "STREAMING", "STREAMING"]
 
 
-def test_postgresql_is_promoted_failed_over_and_healed(cluster: Cluster) -> None:
-    """What was written outlives the node, which comes back as a replica."""
+def test_postgresql_fails_over_and_the_old_primary_rejoins_as_a_replica(
+    cluster: Cluster,
+) -> None:
     cluster.wait("two replicas", lambda: writer(cluster) is not None, TIMEOUT)
     first = writer(cluster)
     assert first is not None
     psql(first, "CREATE TABLE t AS SELECT 7 AS i")
     others = [each for each in cluster.lab.nodes if each is not first]
     cluster.wait(
-        "copies", lambda: all(psql(e, "TABLE t") == "7" for e in others), TIMEOUT
+        "replication", lambda: all(psql(e, "TABLE t") == "7" for e in others), TIMEOUT
     )
-    cluster.wait("trust in them", lambda: are_replicas_streaming(cluster), TIMEOUT)
+    cluster.wait(
+        "promotable replicas", lambda: are_replicas_streaming(cluster), TIMEOUT
+    )
 
     first.power_cut()
     cluster.wait("another writer", lambda: writer(cluster) in others, TIMEOUT)
@@ -239,8 +242,7 @@ def test_postgresql_is_promoted_failed_over_and_healed(cluster: Cluster) -> None
     assert psql(first, "TABLE t") == "7\n8"
 
 
-def test_paf_promotes_and_fails_over(original: Path) -> None:
-    """Its agent, `pgsqlms`, rates the copies; the first promotion stays."""
+def test_paf_keeps_its_first_primary_and_fails_over(original: Path) -> None:
     if not (AGENTS / "pgsqlms").exists():
         pytest.skip("resource-agents-paf is not installed")
     follow = substitute(FOLLOW).replace("ORIGINAL", str(original))
@@ -251,10 +253,14 @@ def test_paf_promotes_and_fails_over(original: Path) -> None:
         psql(first, "CREATE TABLE t AS SELECT 7 AS i")
         others = [each for each in cluster.lab.nodes if each is not first]
         cluster.wait(
-            "copies", lambda: all(psql(e, "TABLE t") == "7" for e in others), TIMEOUT
+            "replication",
+            lambda: all(psql(e, "TABLE t") == "7" for e in others),
+            TIMEOUT,
         )
 
-        cluster.wait("trust in them", lambda: have_promotion_scores(cluster), TIMEOUT)
+        cluster.wait(
+            "promotable replicas", lambda: have_promotion_scores(cluster), TIMEOUT
+        )
         assert writer(cluster) is first
 
         first.power_cut()
@@ -263,33 +269,34 @@ def test_paf_promotes_and_fails_over(original: Path) -> None:
 
 
 def have_promotion_scores(cluster: Cluster) -> bool:
-    """Tell whether the promoted copy has rated all: nobody else can take its place."""
+    """Return whether all instances have a score, without which failover fails."""
     attributes = cluster.request("attributes", {"name": "master-db"})
     return sorted(re.findall(r"1001|1000|990", json.dumps(attributes))) == SCORES
 
 
 def promoted(cluster: Cluster) -> Host | None:
-    """Return the living node whose copy is promoted."""
+    """Return the live node with the promoted instance."""
     status = cluster.status()
     instances = status["resources"][0]["members"] if status else []
     names = [name for e in instances if e["role"] == "promoted" for name in e["nodes"]]
     return next((e for e in cluster.lab.alive() if e.name in names), None)
 
 
-def test_mysql_is_promoted_failed_over_and_healed() -> None:
-    """The node that comes back gets what was written without it."""
+def test_mysql_fails_over_and_the_old_primary_catches_up() -> None:
     requires("mariadbd", "mysqld_safe")
 
     def have(rows: str) -> bool:
         return all(sql(e, "SELECT i FROM shop.t") == rows for e in cluster.lab.nodes)
 
     with running_cluster(MYSQL, PREPARE_MYSQL) as cluster:
-        cluster.wait("a promoted copy", lambda: promoted(cluster) is not None, TIMEOUT)
+        cluster.wait(
+            "a promoted instance", lambda: promoted(cluster) is not None, TIMEOUT
+        )
         first = promoted(cluster)
         assert first is not None
         sql(first, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT)")
         sql(first, "INSERT INTO shop.t VALUES (7)")
-        cluster.wait("copies", lambda: have("7"), TIMEOUT)
+        cluster.wait("replication", lambda: have("7"), TIMEOUT)
 
         first.power_cut()
         cluster.wait("another promoted", lambda: promoted(cluster) is not None, TIMEOUT)
@@ -299,4 +306,4 @@ def test_mysql_is_promoted_failed_over_and_healed() -> None:
         first.boot()
         start_node(cluster, first, PREPARE_MYSQL)
 
-        cluster.wait("copies again", lambda: have("7\n8"), TIMEOUT)
+        cluster.wait("replication after the rejoin", lambda: have("7\n8"), TIMEOUT)

@@ -1,4 +1,4 @@
-"""The tutorial does what it says, word for word."""
+"""Execute the tutorial and compare its output with the page."""
 
 from pathlib import Path
 
@@ -21,7 +21,7 @@ TIMEOUT = 60.0
 
 
 class Reader:
-    """Somebody who follows the page with three machines and a browser."""
+    """Follows the page on three hosts and an HTTP client."""
 
     def __init__(self, built: Lab, cluster: Cluster) -> None:
         self.lab = built
@@ -30,7 +30,7 @@ class Reader:
         self.tokens: list[str] = []
 
     def do(self, block: Block) -> None:
-        """Do what one block of the page says."""
+        """Carry out one block of the page."""
         match block.kind:
             case "file":
                 self._write(block)
@@ -39,7 +39,7 @@ class Reader:
             case "fault":
                 self._cut_power()
             case kind:
-                pytest.fail(f"nobody knows how to follow a block `{kind}`")
+                pytest.fail(f"unknown block kind `{kind}`")
 
     def _write(self, block: Block) -> None:
         places = {"/etc/haproxy": "etc", ".": "srv"}
@@ -68,7 +68,7 @@ class Reader:
         self.cluster.wait("the page", lambda: self.page() == "served by n2", TIMEOUT)
 
     def page(self) -> str:
-        """Return what a browser shows at the address; empty: nothing."""
+        """Return the page served at the address, or "" if there is none."""
         fetch = (
             "import urllib.request as r;"
             f"print(r.urlopen('http://{VIP}/', timeout=1).read().decode(), end='')"
@@ -77,8 +77,7 @@ class Reader:
         return self.lab.client.run(["python3", "-c", fetch], check=False).stdout.strip()
 
 
-def test_the_tutorial_can_be_followed_word_for_word() -> None:
-    """Three fresh machines, six commands, one plug: the page goes on being served."""
+def test_tutorial_commands_produce_the_documented_output() -> None:
     with lab(nodes=3) as built:
         cluster = Cluster(built)
         for node in built.nodes:

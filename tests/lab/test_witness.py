@@ -1,4 +1,4 @@
-"""Two nodes and a witness, with the real programs."""
+"""A real cluster of two nodes and a witness."""
 
 from pathlib import Path
 
@@ -21,7 +21,7 @@ resources:
 
 
 def _start_witness(cluster: Cluster, node: Host) -> None:
-    """Start a machine as the manual says: one command, with the token in a file."""
+    """Start a witness as documented: one command, with the token in a file."""
     (node.disk / "etc/token").write_text(cluster.token())
     log = cluster.log_of(node)
     node.spawn([str(BIN / "clusterd"), "witness", "@/etc/haproxy/token"], log)
@@ -34,14 +34,13 @@ def _has_witness(cluster: Cluster) -> bool:
 
 
 def as_file(directory: Path, text: str) -> Path:
-    """Write a configuration where `clusterctl` finds it."""
+    """Write a configuration to a file that `clusterctl` can read."""
     file = directory / "cluster.yaml"
     file.write_text(text)
     return file
 
 
-def test_the_survivor_of_two_goes_on_with_a_witness() -> None:
-    """Power cut of the address's node: the other one has it, and quorum."""
+def test_witness_lets_the_surviving_node_keep_quorum_and_take_over() -> None:
     with lab() as built:
         first, second, third = built.nodes
         cluster = Cluster(built)

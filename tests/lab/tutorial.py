@@ -1,7 +1,7 @@
-"""Plays a tutorial as its reader would: the same words, on a terminal of 80 columns.
+"""Run a tutorial's commands on an 80-column terminal and compare the output.
 
-In the page, a block `console` holds a command behind the name of its host and what
-it says; `file PATH` a file. What stands behind a question is typed there.
+A `console` block holds a host prompt, a command and its output; a `file PATH` block
+holds a file. Text that follows an interactive prompt on the page is typed as input.
 """
 
 import os
@@ -23,12 +23,12 @@ from scripts.lab.host import Host, LabError
 _BLOCK = re.compile(r"^```(\w+) ?(.*?)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _CONTROL = re.compile(r"\x1b\[[0-9;?]*[a-zA-Z]|\r")
 _VARYING = re.compile(r"\d+(\.\d+)? ?(s|min)\b|\d\d:\d\d")
-"""Times: the only thing in which a reader's terminal may differ from the page."""
+"""Times and durations, the only output that may differ from the page."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Block:
-    """A fenced block of the page: its kind, what stands behind that, its lines."""
+    """A fenced block: its kind, the rest of its info string, and its lines."""
 
     kind: str
     title: str
@@ -36,7 +36,7 @@ class Block:
 
 
 def blocks(page: Path) -> Iterator[Block]:
-    """Yield the fenced blocks of a page in their order."""
+    """Yield the fenced blocks of a page in order."""
     for found in _BLOCK.finditer(page.read_text()):
         lines = tuple(found[3].rstrip("\n").split("\n"))
         yield Block(kind=found[1], title=found[2], lines=lines)
@@ -45,9 +45,9 @@ def blocks(page: Path) -> Iterator[Block]:
 def run_in_terminal(
     host: Host, command: str, page: tuple[str, ...], timeout: float
 ) -> list[str]:
-    """Type a command on a terminal of the host and return the lines that appear.
+    """Run a command on a terminal of the host and return its output lines.
 
-    Questions are answered as the page does. Raises LabFault after `limit` seconds.
+    Prompts are answered as on the page. Raises LabError after `timeout` seconds.
     """
     main, terminal = pty.openpty()
     ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 80, 0, 0))
@@ -85,13 +85,13 @@ def _interact(main: int, page: tuple[str, ...], deadline: float) -> str:
             continue
         try:
             output += os.read(main, 65_536).decode(errors="replace")
-        except OSError:  # Linux says so when the other side has closed.
+        except OSError:  # Linux reports EIO once the other side has closed.
             return _CONTROL.sub("", output)
-    raise LabError(f"no end after: {output}")
+    raise LabError(f"timed out; output so far: {output}")
 
 
 def missing_lines(page: tuple[str, ...], output: list[str]) -> list[str]:
-    """Return the lines of the page that did not appear, times set aside."""
+    """Return the lines of the page that are not in the output, ignoring times."""
     seen = "\n".join(map(_normalize, output))
     return [each for each in page if _normalize(each) not in seen]
 

@@ -1,7 +1,7 @@
-"""Two hosts on one cable, made of network namespaces, and what crosses the cable.
+"""Two network namespaces joined by a veth pair, with packet capture.
 
-`TwoHosts.watch` sees every frame that claims an address, with the kernel's own
-time stamp: how late the test itself is does not matter.
+`TwoHosts.watch` captures every frame that claims an address. It uses kernel
+timestamps, so scheduling delays of the test do not affect the result.
 """
 
 import contextlib
@@ -32,7 +32,7 @@ _PORT = 7777
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """A frame from the server that speaks as the address, at a boot-time instant."""
+    """A frame that the server sent as the address; `at` is boot time."""
 
     at: float
     kind: str
@@ -40,7 +40,7 @@ class Frame:
 
 @contextlib.contextmanager
 def inside(namespace: str) -> Iterator[None]:
-    """Make this thread live in a network namespace; its sockets stay there."""
+    """Move this thread into a network namespace; sockets created there stay there."""
     home = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     away = os.open(f"/run/netns/{namespace}", os.O_RDONLY)
     try:
@@ -85,7 +85,7 @@ class TwoHosts:
             subprocess.run(["ip", "netns", "del", each], check=False)
 
     def has(self, ip: str) -> bool:
-        """Tell whether the server's interface has `ip`, as the kernel says."""
+        """Return whether `ip` is configured on the server's interface."""
         shown = subprocess.run(
             ["ip", "-n", self.server, "-o", "address", "show", "dev", NIC],
             check=True,
@@ -95,16 +95,16 @@ class TwoHosts:
         return f" {ip}/" in shown
 
     def gone_at(self, ip: str, *, timeout: float) -> float:
-        """Wait until the server has lost `ip`; return when that was seen."""
+        """Wait until the server has lost `ip`; return when that was detected."""
         deadline = boottime() + timeout
         while self.has(ip):
             assert boottime() < deadline, f"{ip} is still there after {timeout} s"
-            time.sleep(0.01)  # The kernel is asked from outside: nothing to wait on.
+            time.sleep(0.01)  # Poll: there is no event to wait for.
         return boottime()
 
     @contextlib.contextmanager
     def watch(self, ip: str) -> Iterator[list[Frame]]:
-        """Ask for `ip` all the time (neighbours and TCP) and see what answers."""
+        """Probe `ip` continuously by ARP or ND and TCP, and collect the replies."""
         seen: list[Frame] = []
         stop = threading.Event()
         threads = [
@@ -169,7 +169,7 @@ class TwoHosts:
                 key.fileobj.close()
 
     def _ping_over_tcp(self, ip: str, stop: threading.Event) -> None:
-        """Ping and pong on one connection after the other."""
+        """Exchange bytes with the echo server, reconnecting after each error."""
         while not stop.is_set():
             with inside(self.client):
                 client = socket.socket(_family(ip), socket.SOCK_STREAM)
@@ -197,7 +197,7 @@ class _Probe:
 
 
 def boottime() -> float:
-    """Return seconds on the clock that leases are counted in."""
+    """Return CLOCK_BOOTTIME, the clock that leases use."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
@@ -232,7 +232,7 @@ def _solicitation(ip: str) -> _Probe:
 
 
 def _claim_kind(frame: bytes, raw: bytes) -> str:
-    """Say in which way a frame speaks as the address; empty: in none."""
+    """Return how a frame claims the address, or "" if it does not."""
     (ethertype,) = struct.unpack_from(">H", frame, 12)
     if ethertype == _ETH_P_ARP and frame[28:32] == raw:
         return "arp"

@@ -23,7 +23,7 @@ _ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": 
 
 
 def call(*command, timeout=60.0):
-    """Run a command and return its output. Raises LabFault if it fails."""
+    """Run a command and return its output. Raises LabError if it fails."""
     done = subprocess.run(
         list(map(str, command)),
         env=_ENVIRONMENT,
@@ -40,7 +40,7 @@ def call(*command, timeout=60.0):
 
 
 def wait_until(what, condition, timeout, period=0.1):
-    """Poll until `condition` holds. Raises LabFault after `timeout` seconds."""
+    """Poll until `condition` holds. Raises LabError after `timeout` seconds."""
     deadline = time.monotonic() + timeout
     while not condition():
         if time.monotonic() > deadline:

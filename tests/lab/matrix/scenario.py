@@ -22,7 +22,7 @@ TREE = Path(__file__).resolve().parents[3]
 STOP_TIMEOUT = "12s"
 """All stops run at once after a lost lease, and some take 3 s on purpose."""
 WATCHDOG_TIMEOUT = 2.0
-"""What the daemon asks for with the `fast` profile; a pipe cannot be told."""
+"""The timeout of the `fast` profile; it cannot be set on a pipe by ioctl."""
 TIMEOUT = 60.0
 WATCH_SECONDS = 3.0
 """How long observation goes on after each phase: longer than a lease, and than the
@@ -120,7 +120,7 @@ class Scenario:
             list(pool.map(boot_one, self.rack.hosts))
 
     def form_cluster(self):
-        """Found the cluster and join the other hosts."""
+        """Bootstrap the cluster and join the other hosts."""
         ctl = self.first_host.run
         ctl(
             *("clusterctl", "cluster", "init", "--cluster=matrix", "--timing=fast"),
@@ -307,7 +307,7 @@ class Scenario:
         return [each for entry in top for each in entry["members"] or [entry]]
 
     def _unsettled(self):
-        """Return what keeps the cluster from being whole and at rest."""
+        """Return the reasons why the cluster has not converged."""
         try:
             status, resources = self._status(), self._resources()
         except ApiError as error:
@@ -360,7 +360,7 @@ class Scenario:
 
 @contextlib.contextmanager
 def booted(directory, kinds, *, watchdog=False):
-    """Yield a scenario whose hosts and observer run; `folder` keeps the logs."""
+    """Yield a scenario whose hosts and observer run; `directory` keeps the logs."""
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
     visible = (TREE, sys.prefix, sys.base_prefix)
@@ -379,7 +379,7 @@ def booted(directory, kinds, *, watchdog=False):
 
 
 def run(directory, kinds, *, fault, found_running, watchdog):
-    """Run one fault against `kinds`; return the outcome, and save it in `folder`."""
+    """Run one fault against `kinds`; return the outcome, and save it in `directory`."""
     with booted(directory, kinds, watchdog=watchdog) as scenario:
         scenario.form_cluster()
         if found_running:

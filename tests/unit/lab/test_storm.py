@@ -1,4 +1,4 @@
-"""The judge of the storm: it must neither convict the innocent nor be blind."""
+"""The storm's checks have neither false positives nor false negatives."""
 
 from clusterd.state.documents import HistoryDocument
 from scripts.lab.storm.faults import BY_NAME
@@ -7,12 +7,12 @@ from scripts.lab.storm.schedule import Injection
 
 
 def injection(name: str, node: str) -> Injection:
-    """Return a strike of a second."""
+    """Return a fault injection that lasts one second."""
     return Injection(fault=BY_NAME[name], node=node, begin=0.0, end=1.0)
 
 
 def node_lost(node: str) -> HistoryDocument:
-    """Return what the history says of a lost node."""
+    """Return the history entry for a lost node."""
     return {
         "index": 1,
         "at_wall": 0.0,
@@ -27,29 +27,25 @@ def node_lost(node: str) -> HistoryDocument:
     }
 
 
-def test_who_was_not_silenced_must_not_be_lost() -> None:
-    """A killed HAProxy silences nobody."""
+def test_loss_of_a_node_that_stayed_reachable_is_a_violation() -> None:
     injections = [injection("haproxy-killed", "n1"), injection("power-cut", "n2")]
 
     assert wrongly_lost([node_lost("n1"), node_lost("n2")], injections, 3) == ["n1"]
 
 
-def test_without_a_majority_nobody_is_to_blame() -> None:
-    """Two of three are silent: the third has no lease either."""
+def test_loss_of_a_healthy_node_is_allowed_without_a_majority() -> None:
     injections = [injection("power-cut", "n1"), injection("black-hole", "n2")]
 
     assert wrongly_lost([node_lost("n3")], injections, 3) == []
 
 
-def test_the_last_healthy_node_must_not_be_fenced() -> None:
-    """It may be lost with its lease, but it keeps its power."""
+def test_fencing_the_last_healthy_node_is_a_violation() -> None:
     injections = [injection("power-cut", "n1"), injection("black-hole", "n2")]
 
     assert wrongly_fenced(["n2", "n3"], injections) == ["n3"]
 
 
-def test_a_kind_of_blow_is_measured_where_it_struck_alone() -> None:
-    """What two did together says nothing of one."""
+def test_outage_per_fault_counts_only_rounds_with_that_fault_alone() -> None:
 
     def played(outage: float, *injections: Injection) -> Round:
         return Round(

@@ -1,4 +1,4 @@
-"""What the demo tells of the cluster's history."""
+"""The demo's selection of key events from the cluster history."""
 
 from clusterd.state.documents import HistoryDocument
 from scripts.lab.demo.timeline import key_events
@@ -19,8 +19,7 @@ def _entry(kind: str, text: str, at: float, resource: str = "") -> HistoryDocume
     }
 
 
-def test_the_story_follows_the_address_and_what_failed() -> None:
-    """Other resources that moved along would bury the decisive entries."""
+def test_key_events_cover_only_the_address_and_failed_resources() -> None:
     history = [
         _entry("failed", "monitor of haproxy:0 failed on n1", 100.1, "haproxy:0"),
         _entry("decided", "recover haproxy:0 n1: it failed", 100.2),
@@ -40,8 +39,7 @@ def test_the_story_follows_the_address_and_what_failed() -> None:
     ]
 
 
-def test_instants_count_from_the_fault() -> None:
-    """Readers compare them with the outage, which counts from there too."""
+def test_event_times_are_relative_to_the_fault() -> None:
     steps = key_events([_entry("node-lost", "n2 is lost", 100.6)], 100.0, "vip")
 
     assert [round(step.after, 3) for step in steps] == [0.6]

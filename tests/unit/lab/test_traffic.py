@@ -1,4 +1,4 @@
-"""What counts as an outage: the figures of the demo stand on this."""
+"""The outage calculation behind the demo's figures."""
 
 from scripts.lab.traffic import Outage, RequestResult, outage
 
@@ -10,29 +10,26 @@ def _seen(*verdicts: bool) -> list[RequestResult]:
     ]
 
 
-def test_no_failed_request_is_no_outage() -> None:
-    """A client that never failed has not seen anything."""
+def test_no_outage_without_failed_requests() -> None:
     assert outage(_seen(True, True, True)) == Outage(0.0, 0)
 
 
-def test_an_outage_lasts_from_the_first_failure_to_the_next_success() -> None:
-    """Both by their start: how long a request took to fail does not matter."""
+def test_outage_lasts_from_first_failure_to_next_success() -> None:
+    """Start times count, so the duration of a failing request does not matter."""
     found = outage(_seen(True, False, False, True))
 
     assert round(found.seconds, 6) == 0.02
     assert found.failed == 2
 
 
-def test_the_longest_outage_counts_and_every_failure() -> None:
-    """A failback that hurts again is not hidden by an average."""
+def test_result_is_the_longest_outage_and_the_total_of_failures() -> None:
     found = outage(_seen(False, True, False, False, False, True))
 
     assert round(found.seconds, 6) == 0.03
     assert found.failed == 4
 
 
-def test_an_outage_that_does_not_end_lasts_until_the_last_request_ended() -> None:
-    """Whoever is still down at the end of the look has not recovered."""
+def test_ongoing_outage_lasts_until_the_end_of_the_last_request() -> None:
     found = outage(_seen(True, False))
 
     assert round(found.seconds, 6) == 0.2

@@ -85,38 +85,38 @@ class FencingDriver:
         return self._fencer.deadline() if self._fencer is not None else None
 
     def on_agent_result(
-        self, run: str, answer: Answer, situation: Context
+        self, run: str, answer: Answer, context: Context
     ) -> Iterator[FencingOutput]:
         """Process the result of the agent call `run`."""
         yield from self._feed_fencer(
-            inputs.AgentFinished(run=run, answer=answer), situation
+            inputs.AgentFinished(run=run, answer=answer), context
         )
 
-    def reconcile(self, situation: Context, term: int) -> Iterator[FencingOutput]:
+    def reconcile(self, context: Context, term: int) -> Iterator[FencingOutput]:
         """Compare the log with the running fencings and yield the needed actions."""
         if self._fencer is None or term != self._term:
-            self._start_term(situation, term)
-        yield from self._update_fencer(situation)
-        yield from self._sync_requests(situation)
-        yield from self._fence_lost_nodes(situation)
-        yield from self._unfence_nodes(situation)
-        yield from self._feed_fencer(inputs.Wake(), situation)
+            self._start_term(context, term)
+        yield from self._update_fencer(context)
+        yield from self._sync_requests(context)
+        yield from self._fence_lost_nodes(context)
+        yield from self._unfence_nodes(context)
+        yield from self._feed_fencer(inputs.Wake(), context)
 
-    def _start_term(self, situation: Context, term: int) -> None:
+    def _start_term(self, context: Context, term: int) -> None:
         self._fencer = Fencer(str(term), self._rng)
         self._term = term
         self._configuration, self._peers = None, None
         self._submitted, self._proposed, self._lost = {}, {}, {}
         self._ending = set()
         self._fencer.handle(
-            inputs.Adopt(past=situation.state.fencings, wall=situation.wall),
-            situation.now,
+            inputs.Adopt(past=context.state.fencings, wall=context.wall),
+            context.now,
         )
 
-    def _update_fencer(self, situation: Context) -> Iterator[FencingOutput]:
+    def _update_fencer(self, context: Context) -> Iterator[FencingOutput]:
         """Pass configuration and membership changes to the fencer."""
-        nodes = frozenset(each.name for each in situation.state.members)
-        configuration = situation.state.configuration
+        nodes = frozenset(each.name for each in context.state.members)
+        configuration = context.state.configuration
         if configuration is not self._configuration or nodes != self._nodes:
             self._configuration, self._nodes = configuration, nodes
             wanted = read_fencing_config(configuration, self._traits or {}, nodes=nodes)
@@ -126,20 +126,20 @@ class FencingDriver:
             if self._is_racing:
                 devices = tuple(each for each in devices if not each.unfences)
             yield from self._feed_fencer(
-                replace(wanted.configure, devices=devices), situation
+                replace(wanted.configure, devices=devices), context
             )
-        peers = _peers(situation)
+        peers = _peers(context)
         if peers != self._peers:
             self._peers = peers
-            yield from self._feed_fencer(peers, situation)
+            yield from self._feed_fencer(peers, context)
 
-    def _sync_requests(self, situation: Context) -> Iterator[FencingOutput]:
+    def _sync_requests(self, context: Context) -> Iterator[FencingOutput]:
         """Submit new fencings from the log and end those no longer pending."""
-        wanted = {each.number: each for each in situation.state.fencings}
+        wanted = {each.number: each for each in context.state.fencings}
         for number in tuple(self._submitted):
             fencing = wanted.get(number)
             if fencing is not None and fencing.is_pending:
-                yield from self._withdraw_if_unneeded(fencing, situation)
+                yield from self._withdraw_if_unneeded(fencing, context)
                 continue
             del self._submitted[number]
             if number in self._ending:
@@ -147,29 +147,29 @@ class FencingDriver:
             elif fencing is not None:
                 by = fencing.delegate.removeprefix("a human: ")
                 yield from self._feed_fencer(
-                    inputs.Confirm(target=fencing.target, by=by), situation
+                    inputs.Confirm(target=fencing.target, by=by), context
                 )
         pending = [each for each in wanted.values() if each.is_pending]
-        others = [each for each in pending if each.target != situation.node]
+        others = [each for each in pending if each.target != context.node]
         for fencing in others or pending:  # This node is fenced last.
             if fencing.number not in self._submitted:
-                yield from self._submit(fencing, situation)
+                yield from self._submit(fencing, context)
 
-    def _submit(self, fencing: Fencing, situation: Context) -> Iterator[FencingOutput]:
+    def _submit(self, fencing: Fencing, context: Context) -> Iterator[FencingOutput]:
         """Submit a fencing to the fencer; an online target is evicted first."""
-        member = situation.state.member(fencing.target)
+        member = context.state.member(fencing.target)
         if fencing.stops_resources and member is not None and _is_online(member):
-            reason = self._reason_not_to_fence(fencing, situation.state)
+            reason = self._reason_not_to_fence(fencing, context.state)
             if reason:
-                yield from self._fail(fencing, reason, situation)
-            elif member.name != situation.node and self._may_propose(
-                "evict", member.name, situation.now
+                yield from self._fail(fencing, reason, context)
+            elif member.name != context.node and self._may_propose(
+                "evict", member.name, context.now
             ):
                 yield Evict(
                     node=member.name,
                     session=member.session,
                     reason=f"fencing requested: {fencing.reason}",
-                    wall=situation.wall,
+                    wall=context.wall,
                 )
             return
         self._submitted[fencing.number] = fencing
@@ -180,9 +180,9 @@ class FencingDriver:
             requested_by=fencing.requested_by,
             reason=fencing.reason,
             origin=Origin.OPERATOR if fencing.by_operator else Origin.CLUSTER,
-            delay=self._priority_delay(fencing.target, situation.state),
+            delay=self._priority_delay(fencing.target, context.state),
         )
-        yield from self._feed_fencer(inputs.Submit(request=request), situation)
+        yield from self._feed_fencer(inputs.Submit(request=request), context)
 
     def _priority_delay(self, target: NodeName, state: Replicated) -> float:
         if self._fencer is None or not self._is_racing:
@@ -199,23 +199,23 @@ class FencingDriver:
         return ""
 
     def _fail(
-        self, fencing: Fencing, reason: str, situation: Context
+        self, fencing: Fencing, reason: str, context: Context
     ) -> Iterator[FencingOutput]:
-        if self._may_propose("give-up", fencing.target, situation.now):
+        if self._may_propose("give-up", fencing.target, context.now):
             yield EndFencing(
                 number=fencing.number,
                 target=fencing.target,
                 session=fencing.session,
                 state=FencingState.FAILED,
                 detail=reason,
-                wall=situation.wall,
+                wall=context.wall,
             )
 
     def _withdraw_if_unneeded(
-        self, fencing: Fencing, situation: Context
+        self, fencing: Fencing, context: Context
     ) -> Iterator[FencingOutput]:
         """Withdraw a fencing whose target has released everything or is back."""
-        member = situation.state.member(fencing.target)
+        member = context.state.member(fencing.target)
         if (
             fencing.by_operator
             or not fencing.stops_resources
@@ -224,72 +224,68 @@ class FencingDriver:
             return
         if member is None or member.state is MemberState.OFFLINE:
             reason = "the node has released all its resources"
-        elif member.evicted_at < fencing.number and _is_back(member, situation):
+        elif member.evicted_at < fencing.number and _is_back(member, context):
             reason = "the node is back with its resources intact"
         else:
             return
         yield from self._feed_fencer(
-            inputs.Withdraw(target=fencing.target, why=reason), situation
+            inputs.Withdraw(target=fencing.target, why=reason), context
         )
 
-    def _fence_lost_nodes(self, situation: Context) -> Iterator[FencingOutput]:
+    def _fence_lost_nodes(self, context: Context) -> Iterator[FencingOutput]:
         """Request fencing of each lost node that may hold a resource, if possible.
 
         A node that still sends heartbeats gets time to release by itself.
         """
-        configuration = situation.state.configuration
-        for member in situation.state.members:
-            if member.state is not MemberState.LOST or situation.state.fencing_of(
+        configuration = context.state.configuration
+        for member in context.state.members:
+            if member.state is not MemberState.LOST or context.state.fencing_of(
                 member.name
             ):
                 continue
-            since = self._lost.setdefault((member.name, member.session), situation.now)
-            grace = 2 * situation.timing.lease + teardown_time(
-                situation.state, member.name
-            )
-            if _is_heard(member, situation) and situation.now - since < grace:
+            since = self._lost.setdefault((member.name, member.session), context.now)
+            grace = 2 * context.timing.lease + teardown_time(context.state, member.name)
+            if _is_heard(member, context) and context.now - since < grace:
                 continue
-            if _is_back(member, situation):
+            if _is_back(member, context):
                 continue
             held = [
                 name
-                for name, release in held_resources(
-                    situation.state, member.name
-                ).items()
+                for name, release in held_resources(context.state, member.name).items()
                 if release not in member.cleared
                 # It is in maintenance and would not be recovered elsewhere.
-                and not _is_suspended(situation.state, member, name)
+                and not _is_suspended(context.state, member, name)
             ]
             if not held or not self.can_fence(member.name, configuration):
                 continue
-            if self._may_propose("fence", member.name, situation.now):
+            if self._may_propose("fence", member.name, context.now):
                 yield StartFencing(
                     target=member.name,
                     action=configuration.properties.default_fence_action,
                     reason=_reason(member.name, held),
-                    author=situation.node,
-                    wall=situation.wall,
+                    author=context.node,
+                    wall=context.wall,
                 )
 
-    def _unfence_nodes(self, situation: Context) -> Iterator[FencingOutput]:
+    def _unfence_nodes(self, context: Context) -> Iterator[FencingOutput]:
         """Request unfencing for the nodes that need it to join."""
-        if self._traits is None or not situation.state.configuration.has_fencing:
+        if self._traits is None or not context.state.configuration.has_fencing:
             return
-        for member in situation.state.members:
+        for member in context.state.members:
             name = member.name
             if (
-                _is_unfencing_recent(name, situation)
-                or not self._needs_unfencing(member, situation.state)
-                or not _may_join(member, situation)
+                _is_unfencing_recent(name, context)
+                or not self._needs_unfencing(member, context.state)
+                or not _may_join(member, context)
             ):
                 continue
-            if self._may_propose("let-in", name, situation.now):
+            if self._may_propose("let-in", name, context.now):
                 yield StartFencing(
                     target=name,
                     action=FenceAction.ON,
                     reason=f"{name} must be unfenced before it joins",
-                    author=situation.node,
-                    wall=situation.wall,
+                    author=context.node,
+                    wall=context.wall,
                 )
 
     def awaiting_unfencing(self, state: Replicated) -> frozenset[NodeName]:
@@ -337,23 +333,23 @@ class FencingDriver:
         return True
 
     def _feed_fencer(
-        self, what: inputs.Input, situation: Context
+        self, what: inputs.Input, context: Context
     ) -> Iterator[FencingOutput]:
         if self._fencer is None:
             return
-        for effect in self._fencer.handle(what, situation.now):
+        for effect in self._fencer.handle(what, context.now):
             match effect:
                 case effects.CallAgent() | effects.KillAgent():
                     yield effect
                 case effects.LogNote(note=note):
                     yield note
                 case effects.Finished(requests=requests):
-                    yield from self._report_finished(effect, requests, situation)
+                    yield from self._report_finished(effect, requests, context)
                 case _:
                     assert_never(effect)
 
     def _report_finished(
-        self, finished: effects.Finished, requests: tuple[str, ...], situation: Context
+        self, finished: effects.Finished, requests: tuple[str, ...], context: Context
     ) -> Iterator[FencingOutput]:
         for each in requests:
             number = int(each)
@@ -368,24 +364,24 @@ class FencingDriver:
                 state=finished.entry.state,
                 delegate=finished.entry.delegate,
                 detail=finished.entry.detail,
-                wall=situation.wall,
+                wall=context.wall,
             )
 
 
-def _is_unfencing_recent(node: NodeName, situation: Context) -> bool:
+def _is_unfencing_recent(node: NodeName, context: Context) -> bool:
     """Return whether unfencing of `node` is pending or has just failed."""
     return any(
         each.is_pending
         or (
             each.state is FencingState.FAILED
-            and situation.wall - each.ended_wall < UNFENCE_RETRY_INTERVAL
+            and context.wall - each.ended_wall < UNFENCE_RETRY_INTERVAL
         )
-        for each in situation.state.fencings
+        for each in context.state.fencings
         if each.target == node and not each.stops_resources
     )
 
 
-def _may_join(member: Member, situation: Context) -> bool:
+def _may_join(member: Member, context: Context) -> bool:
     """Return whether only unfencing keeps the node from joining.
 
     A node fenced by a fabric device may still run its resources until it reboots.
@@ -394,22 +390,22 @@ def _may_join(member: Member, situation: Context) -> bool:
         return True
     was_fenced = any(
         each.stops_resources and each.state is FencingState.SUCCEEDED
-        for each in situation.state.fencings
+        for each in context.state.fencings
         if (each.target, each.session) == (member.name, member.session)
     )
     if member.state is MemberState.LOST or (
-        was_fenced and not has_rebooted(situation, member)
+        was_fenced and not has_rebooted(context, member)
     ):
         return False
     return (
-        check_admission(replace(situation, awaiting_unfencing=frozenset()), member)
+        check_admission(replace(context, awaiting_unfencing=frozenset()), member)
         is not None
     )
 
 
-def _is_back(member: Member, situation: Context) -> bool:
+def _is_back(member: Member, context: Context) -> bool:
     """Return whether a lost node would be readmitted but for its fencing."""
-    spared = replace(situation, state=replace(situation.state, fencings=()))
+    spared = replace(context, state=replace(context.state, fencings=()))
     return isinstance(check_release(spared, member), Admit)
 
 
@@ -423,28 +419,28 @@ def _is_online(member: Member) -> bool:
     return member.state is MemberState.ONLINE
 
 
-def _is_heard(member: Member, situation: Context) -> bool:
-    silence = situation.now - situation.membership.peers.get(member.name).heard_at
-    return member.name == situation.node or silence <= situation.timing.loss
+def _is_heard(member: Member, context: Context) -> bool:
+    silence = context.now - context.membership.peers.get(member.name).heard_at
+    return member.name == context.node or silence <= context.timing.loss
 
 
-def _peers(situation: Context) -> inputs.Peers:
+def _peers(context: Context) -> inputs.Peers:
     """Return the nodes that can call agents, and where each device is active."""
     alive = {
         each.name
-        for each in situation.state.members
-        if each.name == situation.node
-        or (each.state is not MemberState.LOST and _is_heard(each, situation))
+        for each in context.state.members
+        if each.name == context.node
+        or (each.state is not MemberState.LOST and _is_heard(each, context))
     }
     verified = {
         device.name: frozenset(
             node
             for node in alive
-            if is_active(situation.state.status.of(node, device.name))
+            if is_active(context.state.status.of(node, device.name))
         )
-        for device in situation.state.configuration.devices
+        for device in context.state.configuration.devices
     }
-    return inputs.Peers(alive=frozenset(alive), here=situation.node, verified=verified)
+    return inputs.Peers(alive=frozenset(alive), here=context.node, verified=verified)
 
 
 def _reason(node: NodeName, held: list[ResourceName]) -> str:

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import assert_never
 
-from clusterd.coordinator import effects as wishes
+from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.machine import CoordinatorMachine
 from clusterd.coordinator.membership import Context
-from clusterd.executor import effects as deeds
+from clusterd.executor import effects as executor_effects
 from clusterd.executor.inputs import (
     AgentExited,
     Noticed,
@@ -307,27 +307,24 @@ class NodeMachine:
                 # another node takes over.
                 self._lease.forfeit(self._membership.session)
                 return self._renew_lease()
-            case GuardReleased(session=session, asked=client_request):
-                self._lease.on_guard_released(session, client_request)
+            case GuardReleased(session=session, asked=asked):
+                self._lease.on_guard_released(session, asked)
                 return self._renew_lease()
             case Planned(correlation_id=correlation_id, transition=transition):
-                at = self._situation()
+                context = self._context()
                 return self._route_coordinator_effects(
-                    self._coordinator.planned(correlation_id, transition, at)
+                    self._coordinator.planned(correlation_id, transition, context)
                 )
             case PlanFailed(correlation_id=correlation_id, error=error):
                 return self._route_coordinator_effects(
                     self._coordinator.plan_failed(correlation_id, error)
                 )
             case FenceAgentAnswered(run=run, answer=answer):
-                at = self._situation()
+                context = self._context()
                 caller = self._takeover if self._takeover.is_active else self._fencing
-                return [
-                    *self._route_fencing_effects(
-                        caller.on_agent_result(run, answer, at)
-                    ),
-                    *self._run_two_node_takeover(),
-                ]
+                outputs = caller.on_agent_result(run, answer, context)
+                effects = self._route_fencing_effects(outputs)
+                return [*effects, *self._run_two_node_takeover()]
             case FenceAgentsDescribed(traits=traits):
                 self._fencing.set_traits(traits)
                 self._takeover.set_traits(traits)
@@ -353,11 +350,8 @@ class NodeMachine:
         self._driver.reconcile_voters()
         self._driver.retry_snapshots(self._now)
         if self._coordinator.is_in_charge:
-            effects.extend(
-                self._route_coordinator_effects(
-                    self._coordinator.tick(self._situation())
-                )
-            )
+            wanted = self._coordinator.tick(self._context())
+            effects.extend(self._route_coordinator_effects(wanted))
             effects.extend(self._run_fencing())
         else:
             effects.extend(self._run_two_node_takeover())
@@ -365,20 +359,16 @@ class NodeMachine:
             self._proposer.submit_report(stable, self._now)
         return effects
 
-    def _handle_client_request(self, client_request: ClientRequest) -> list[Effect]:
+    def _handle_client_request(self, request: ClientRequest) -> list[Effect]:
         """Validate and propose a client's command; dampened attributes are delayed."""
-        command, correlation_id = client_request.command, client_request.correlation_id
-        if refused := check_quorum_after(command, self._situation()):
+        command, correlation_id = request.command, request.correlation_id
+        if refused := check_quorum_after(command, self._context()):
             return [Respond(correlation_id=correlation_id, reply=refused)]
         if isinstance(command, SetAttributes):
             at_once = self._dampening.submit(command, self.state, self._now)
             if at_once is None:
-                return [
-                    Respond(
-                        correlation_id=correlation_id,
-                        reply=Accepted(index=self.state.index),
-                    )
-                ]
+                accepted = Accepted(index=self.state.index)
+                return [Respond(correlation_id=correlation_id, reply=accepted)]
             command = at_once
         if isinstance(command, Release) and not self._driver.leader:
             confirmation = self._takeover.confirm_off(command)
@@ -387,7 +377,7 @@ class NodeMachine:
                 Respond(correlation_id=correlation_id, reply=confirmation),
             ]
         return self._proposer.submit_request(
-            replace(client_request, command=command), self._now
+            replace(request, command=command), self._now
         )
 
     def _check_slow_disk(self) -> list[Effect]:
@@ -417,7 +407,7 @@ class NodeMachine:
             if isinstance(applied.command, EndFencing) and applied.command.proves:
                 # Heartbeats from before the fencing must not readmit the node.
                 self._membership.peers.mark_fenced(applied.command.target)
-            wanted = self._coordinator.applied(applied.command, self._situation())
+            wanted = self._coordinator.applied(applied.command, self._context())
             effects.extend(self._route_coordinator_effects(wanted))
         effects.extend(self._track_leadership())
         if output.applied:
@@ -507,15 +497,19 @@ class NodeMachine:
     def _feed_executor(self, event: ExecutorInput) -> list[Effect]:
         return self._route_executor_effects(self._executor.handle(event, self._now))
 
-    def _route_executor_effects(self, done: list[deeds.Effect]) -> list[Effect]:
+    def _route_executor_effects(
+        self, done: list[executor_effects.Effect]
+    ) -> list[Effect]:
         """Translate the executor's effects and submit its results to the log."""
         self._executor_at = self._executor.deadline()
         effects: list[Effect] = []
         for each in done:
             match each:
-                case deeds.Report(result=result) if self._is_caused_by_release(result):
+                case executor_effects.Report(result=result) if (
+                    self._is_caused_by_release(result)
+                ):
                     pass  # The next session begins with a probe.
-                case deeds.Report(result=result):
+                case executor_effects.Report(result=result):
                     # A result without an agent run has no timestamp yet.
                     at = result.finished_wall or self._operations.correct_wall_time(
                         self._wall
@@ -527,9 +521,9 @@ class NodeMachine:
                     self._proposer.submit_result(
                         result, self._now, self._executor.active_count
                     )
-                case deeds.LogNote(note=note):
+                case executor_effects.LogNote(note=note):
                     effects.append(LogNote(note=note))
-                case deeds.RunAgent():
+                case executor_effects.RunAgent():
                     effects.append(self._bind_to_lease(each))
                 case _:
                     effects.append(each)
@@ -545,7 +539,9 @@ class NodeMachine:
             and self._lease.is_leased(result.instance)
         )
 
-    def _bind_to_lease(self, run: deeds.RunAgent) -> deeds.RunAgent:
+    def _bind_to_lease(
+        self, run: executor_effects.RunAgent
+    ) -> executor_effects.RunAgent:
         """Limit a start to the present lease; keep maintenance out of the lease."""
         if run.exclusive:
             session = {"CLUSTERD_SESSION": str(self._membership.session)}
@@ -558,20 +554,22 @@ class NodeMachine:
             return replace(run, leased=False, inspect=False)
         return run
 
-    def _route_coordinator_effects(self, wanted: list[wishes.Effect]) -> list[Effect]:
+    def _route_coordinator_effects(
+        self, wanted: list[coordinator_effects.Effect]
+    ) -> list[Effect]:
         effects: list[Effect] = []
         for each in wanted:
             match each:
-                case wishes.Propose(command=command):
+                case coordinator_effects.Propose(command=command):
                     self._proposer.submit_coordinator_command(command, self._now)
-                case wishes.Plan():
+                case coordinator_effects.Plan():
                     request = RequestPlan(
                         correlation_id=each.correlation_id,
                         state=each.state,
                         transition=each.transition,
                     )
                     effects.append(request)
-                case wishes.LogNote(note=note):
+                case coordinator_effects.LogNote(note=note):
                     effects.append(LogNote(note=note))
         return effects
 
@@ -583,14 +581,12 @@ class NodeMachine:
         if targets == [self.settings.name]:
             self._driver.transfer_leadership()  # Let another node fence this one.
         return self._route_fencing_effects(
-            self._fencing.reconcile(self._situation(), self._leader_term)
+            self._fencing.reconcile(self._context(), self._leader_term)
         )
 
     def _run_two_node_takeover(self) -> list[Effect]:
         """In a two-node cluster, fence the lost partner and continue alone."""
-        effects = self._route_fencing_effects(
-            self._takeover.reconcile(self._situation())
-        )
+        effects = self._route_fencing_effects(self._takeover.reconcile(self._context()))
         outcome = self._takeover.outcome
         if outcome is not None:
             effects.extend(
@@ -598,21 +594,17 @@ class NodeMachine:
             )
         return effects
 
-    def _recover_alone(self, client_request: RecoveryRequested) -> list[Effect]:
+    def _recover_alone(self, request: RecoveryRequested) -> list[Effect]:
         """Become a single-node cluster, based on this node's whole log."""
         if self._driver.leader:
-            return [
-                Respond(correlation_id=client_request.correlation_id, reply=HAS_QUORUM)
-            ]
+            return [Respond(correlation_id=request.correlation_id, reply=HAS_QUORUM)]
         newest, name = self._driver.preview_log(), self.settings.name
-        state = without_others(newest, name, client_request.author, self._wall)
-        answer = Respond(
-            correlation_id=client_request.correlation_id,
-            reply=Accepted(index=state.index),
-        )
+        state = without_others(newest, name, request.author, self._wall)
+        effects = self._process_raft_output(self._driver.force_single_voter(state))
+        accepted = Accepted(index=state.index)
         return [
-            *self._process_raft_output(self._driver.force_single_voter(state)),
-            answer,
+            *effects,
+            Respond(correlation_id=request.correlation_id, reply=accepted),
         ]
 
     def _route_fencing_effects(
@@ -629,7 +621,7 @@ class NodeMachine:
                     self._proposer.submit_coordinator_command(each, self._now)
         return effects
 
-    def _situation(self) -> Context:
+    def _context(self) -> Context:
         return Context(
             node=self.settings.name,
             state=self.state,

@@ -330,7 +330,7 @@ class Proposer:
     def on_applied(self, applied: Applied, *, is_live: bool) -> list[Effect]:
         """Reply to the waiting client and log the command's history entries.
 
-        `is_news` is false during replay at startup: those entries were logged before
+        `is_live` is false during replay at startup: those entries were logged before
         and would reappear with the current time.
         """
         effects: list[Effect] = []

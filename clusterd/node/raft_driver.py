@@ -173,7 +173,7 @@ class RaftDriver:
         self._is_new = not self.member_ids  # A joining node; the leader fills its log.
         # A single-node cluster has no peer to check with.
         self.is_log_verified = self.member_ids == {settings.raft_id}
-        """Whether the log is known not to be rolled back (`recollection`)."""
+        """Whether the log is known not to be rolled back (`rollback_check`)."""
 
     @property
     def has_peers(self) -> bool:

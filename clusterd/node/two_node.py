@@ -39,23 +39,21 @@ from clusterd.state.reply import Refusal, Refused, Reply
 TakeoverOutput: TypeAlias = CallAgent | KillAgent | Note
 
 
-def lost_partner(situation: Context) -> Member | None:
+def lost_partner(context: Context) -> Member | None:
     """Return the other of two voters if it was seen and has gone silent.
 
     Returns None if this node is not one of the two, for example after its removal.
     """
-    members = situation.state.members
+    members = context.state.members
     voters = frozenset(each.raft_id for each in members)
-    is_one = any(each.name == situation.node for each in members)
-    if len(members) != 2 or not is_one or situation.voters != (voters,):
+    is_one = any(each.name == context.node for each in members)
+    if len(members) != 2 or not is_one or context.voters != (voters,):
         return None
-    if any(each.is_witness for each in situation.state.members):
+    if any(each.is_witness for each in context.state.members):
         return None
-    other = next(
-        each for each in situation.state.members if each.name != situation.node
-    )
-    peer = situation.membership.peers.get(other.name)
-    is_lost = peer.ever_heard and situation.now - peer.heard_at > situation.timing.loss
+    other = next(each for each in context.state.members if each.name != context.node)
+    peer = context.membership.peers.get(other.name)
+    is_lost = peer.ever_heard and context.now - peer.heard_at > context.timing.loss
     return other if is_lost else None
 
 
@@ -88,13 +86,11 @@ class TwoNodeTakeover:
         self._fencing.set_traits(traits)
 
     def on_agent_result(
-        self, run: str, answer: Answer, situation: Context
+        self, run: str, answer: Answer, context: Context
     ) -> Iterator[TakeoverOutput]:
         """Process the result of the agent call `run`."""
         yield from self._route(
-            self._fencing.on_agent_result(
-                run, answer, self._private_situation(situation)
-            )
+            self._fencing.on_agent_result(run, answer, self._private_context(context))
         )
 
     def confirm_off(self, released: Release) -> Reply:
@@ -108,9 +104,9 @@ class TwoNodeTakeover:
             )
         return self._apply(released)
 
-    def reconcile(self, situation: Context) -> Iterator[TakeoverOutput]:
+    def reconcile(self, context: Context) -> Iterator[TakeoverOutput]:
         """Start or advance a takeover; cancel it if the partner or a leader is back."""
-        partner = None if self._driver.leader else lost_partner(situation)
+        partner = None if self._driver.leader else lost_partner(context)
         state = self._driver.preview_if_complete() if partner is not None else None
         if partner is None or state is None:
             self._state = None
@@ -118,34 +114,30 @@ class TwoNodeTakeover:
             self._fencing.step_down()
             return
         if self._state is None or self._origin != state:
-            self._begin(replace(situation, state=state), partner)
+            self._begin(replace(context, state=state), partner)
         if self.outcome is None:
             yield from self._route(
-                self._fencing.reconcile(
-                    self._private_situation(situation), self._serial
-                )
+                self._fencing.reconcile(self._private_context(context), self._serial)
             )
-            yield from self._request_fencing(situation, partner.name)
+            yield from self._request_fencing(context, partner.name)
         else:
-            situation.membership.peers.mark_fenced(partner.name)
+            context.membership.peers.mark_fenced(partner.name)
             text = f"{partner.name} is off; this node continues as the only voter"
             yield Note(name="alone", level=Level.NOTICE, text=text)
 
-    def _begin(self, situation: Context, partner: Member) -> None:
-        self._origin = self._state = situation.state
+    def _begin(self, context: Context, partner: Member) -> None:
+        self._origin = self._state = context.state
         # The prefix of agent run IDs. It must differ from every term and earlier
         # attempt, whose late results would otherwise match.
-        self._serial = -round(situation.now * 1000)
+        self._serial = -round(context.now * 1000)
         if partner.state is MemberState.ONLINE:
-            silence = (
-                situation.now - situation.membership.peers.get(partner.name).heard_at
-            )
+            silence = context.now - context.membership.peers.get(partner.name).heard_at
             self._apply(
                 Evict(
                     node=partner.name,
                     session=partner.session,
                     reason=f"no heartbeat for {silence:.1f} s",
-                    wall=situation.wall,
+                    wall=context.wall,
                 )
             )
         # Even if the partner holds no resources, it can vote until it is fenced.
@@ -155,7 +147,7 @@ class TwoNodeTakeover:
         )
         self._state = replace(self._state, members=tuple(members))
 
-    def _request_fencing(self, situation: Context, partner: NodeName) -> Iterator[Note]:
+    def _request_fencing(self, context: Context, partner: NodeName) -> Iterator[Note]:
         """Request fencing of the partner unless that is already pending."""
         if self._state is None or self._state.fencing_of(partner) is not None:
             return
@@ -165,9 +157,9 @@ class TwoNodeTakeover:
                 StartFencing(
                     target=partner,
                     action=configuration.properties.default_fence_action,
-                    reason=f"{situation.node} and {partner} lost contact",
-                    author=situation.node,
-                    wall=situation.wall,
+                    reason=f"{context.node} and {partner} lost contact",
+                    author=context.node,
+                    wall=context.wall,
                 )
             )
         elif not self._has_warned:
@@ -179,11 +171,11 @@ class TwoNodeTakeover:
             )
             yield Note(name="alone", level=Level.ERROR, text=text)
 
-    def _private_situation(self, situation: Context) -> Context:
-        state = self._state or situation.state
-        own = state.member(situation.node)
+    def _private_context(self, context: Context) -> Context:
+        state = self._state or context.state
+        own = state.member(context.node)
         alone = (frozenset({own.raft_id} if own is not None else ()),)
-        return replace(situation, state=state, voters=alone)
+        return replace(context, state=state, voters=alone)
 
     def _route(self, outputs: Iterator[FencingOutput]) -> Iterator[TakeoverOutput]:
         for each in outputs:

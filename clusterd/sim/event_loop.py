@@ -28,7 +28,7 @@ class EventLoop:
         self._queue: list[tuple[float, int, Callback]] = []
         self._planned = 0
         self._window_start = -1.0
-        """When the last `STORM` events began."""
+        """When the last `LIVELOCK_EVENTS` events began."""
 
     def at(self, instant: float, callback: Callback) -> None:
         """Schedule a callback at `instant`, or now if that has passed."""

@@ -25,13 +25,6 @@ class Freezer:
         else:
             callback()
 
-    def do_first(self, callback: Callable[[], None]) -> None:
-        """Run a callback now, or put it at the front of the queue if frozen."""
-        if self._depth and not self._is_dead:
-            self._deferred.insert(0, callback)
-        else:
-            self.do(callback)
-
     def kill(self) -> None:
         """Drop the queued callbacks and ignore all future ones."""
         self._is_dead = True

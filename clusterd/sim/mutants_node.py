@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from clusterd.coordinator import effects as wishes
+from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.membership import Context
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
@@ -52,59 +52,59 @@ def _unchecked_timing(
 class WaitsTooShort(NodeMachine):
     """The coordinator waits half a second less than the lease requires."""
 
-    def _situation(self) -> Context:
-        situation = super()._situation()
-        short = situation.timing.lease - 0.5
-        return replace(situation, timing=_unchecked_timing(situation.timing, short))
+    def _context(self) -> Context:
+        context = super()._context()
+        short = context.timing.lease - 0.5
+        return replace(context, timing=_unchecked_timing(context.timing, short))
 
 
 class StartsBeforeProof(NodeMachine):
     """The coordinator treats a node as released as soon as it is lost."""
 
-    def _situation(self) -> Context:
-        situation = super()._situation()
-        return replace(situation, timing=_unchecked_timing(situation.timing, -2.0))
+    def _context(self) -> Context:
+        context = super()._context()
+        return replace(context, timing=_unchecked_timing(context.timing, -2.0))
 
 
 def _with_lost_records(
-    situation: Context, change: Callable[[NodeHistory, Protection], Protection]
+    context: Context, change: Callable[[NodeHistory, Protection], Protection]
 ) -> Context:
-    """Return the situation with other protection records for the lost nodes."""
+    """Return the context with other protection records for the lost nodes."""
     lost = {
-        each.name for each in situation.state.members if each.state is MemberState.LOST
+        each.name for each in context.state.members if each.state is MemberState.LOST
     }
     if not lost:
-        return situation
+        return context
     history = {
         key: replace(each, protection=change(each, each.protection))
         if each.protection is not None and each.node in lost
         else each
-        for key, each in situation.state.status.history.items()
+        for key, each in context.state.status.history.items()
     }
-    status = replace(situation.state.status, history=history)
-    return replace(situation, state=replace(situation.state, status=status))
+    status = replace(context.state.status, history=history)
+    return replace(context, state=replace(context.state, status=status))
 
 
 class IgnoresStopTimeouts(NodeMachine):
     """The successor's wait for class `stop` leaves out the stop timeouts."""
 
-    def _situation(self) -> Context:
-        situation = super()._situation()
-        return _with_lost_records(situation, lambda _, old: replace(old, stop_wait=0.0))
+    def _context(self) -> Context:
+        context = super()._context()
+        return _with_lost_records(context, lambda _, old: replace(old, stop_wait=0.0))
 
 
 class SkipsMaintenanceProbe(NodeMachine):
     """After maintenance a resource counts as leased before a probe confirms it."""
 
-    def _situation(self) -> Context:
-        situation = super()._situation()
+    def _context(self) -> Context:
+        context = super()._context()
 
         def resume(history: NodeHistory, old: Protection) -> Protection:
-            if is_in_maintenance(situation.state, history_name(history.instance)):
+            if is_in_maintenance(context.state, history_name(history.instance)):
                 return old
             return replace(old, suspension=Suspension.NONE)
 
-        return _with_lost_records(situation, resume)
+        return _with_lost_records(context, resume)
 
 
 class IgnoresEvidence(NodeMachine):
@@ -184,9 +184,9 @@ class AcknowledgesTheEvicted(NodeMachine):
 class TrustsItself(NodeMachine):
     """The coordinator ignores the other voters' reports of silence and grants."""
 
-    def _situation(self) -> Context:
+    def _context(self) -> Context:
         alone = (frozenset({self.settings.raft_id}),)
-        return replace(super()._situation(), voters=alone)
+        return replace(super()._context(), voters=alone)
 
 
 class ForgetsWhatItGranted(NodeMachine):
@@ -233,12 +233,14 @@ class IgnoresRecipientId(NodeMachine):
 class NeverAdmits(NodeMachine):
     """A lost node is never readmitted."""
 
-    def _route_coordinator_effects(self, wanted: list[wishes.Effect]) -> list[Effect]:
+    def _route_coordinator_effects(
+        self, wanted: list[coordinator_effects.Effect]
+    ) -> list[Effect]:
         kept = [
             each
             for each in wanted
             if not (
-                isinstance(each, wishes.Propose)
+                isinstance(each, coordinator_effects.Propose)
                 and isinstance(each.command, Admit)
                 and any(member.evicted_at for member in self.state.members)
             )
@@ -249,14 +251,12 @@ class NeverAdmits(NodeMachine):
 class EvictsTooEarly(NodeMachine):
     """The coordinator evicts a node after half a heartbeat of silence."""
 
-    def _situation(self) -> Context:
-        situation = super()._situation()
-        hasty = situation.timing.heartbeat / 2
+    def _context(self) -> Context:
+        context = super()._context()
+        hasty = context.timing.heartbeat / 2
         return replace(
-            situation,
-            timing=_unchecked_timing(
-                situation.timing, situation.timing.lease, loss=hasty
-            ),
+            context,
+            timing=_unchecked_timing(context.timing, context.timing.lease, loss=hasty),
         )
 
 

@@ -140,7 +140,7 @@ class SimulatedHost:
         self._lock = lock
         self._teardown: Teardown | None = None
         self._signalled: set[int] = set()
-        """The activations (`Reality.activation`) that were sent SIGKILL."""
+        """The activations (`GroundTruth.activation`) that were sent SIGKILL."""
 
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
         """Send SIGKILL; return the instances that still had something."""

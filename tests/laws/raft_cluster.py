@@ -5,12 +5,12 @@ from enum import Enum
 
 from clusterd.raft.conf_change import ConfChange
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
-from clusterd.raft.invariants import Invariants
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.ready import Ready
 from clusterd.raft.reconfiguration import InvalidConfChangeError
 from clusterd.raft.replica import ProposalDroppedError, Role
+from tests.laws.raft_invariants import Invariants
 
 PROMPT = {MessageKind.APP, MessageKind.HEARTBEAT, MessageKind.SNAP}
 """What a leader may send before it has saved."""

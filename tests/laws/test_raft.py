@@ -173,11 +173,11 @@ TestAnyScheduleWithChanges = ChangingSchedule.TestCase
 TestAnySchedule.settings = settings(stateful_step_count=60)
 TestAnyScheduleWithChanges.settings = settings(stateful_step_count=60)
 
-electorates = st.frozensets(st.integers(1, 6))
+voter_sets = st.frozensets(st.integers(1, 6))
 acknowledged = st.dictionaries(st.integers(1, 6), st.integers(0, 8))
 
 
-@given(incoming=electorates, outgoing=electorates, acked=acknowledged)
+@given(incoming=voter_sets, outgoing=voter_sets, acked=acknowledged)
 def test_commit_index_matches_brute_force(
     incoming: frozenset[int], outgoing: frozenset[int], acked: dict[int, int]
 ) -> None:
@@ -198,8 +198,8 @@ def test_commit_index_matches_brute_force(
 
 
 @given(
-    incoming=electorates,
-    outgoing=electorates,
+    incoming=voter_sets,
+    outgoing=voter_sets,
     votes=st.dictionaries(st.integers(1, 6), st.booleans()),
 )
 def test_vote_is_pending_only_while_missing_votes_matter(
@@ -218,7 +218,7 @@ def test_vote_is_pending_only_while_missing_votes_matter(
     assert (result is VoteResult.LOST) == (not is_won_if_silent_say(answer=True))
 
 
-@given(first=electorates.filter(bool), data=st.data())
+@given(first=voter_sets.filter(bool), data=st.data())
 def test_disjoint_voters_cannot_both_win(
     first: frozenset[int], data: st.DataObject
 ) -> None:

@@ -258,4 +258,4 @@ def test_removed_node_has_no_partner() -> None:
     world.split = True
     world.run(5.0)
 
-    assert lost_partner(removed._situation()) is None
+    assert lost_partner(removed._context()) is None

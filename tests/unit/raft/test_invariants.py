@@ -3,8 +3,8 @@
 import pytest
 
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
-from clusterd.raft.invariants import Invariants, RaftInvariantError
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
+from tests.laws.raft_invariants import Invariants, RaftInvariantError
 
 
 def node(node_id: int, *entries: Entry, term: int = 1, commit: int = 1) -> RaftMachine:

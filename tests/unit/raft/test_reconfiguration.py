@@ -9,14 +9,14 @@ from clusterd.raft.progress import Inflights, Progress
 from clusterd.raft.reconfiguration import InvalidConfChangeError, TrackerConfig
 
 
-def newcomer(is_learner: bool) -> Progress:  # noqa: FBT001  # A Newcomer.
+def new_progress(is_learner: bool) -> Progress:  # noqa: FBT001  # A ProgressFactory.
     """Return the progress of a new member."""
     return Progress(next=1, inflights=Inflights(1), is_learner=is_learner)
 
 
-def electorate(state: ConfState) -> TrackerConfig:
+def config_of(state: ConfState) -> TrackerConfig:
     """Return the configuration restored from a snapshot's `ConfState`."""
-    return reconfiguration.restore(state, newcomer)
+    return reconfiguration.restore(state, new_progress)
 
 
 def add(node: int) -> Change:
@@ -35,11 +35,11 @@ def remove(node: int) -> Change:
 
 
 def test_demoted_voter_becomes_learner_after_the_joint_configuration() -> None:
-    before = electorate(ConfState(voters=(1, 2)))
+    before = config_of(ConfState(voters=(1, 2)))
     wanted = ConfChange(changes=(demote(1), add(3)))
 
-    joint = reconfiguration.change(before, wanted, newcomer)
-    after = reconfiguration.change(joint, ConfChange(), newcomer)
+    joint = reconfiguration.change(before, wanted, new_progress)
+    after = reconfiguration.change(joint, ConfChange(), new_progress)
 
     assert joint.conf_state == ConfState(
         voters=(2, 3), voters_outgoing=(1, 2), learners_next=(1,), auto_leave=True
@@ -50,11 +50,11 @@ def test_demoted_voter_becomes_learner_after_the_joint_configuration() -> None:
 
 
 def test_removed_voter_is_tracked_until_the_joint_configuration_ends() -> None:
-    before = electorate(ConfState(voters=(1, 2)))
+    before = config_of(ConfState(voters=(1, 2)))
     wanted = ConfChange(changes=(remove(1),), transition=Transition.JOINT_EXPLICIT)
 
-    joint = reconfiguration.change(before, wanted, newcomer)
-    after = reconfiguration.change(joint, ConfChange(), newcomer)
+    joint = reconfiguration.change(before, wanted, new_progress)
+    after = reconfiguration.change(joint, ConfChange(), new_progress)
 
     assert 1 in joint.progress
     assert not joint.conf_state.auto_leave
@@ -74,7 +74,7 @@ def test_removed_voter_is_tracked_until_the_joint_configuration_ends() -> None:
             ConfState(voters=(1, 2), voters_outgoing=(1,)),
             ConfChange(changes=(add(3),)),
             "in joint config",
-            id="joint electorate first",
+            id="still joint",
         ),
         pytest.param(
             ConfState(voters=(1, 2), voters_outgoing=(1,)),
@@ -97,23 +97,23 @@ def test_invalid_change_is_refused(
     state: ConfState, wanted: ConfChange, why: str
 ) -> None:
     with pytest.raises(InvalidConfChangeError, match=why):
-        reconfiguration.change(electorate(state), wanted, newcomer)
+        reconfiguration.change(config_of(state), wanted, new_progress)
 
 
 def test_refused_change_modifies_nothing() -> None:
-    before = electorate(ConfState(voters=(1, 2), learners=(3,)))
+    before = config_of(ConfState(voters=(1, 2), learners=(3,)))
     wanted = ConfChange(changes=(add(3), remove(1), remove(2), demote(3)))
 
     with pytest.raises(InvalidConfChangeError):
-        reconfiguration.change(before, wanted, newcomer)
+        reconfiguration.change(before, wanted, new_progress)
 
     assert before.progress[3].is_learner
     assert set(before.progress) == {1, 2, 3}
 
 
 def test_change_of_node_zero_has_no_effect() -> None:
-    before = electorate(ConfState(voters=(1,)))
+    before = config_of(ConfState(voters=(1,)))
 
-    after = reconfiguration.simple(before, (add(0),), newcomer)
+    after = reconfiguration.simple(before, (add(0),), new_progress)
 
     assert after.conf_state == before.conf_state

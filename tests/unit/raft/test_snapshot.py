@@ -9,7 +9,7 @@ THIRD = ConfState(voters=(1, 2, 3))
 
 
 def history() -> ConfHistory:
-    """Return electorates from the indexes 1, 5 and 9 on."""
+    """Return configurations from the indexes 1, 5 and 9 on."""
     states = ConfHistory(1, FIRST)
     states.add(5, SECOND)
     states.add(9, THIRD)

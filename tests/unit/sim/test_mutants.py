@@ -59,7 +59,7 @@ def stale_patches(cls):
 
 class Stale(NodeMachine):
     def _renamed(self):
-        self._situation.renamed = True
+        self._context.renamed = True
 
 
 @pytest.mark.parametrize("cls", SUBCLASSES, ids=attrgetter("__name__"))
@@ -71,4 +71,4 @@ def test_mutant_overrides_and_patches_exist(cls):
 
 def test_stale_override_and_patch_are_detected():
     assert stale_overrides(Stale) == ["_renamed"]
-    assert stale_patches(Stale) == ["_situation.renamed"]
+    assert stale_patches(Stale) == ["_context.renamed"]

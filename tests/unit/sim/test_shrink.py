@@ -6,23 +6,23 @@ from clusterd.sim.run import RunResult, Violation
 from clusterd.sim.scenario import Scenario, draw
 from clusterd.sim.shrink import shrink_by
 
-GUILTY_FAULTS, GUILTY_WISH = frozenset({3, 11}), 7
+NEEDED_FAULTS, NEEDED_ACTION = frozenset({3, 11}), 7
 
 
-def judge(scenario: Scenario) -> RunResult:
+def evaluate(scenario: Scenario) -> RunResult:
     """Fail if two particular faults and one user action are all present."""
     out = scenario.omitted
-    is_guilty = not (GUILTY_FAULTS & out.faults) and GUILTY_WISH not in out.user_actions
-    broken = Violation(invariant="at-most-one", text="twice") if is_guilty else None
+    fails = not (NEEDED_FAULTS & out.faults) and NEEDED_ACTION not in out.user_actions
+    broken = Violation(invariant="at-most-one", text="twice") if fails else None
     left = tuple(f"fault {each}" for each in range(1, 21) if each not in out.faults)
-    wishes = tuple(
+    actions = tuple(
         f"action{each}" for each in range(1, 21) if each not in out.user_actions
     )
     return RunResult(
         seed=scenario.seed,
         violation=broken,
         fingerprint="",
-        lines=(*left, *wishes),
+        lines=(*left, *actions),
         simulated=1.0,
         converged_in=0.0,
         faults=20,
@@ -35,14 +35,14 @@ def judge(scenario: Scenario) -> RunResult:
 
 
 def test_only_the_needed_faults_and_actions_remain() -> None:
-    result = shrink_by(judge, draw(1, 3))
+    result = shrink_by(evaluate, draw(1, 3))
 
     assert result.violation is not None
     assert result.lines == ("fault 3", "fault 11", "action7")
 
 
 def test_exhausted_tries_return_the_best_failure_so_far() -> None:
-    result = shrink_by(judge, draw(1, 3), tries=3)
+    result = shrink_by(evaluate, draw(1, 3), tries=3)
 
     assert result.violation is not None
     assert {"fault 3", "fault 11", "action7"} <= set(result.lines)
@@ -50,7 +50,7 @@ def test_exhausted_tries_return_the_best_failure_so_far() -> None:
 
 def test_passing_seed_is_unchanged() -> None:
 
-    def acquit(scenario: Scenario) -> RunResult:
-        return replace(judge(scenario), violation=None)
+    def always_pass(scenario: Scenario) -> RunResult:
+        return replace(evaluate(scenario), violation=None)
 
-    assert len(shrink_by(acquit, draw(1, 3)).lines) == 40
+    assert len(shrink_by(always_pass, draw(1, 3)).lines) == 40

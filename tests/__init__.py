@@ -1,1 +1,1 @@
-"""The tests: unit, golden, laws, sim, process, agents, lab, bench, tidy."""
+"""The tests: unit, golden, properties, sim, process, agents, lab, bench, tidy."""

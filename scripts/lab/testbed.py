@@ -33,7 +33,7 @@ def wall_now() -> float:
     return time.clock_gettime(time.CLOCK_REALTIME)
 
 
-class Testbed:
+class LabTestbed:
     """The lab, cluster, client and observer that faults are injected into."""
 
     def __init__(self, built: Lab, cluster: Cluster, screen: Screen) -> None:
@@ -97,7 +97,7 @@ class Testbed:
 @contextlib.contextmanager
 def example_testbed(
     screen: Screen, *, keep: bool, timing: str = ""
-) -> Iterator[Testbed]:
+) -> Iterator[LabTestbed]:
     """Yield a testbed that runs the example configuration and a custom agent."""
     with bootstrapped_cluster(screen, keep=keep, timing=timing) as cluster:
         screen.doing(f"clusterctl config apply {CONTROL_PLANE.relative_to(ROOT)}")
@@ -125,9 +125,9 @@ def bootstrapped_cluster(
 
 
 @contextlib.contextmanager
-def observed(cluster: Cluster, screen: Screen) -> Iterator[Testbed]:
+def observed(cluster: Cluster, screen: Screen) -> Iterator[LabTestbed]:
     """Yield a testbed for a running cluster, once requests succeed."""
-    ready = Testbed(cluster.lab, cluster, screen)
+    ready = LabTestbed(cluster.lab, cluster, screen)
     try:
         screen.doing(f"the client requests http://{VIP}/ every 10 ms")
         cluster.wait("successful requests", ready.is_healthy, RECOVERY_TIMEOUT)
@@ -137,7 +137,7 @@ def observed(cluster: Cluster, screen: Screen) -> Iterator[Testbed]:
 
 
 @contextlib.contextmanager
-def power_switch(built: Testbed, *, is_known: bool) -> Iterator[PowerSwitch]:
+def power_switch(built: LabTestbed, *, is_known: bool) -> Iterator[PowerSwitch]:
     """Yield a power switch; with `is_known`, configure it as a fence device."""
     switch = PowerSwitch(built.cluster)
     switch.on_cut = built.holders.unwatch

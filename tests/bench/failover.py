@@ -16,7 +16,7 @@ from scripts.lab.host import LabError
 from scripts.lab.progress import Screen
 from scripts.lab.testbed import (
     RECOVERY_TIMEOUT,
-    Testbed,
+    LabTestbed,
     boot_now,
     example_testbed,
     power_switch,
@@ -64,7 +64,7 @@ def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
     sys.stdout.flush()
 
 
-def _blackout(built: Testbed) -> float:
+def _blackout(built: LabTestbed) -> float:
     """Cut all power; return the seconds from power-on to the first response."""
     for node in built.lab.nodes:
         built.holders.unwatch(node.name)

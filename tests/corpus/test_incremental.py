@@ -12,7 +12,7 @@ from clusterd.policy.decide import decide
 from clusterd.policy.incremental.cache import DecisionCache
 from clusterd.policy.incremental.decide import decide_incrementally
 from tests.corpus.cases import case_time, unpacked
-from tests.laws.outcomes import outcome
+from tests.properties.outcomes import outcome
 
 
 def test_cache_of_another_case_does_not_leak(

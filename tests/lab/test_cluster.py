@@ -17,7 +17,7 @@ from scripts.lab.demo.faults import API, BY_NAME, HAPROXY
 from scripts.lab.demo.trial import run_trial
 from scripts.lab.host import Host
 from scripts.lab.progress import Screen
-from scripts.lab.testbed import Testbed, boot_now, example_testbed, wall_now
+from scripts.lab.testbed import LabTestbed, boot_now, example_testbed, wall_now
 from scripts.lab.topology import VIP
 
 pytestmark = [pytest.mark.lab, pytest.mark.smoke]
@@ -26,14 +26,14 @@ TIMEOUT = 60.0
 
 
 @pytest.fixture(scope="module")
-def shared() -> Iterator[Testbed]:
+def shared() -> Iterator[LabTestbed]:
     """Run the example control plane."""
     with example_testbed(Screen((), on_stderr=True), keep=False) as built:
         yield built
 
 
 @pytest.fixture
-def running(shared: Testbed) -> Testbed:
+def running(shared: LabTestbed) -> LabTestbed:
     """Return the shared cluster once everything runs and the client is served."""
     shared.injected_at = boot_now()
     shared.cluster.wait(
@@ -46,7 +46,7 @@ def _service_pids(node: Host) -> list[int]:
     return sorted(node.pids(HAPROXY) + node.pids(API))
 
 
-def _fetch(running: Testbed) -> dict[str, object]:
+def _fetch(running: LabTestbed) -> dict[str, object]:
     client = running.lab.client
     assert client is not None
     fetch = (
@@ -58,7 +58,7 @@ def _fetch(running: Testbed) -> dict[str, object]:
     return found
 
 
-def test_example_serves_requests_from_exactly_one_node(running: Testbed) -> None:
+def test_example_serves_requests_from_exactly_one_node(running: LabTestbed) -> None:
     status = running.cluster.status()
 
     assert _fetch(running)["ok"] is True
@@ -70,7 +70,7 @@ def test_example_serves_requests_from_exactly_one_node(running: Testbed) -> None
 
 
 def test_power_cut_moves_the_address_without_overlap(
-    running: Testbed,
+    running: LabTestbed,
 ) -> None:
     trial = run_trial(running, BY_NAME["power-cut-vip"])
 
@@ -79,7 +79,7 @@ def test_power_cut_moves_the_address_without_overlap(
     assert trial.outage_s > 0, "the client noticed the fault"
 
 
-def test_restarted_daemon_adopts_running_resources(running: Testbed) -> None:
+def test_restarted_daemon_adopts_running_resources(running: LabTestbed) -> None:
     """The address may move: it must if the restart takes longer than the lease."""
     node = running.vip_node()
     pids = _service_pids(node)
@@ -95,7 +95,7 @@ def test_restarted_daemon_adopts_running_resources(running: Testbed) -> None:
     assert running.holders.overlap_seconds(start) == 0
 
 
-def test_reload_of_the_coordinator_moves_nothing(running: Testbed) -> None:
+def test_reload_of_the_coordinator_moves_nothing(running: LabTestbed) -> None:
     node = running.coordinator()
     running.move_vip(node)
     pids, before = _service_pids(node), set(node.pids(DAEMON))
@@ -117,7 +117,9 @@ def test_reload_of_the_coordinator_moves_nothing(running: Testbed) -> None:
     assert running.holders.overlap_seconds(start) == 0
 
 
-def test_without_quorum_status_works_and_changes_are_refused(running: Testbed) -> None:
+def test_without_quorum_status_works_and_changes_are_refused(
+    running: LabTestbed,
+) -> None:
     first, second, last = running.lab.nodes
     for node in (first, second):
         running.holders.unwatch(node.name)

@@ -11,7 +11,12 @@ from scripts.lab.demo.trial import run_trial
 from scripts.lab.host import Host
 from scripts.lab.power_switch import PowerSwitch
 from scripts.lab.progress import Screen
-from scripts.lab.testbed import CONTROL_PLANE, Testbed, bootstrapped_cluster, observed
+from scripts.lab.testbed import (
+    CONTROL_PLANE,
+    LabTestbed,
+    bootstrapped_cluster,
+    observed,
+)
 
 pytestmark = [pytest.mark.lab, pytest.mark.smoke]
 
@@ -28,7 +33,7 @@ DATABASE = {
 
 
 @pytest.fixture(scope="module")
-def site() -> Iterator[tuple[Testbed, PowerSwitch]]:
+def site() -> Iterator[tuple[LabTestbed, PowerSwitch]]:
     """Run the control plane, a database and two fencing levels."""
     screen = Screen((), on_stderr=True)
     with bootstrapped_cluster(screen, keep=False) as cluster:
@@ -40,7 +45,7 @@ def site() -> Iterator[tuple[Testbed, PowerSwitch]]:
 
 
 @pytest.fixture(autouse=True)
-def healthy(site: tuple[Testbed, PowerSwitch]) -> None:
+def healthy(site: tuple[LabTestbed, PowerSwitch]) -> None:
     built, switch = site
     built.cluster.wait("a healthy cluster before the test", built.is_converged, TIMEOUT)
     switch.log.clear()
@@ -62,12 +67,12 @@ def _configure(cluster: Cluster, switch: PowerSwitch) -> None:
     cluster.apply(file)
 
 
-def _database(built: Testbed) -> Host | None:
+def _database(built: LabTestbed) -> Host | None:
     return built.cluster.holder(built.cluster.status(), "database")
 
 
 def test_lost_node_is_fenced_and_unfenced_on_return(
-    site: tuple[Testbed, PowerSwitch],
+    site: tuple[LabTestbed, PowerSwitch],
 ) -> None:
     built, switch = site
 
@@ -80,7 +85,7 @@ def test_lost_node_is_fenced_and_unfenced_on_return(
 
 
 def test_failed_stop_is_fenced_by_the_second_level_if_the_first_fails(
-    site: tuple[Testbed, PowerSwitch],
+    site: tuple[LabTestbed, PowerSwitch],
 ) -> None:
     built, switch = site
     switch.broken.add("first")

@@ -12,7 +12,7 @@ from scripts.lab.demo.report import HEAD, LATE, document, is_bad, row_of
 from scripts.lab.demo.trial import Trial, run_trial
 from scripts.lab.host import LabError
 from scripts.lab.progress import Screen
-from scripts.lab.testbed import Testbed, example_testbed
+from scripts.lab.testbed import LabTestbed, example_testbed
 
 INTERRUPTED = 130
 
@@ -79,7 +79,7 @@ def _conclude(screen: Screen, trials: list[Trial], late: float, kept: str) -> No
         screen.say(kept)
 
 
-def _access_instructions(built: Testbed) -> str:
+def _access_instructions(built: LabTestbed) -> str:
     """Return the commands to enter each host and to destroy the lab."""
     hosts = [*built.lab.nodes, *([built.lab.client] if built.lab.client else [])]
     through = (

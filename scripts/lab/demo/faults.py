@@ -6,7 +6,7 @@ from signal import Signals
 
 from scripts.lab.cluster import DAEMON
 from scripts.lab.host import Host
-from scripts.lab.testbed import RECOVERY_TIMEOUT, Testbed, boot_now
+from scripts.lab.testbed import RECOVERY_TIMEOUT, LabTestbed, boot_now
 
 STOPPED_FOR = 10.0
 HAPROXY = "haproxy -W"
@@ -23,81 +23,81 @@ class Fault:
 
     name: str
     title: str
-    choose: Callable[[Testbed], Host]
-    inject: Callable[[Testbed, Host], None]
-    heal: Callable[[Testbed, Host], None]
+    choose: Callable[[LabTestbed], Host]
+    inject: Callable[[LabTestbed, Host], None]
+    heal: Callable[[LabTestbed, Host], None]
     moves: bool = True
     mutes: bool = True
 
 
-def _vip_node(testbed: Testbed) -> Host:
+def _vip_node(testbed: LabTestbed) -> Host:
     return testbed.vip_node()
 
 
-def _vip_node_not_coordinator(testbed: Testbed) -> Host:
+def _vip_node_not_coordinator(testbed: LabTestbed) -> Host:
     if testbed.vip_node() is testbed.coordinator():
         others = [n for n in testbed.lab.nodes if n is not testbed.coordinator()]
         testbed.move_vip(others[0])
     return testbed.vip_node()
 
 
-def _vip_node_as_coordinator(testbed: Testbed) -> Host:
+def _vip_node_as_coordinator(testbed: LabTestbed) -> Host:
     if testbed.vip_node() is not testbed.coordinator():
         testbed.move_vip(testbed.coordinator())
     return testbed.vip_node()
 
 
-def _other_node(testbed: Testbed) -> Host:
+def _other_node(testbed: LabTestbed) -> Host:
     return next(n for n in testbed.lab.nodes if n is not testbed.vip_node())
 
 
-def _kill(pattern: str) -> Callable[[Testbed, Host], None]:
-    def strike(_: Testbed, node: Host) -> None:
+def _kill(pattern: str) -> Callable[[LabTestbed, Host], None]:
+    def strike(_: LabTestbed, node: Host) -> None:
         node.send_signal(Signals.SIGKILL, pattern)
 
     return strike
 
 
-def _cut_power(testbed: Testbed, node: Host) -> None:
+def _cut_power(testbed: LabTestbed, node: Host) -> None:
     testbed.holders.unwatch(node.name)
     node.power_cut()
 
 
-def _power_on(testbed: Testbed, node: Host) -> None:
+def _power_on(testbed: LabTestbed, node: Host) -> None:
     node.boot()
     testbed.watch(node)
     testbed.cluster.start(node)
 
 
-def _stop_daemon(_: Testbed, node: Host) -> None:
+def _stop_daemon(_: LabTestbed, node: Host) -> None:
     node.send_signal(Signals.SIGSTOP, DAEMON)
 
 
-def _continue_daemon(testbed: Testbed, node: Host) -> None:
+def _continue_daemon(testbed: LabTestbed, node: Host) -> None:
     testbed.screen.doing(f"clusterd on {node.name} stays stopped for {STOPPED_FOR:g} s")
     end = testbed.injected_at + STOPPED_FOR
     testbed.cluster.wait("10 s", lambda: boot_now() >= end, RECOVERY_TIMEOUT)
     node.send_signal(Signals.SIGCONT, DAEMON)
 
 
-def _standby(testbed: Testbed, node: Host) -> None:
+def _standby(testbed: LabTestbed, node: Host) -> None:
     testbed.cluster.ctl(node, "standby", node.name, "--yes", "--no-wait")
 
 
-def _online(testbed: Testbed, node: Host) -> None:
+def _online(testbed: LabTestbed, node: Host) -> None:
     testbed.cluster.ctl(node, "online", node.name, "--yes", "--no-wait")
 
 
-def _move(testbed: Testbed, node: Host) -> None:
+def _move(testbed: LabTestbed, node: Host) -> None:
     testbed.cluster.ctl(node, "move", "vip", "--yes", "--no-wait")
 
 
-def _clean_up(testbed: Testbed, node: Host) -> None:
+def _clean_up(testbed: LabTestbed, node: Host) -> None:
     # The resource has restarted, but its failure stays in the status until cleanup.
     testbed.cluster.ctl(node, "cleanup", "--yes", "--no-wait")
 
 
-def _nothing(_: Testbed, __: Host) -> None:
+def _nothing(_: LabTestbed, __: Host) -> None:
     """Do nothing; this fault needs no repair."""
 
 

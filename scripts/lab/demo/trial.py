@@ -7,7 +7,7 @@ from scripts.lab.demo.faults import API, HAPROXY, Fault
 from scripts.lab.demo.timeline import Event, key_events
 from scripts.lab.host import Host, LabError
 from scripts.lab.probe import REQUEST_TIMEOUT as REQUEST_LIMIT
-from scripts.lab.testbed import RECOVERY_TIMEOUT, Testbed, boot_now, wall_now
+from scripts.lab.testbed import RECOVERY_TIMEOUT, LabTestbed, boot_now, wall_now
 from scripts.lab.traffic import outage
 
 SLACK = 0.1
@@ -40,7 +40,7 @@ class Trial:
         return not self.error
 
 
-def run_trial(testbed: Testbed, fault: Fault) -> Trial:
+def run_trial(testbed: LabTestbed, fault: Fault) -> Trial:
     """Inject the fault, wait for recovery, repair it, and wait again."""
     node = fault.choose(testbed)
     was_coordinator = testbed.coordinator() is node
@@ -86,7 +86,7 @@ def run_trial(testbed: Testbed, fault: Fault) -> Trial:
 
 
 def _is_recovered(
-    testbed: Testbed, fault: Fault, node: Host, before: frozenset[int]
+    testbed: LabTestbed, fault: Fault, node: Host, before: frozenset[int]
 ) -> bool:
     """Tell whether the cluster has recovered while the fault is still active."""
     if not testbed.traffic.is_served(testbed.injected_at):

@@ -18,7 +18,7 @@ from scripts.lab.storm.schedule import Injection, draw, on_all_nodes
 from scripts.lab.storm.write_checker import WriteChecker
 from scripts.lab.testbed import (
     RECOVERY_TIMEOUT,
-    Testbed,
+    LabTestbed,
     boot_now,
     example_testbed,
     power_switch,
@@ -93,7 +93,7 @@ def main() -> int:
 
 
 def run_round(
-    testbed: Testbed,
+    testbed: LabTestbed,
     switch: PowerSwitch,
     checker: WriteChecker,
     number: int,
@@ -146,7 +146,7 @@ def run_round(
     )
 
 
-def _is_back(testbed: Testbed, switch: PowerSwitch) -> bool:
+def _is_back(testbed: LabTestbed, switch: PowerSwitch) -> bool:
     """Power on fenced nodes, and tell whether the cluster has converged."""
     for node in testbed.lab.nodes:
         with switch.lock:
@@ -155,13 +155,13 @@ def _is_back(testbed: Testbed, switch: PowerSwitch) -> bool:
     return testbed.is_converged()
 
 
-def _failures(testbed: Testbed) -> int:
+def _failures(testbed: LabTestbed) -> int:
     status = testbed.cluster.status()
     return len(status["failures"]) if status is not None else 0
 
 
 def _run_schedule(
-    testbed: Testbed,
+    testbed: LabTestbed,
     switch: PowerSwitch,
     injections: tuple[Injection, ...],
     start: float,

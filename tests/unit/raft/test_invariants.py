@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
-from tests.laws.raft_invariants import Invariants, RaftInvariantError
+from tests.properties.raft_invariants import Invariants, RaftInvariantError
 
 
 def node(node_id: int, *entries: Entry, term: int = 1, commit: int = 1) -> RaftMachine:

@@ -1,4 +1,4 @@
-"""Examples of quorum arithmetic; the property tests are in `tests/laws`."""
+"""Examples of quorum arithmetic; the property tests are in `tests/properties`."""
 
 from collections.abc import Mapping
 

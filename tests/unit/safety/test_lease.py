@@ -1,4 +1,4 @@
-"""Lease arithmetic; tests/laws/test_lease.py checks the inequality itself."""
+"""Lease arithmetic; tests/properties/test_lease.py checks the inequality itself."""
 
 import pytest
 

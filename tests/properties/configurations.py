@@ -54,7 +54,7 @@ from clusterd.model.resource import (
     Role,
 )
 from clusterd.model.score import INFINITY
-from tests.laws.rules import conditions, rule_lists
+from tests.properties.rules import conditions, rule_lists
 
 Parts = dict[str, st.SearchStrategy[object]]
 """Strategies for the fields of a dataclass."""

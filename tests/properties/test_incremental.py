@@ -37,7 +37,7 @@ from clusterd.policy.inject import inject
 from clusterd.policy.output.result_events import result_events
 from clusterd.policy.output.simulation import execute
 from tests.bench.differential.random_config import configuration
-from tests.laws.outcomes import outcome
+from tests.properties.outcomes import outcome
 
 NOW = 1_800_000_000.0
 SEEDS = st.integers(min_value=0, max_value=10_000_000)

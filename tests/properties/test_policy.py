@@ -14,7 +14,7 @@ from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.model.transition import Action, ActionKind
 from clusterd.policy.render import render_plan
-from tests.laws.live_clusters import LAW, NODES, clusters, text_of, troubled
+from tests.properties.live_clusters import LAW, NODES, clusters, text_of, troubled
 from tests.unit.policy.cluster import Cluster, monitor, primitive
 
 

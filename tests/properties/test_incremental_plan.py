@@ -5,7 +5,7 @@ from hypothesis import given
 from clusterd.model.cluster import ClusterState
 from clusterd.policy.live.incremental import plan_incrementally
 from clusterd.policy.plan import plan
-from tests.laws.live_clusters import LAW, courses, text_of
+from tests.properties.live_clusters import LAW, courses, text_of
 
 
 @LAW

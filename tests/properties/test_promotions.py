@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.laws.promotions import Promotions
+from tests.properties.promotions import Promotions
 
 
 @pytest.mark.parametrize("seed", range(12))

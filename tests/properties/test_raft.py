@@ -8,7 +8,7 @@ from clusterd.raft import quorum
 from clusterd.raft.conf_change import Change, ChangeKind, ConfChange, Transition
 from clusterd.raft.machine import RaftConfig
 from clusterd.raft.quorum import VoteResult
-from tests.laws.raft_cluster import Cluster, Crash
+from tests.properties.raft_cluster import Cluster, Crash
 
 SIZE = 5
 ELECTION_TICKS = 5

@@ -7,7 +7,7 @@ from clusterd.config.report import Report, split_lines
 from clusterd.config.rules import condition_tree, read_condition
 from clusterd.config.yaml_tree import MappingNode, read
 from clusterd.model.cib import Condition
-from tests.laws.rules import conditions
+from tests.properties.rules import conditions
 
 
 @given(condition=conditions)

@@ -13,7 +13,7 @@ from clusterd.config.report import split_lines
 from clusterd.config.values import duration_text, read_duration
 from clusterd.config.writer import write
 from clusterd.model.configuration import Configuration
-from tests.laws.configurations import configurations
+from tests.properties.configurations import configurations
 
 SLOW = settings(
     max_examples=20, deadline=None, suppress_health_check=[HealthCheck.too_slow]

@@ -10,7 +10,7 @@ from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.ready import Ready
 from clusterd.raft.reconfiguration import InvalidConfChangeError
 from clusterd.raft.replica import ProposalDroppedError, Role
-from tests.laws.raft_invariants import Invariants
+from tests.properties.raft_invariants import Invariants
 
 PROMPT = {MessageKind.APP, MessageKind.HEARTBEAT, MessageKind.SNAP}
 """What a leader may send before it has saved."""

@@ -24,7 +24,7 @@ _HOG = "import os, time; t = time.monotonic() + 900\nwhile time.monotonic() < t:
 
 
 class Target(Protocol):
-    """The cluster that faults are injected into, such as a `Testbed`."""
+    """The cluster that faults are injected into, such as a `LabTestbed`."""
 
     cluster: Cluster
     holders: AddressObserver

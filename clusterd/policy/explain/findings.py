@@ -108,7 +108,7 @@ class InstanceFinding:
     because: tuple[Reason, ...]
     nodes: tuple[NodeFinding, ...]
     promotion: tuple[ScorePart, ...]
-    """The components of its promotion score on the planned node (PLC-116)."""
+    """The components of its promotion score on the planned node (PLC-119)."""
     actions: tuple[ActionFinding, ...]
 
 

@@ -4,7 +4,7 @@ Node and quorum events change the state, because a CIB cannot express what a los
 lease protects. All other events are injected into the resulting CIB.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from clusterd.model.cib import Cib
@@ -32,7 +32,7 @@ _STATES = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Votes:
-    """The votes of online members, out of all members."""
+    """The votes of online voters, out of all voters."""
 
     present: int
     expected: int
@@ -49,18 +49,25 @@ class Votes:
 
     @property
     def to_spare(self) -> int:
-        """The number of further members that may fail."""
+        """The number of further voters that may fail."""
         return max(0, self.present - self.needed)
 
 
-def votes_of(state: ClusterState) -> Votes:
-    """Count the votes: every member has one."""
-    online = sum(each.state is MemberState.ONLINE for each in state.members)
-    return Votes(present=online, expected=len(state.members))
+def votes_of(state: ClusterState, witnesses: Sequence[Member] = ()) -> Votes:
+    """Count the votes, including those of `witnesses`, which `state` omits.
+
+    A member that has never been online does not vote yet.
+    """
+    voters = [
+        each.state
+        for each in (*state.members, *witnesses)
+        if each.has_vote and each.state is not MemberState.PENDING
+    ]
+    return Votes(present=voters.count(MemberState.ONLINE), expected=len(voters))
 
 
 def apply_events(
-    state: ClusterState, events: Iterable[Event]
+    state: ClusterState, events: Iterable[Event], witnesses: Sequence[Member] = ()
 ) -> tuple[ClusterState, Cib]:
     """Return the state after `events` and its CIB. Raises UnknownObjectError.
 
@@ -80,7 +87,7 @@ def apply_events(
     if has_quorum is None:
         has_quorum = state.has_quorum
         if state.members != before.members:
-            has_quorum = votes_of(state).are_enough
+            has_quorum = votes_of(state, witnesses).are_enough
     state = replace(state, has_quorum=has_quorum)
     return state, inject(to_cib(state), rest, state.now_wall)
 

@@ -32,7 +32,7 @@ PART_KINDS = (
     _kind(r"colocation with .*", Subject.COLOCATION, "PLC-48"),
     _kind(r"colocation of .*", Subject.COLOCATION, "PLC-56"),
     _kind(rf"{NODE_SCORE}", Subject.NODE, "PLC-5"),
-    _kind(rf"{PROMOTED_ROLE}", Subject.SCORE, "PLC-116"),
+    _kind(rf"{PROMOTED_ROLE}", Subject.SCORE, "PLC-119"),
     _kind(r"promotion score", Subject.SCORE, "PLC-112"),
     _kind(r".* failed too often", Subject.FAILURES, "PLC-24"),
     _kind(r"locked to .*", Subject.LOCATION, "PLC-21"),

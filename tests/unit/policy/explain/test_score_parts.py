@@ -7,6 +7,7 @@ from clusterd.model.score import INFINITY, add_scores
 from clusterd.policy.decide import Decision
 from clusterd.policy.explain.findings import Subject
 from clusterd.policy.explain.score_parts import ban_of, classify, parts_of
+from clusterd.policy.world.scores import PROMOTED_ROLE
 from tests.unit.policy.cluster import (
     clone,
     cluster,
@@ -90,3 +91,7 @@ def test_score_part_is_classified_by_its_text(
     what: str, text: str, subject: Subject, rule: str
 ) -> None:
     assert classify(what) == (text, subject, rule)
+
+
+def test_promoted_role_location_score_cites_the_promotion_priority_rule() -> None:
+    assert classify(PROMOTED_ROLE) == (PROMOTED_ROLE, Subject.SCORE, "PLC-119")

@@ -4,11 +4,12 @@ from dataclasses import replace
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.history import HistoryEntry
-from clusterd.model.membership import MemberState
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import NodeName
 from clusterd.policy.decide import decide
 from clusterd.policy.events import Event, NodeChange, NodeEvent, QuorumEvent
 from clusterd.policy.explain.durations import durations_of_state
-from clusterd.policy.explain.hypothetical import apply_events, votes_of
+from clusterd.policy.explain.hypothetical import Votes, apply_events, votes_of
 from clusterd.policy.explain.live_describer import LiveDescriber
 from clusterd.policy.explain.what_if import HypotheticalDecision, WhatIf, WhatIfAnalysis
 from tests.unit.policy.cluster import cluster, location, primitive
@@ -89,3 +90,32 @@ def test_no_events_leave_the_state_unchanged() -> None:
     blind = replace(state, has_quorum=False)
 
     assert apply_events(blind, ())[0] == blind
+
+
+def test_witness_keeps_quorum_when_one_of_two_nodes_fails() -> None:
+    state = cluster(["n1", "n2"], [primitive("vip")]).state()
+    witness = Member(
+        name=NodeName("w"),
+        raft_id=3,
+        address="",
+        state=MemberState.ONLINE,
+        is_witness=True,
+    )
+    lost = replace(witness, state=MemberState.LOST)
+    fail = [NodeEvent(change=NodeChange.FAIL, node="n1")]
+
+    after, _ = apply_events(state, fail, [witness])
+
+    assert after.has_quorum
+    assert votes_of(after, [witness]) == Votes(present=2, expected=3)
+    assert not apply_events(state, fail, [lost])[0].has_quorum
+
+
+def test_non_voters_and_pending_members_have_no_vote() -> None:
+    state = cluster(["n1", "n2", "n3"], [primitive("vip")]).state()
+    n1, n2, n3 = state.members
+    others = replace(n2, has_vote=False), replace(n3, state=MemberState.PENDING)
+
+    assert votes_of(replace(state, members=(n1, *others))) == Votes(
+        present=1, expected=1
+    )

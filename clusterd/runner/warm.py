@@ -206,8 +206,8 @@ def _run_agent(
     try:
         _reset_process_state(argv, environment)
         if channel is not None:
-            kit = sys.modules[f"{package}.program"]
-            vars(kit)["again"] = partial(_await_next_request, channel)
+            program = sys.modules[f"{package}.program"]
+            vars(program)["again"] = partial(_await_next_request, channel)
         status = _run(code, argv[0])
         for thread in threading.enumerate():
             if thread is not threading.current_thread() and not thread.daemon:
@@ -230,11 +230,11 @@ def _await_next_request(channel: socket.socket, status: int) -> None:
     nothing = os.open(os.devnull, os.O_WRONLY)
     _redirect(nothing, nothing)
     channel.send(b"%d" % status)
-    told, pipes, _, _ = socket.recv_fds(channel, REQUEST_MAX, 2)
-    if not told:
+    request, pipes, _, _ = socket.recv_fds(channel, REQUEST_MAX, 2)
+    if not request:
         os._exit(0)  # The runner closed the channel.
     _redirect(*pipes)
-    argv, environment = json.loads(told)
+    argv, environment = json.loads(request)
     _replace_environment(environment)
     sys.argv[:] = argv
 
@@ -256,8 +256,8 @@ def _run_unit_program(
         status = unit.main(argv[3:])
         sys.stderr.flush()
     # Report it as the interpreter would.
-    except BaseException as fault:  # noqa: BLE001
-        sys.excepthook(type(fault), fault, fault.__traceback__)
+    except BaseException as error:  # noqa: BLE001
+        sys.excepthook(type(error), error, error.__traceback__)
     finally:
         os._exit(status)
 
@@ -302,10 +302,10 @@ def _run(code: CodeType, script: str) -> int:
     except SystemExit as end:
         return _status(end.code)
     # Report it as the interpreter would.
-    except BaseException as fault:  # noqa: BLE001
-        inner = fault.__traceback__.tb_next if fault.__traceback__ else None
-        sys.excepthook(type(fault), fault.with_traceback(inner), inner)
-        if isinstance(fault, KeyboardInterrupt):
+    except BaseException as error:  # noqa: BLE001
+        inner = error.__traceback__.tb_next if error.__traceback__ else None
+        sys.excepthook(type(error), error.with_traceback(inner), inner)
+        if isinstance(error, KeyboardInterrupt):
             signal.signal(signal.SIGINT, signal.SIG_DFL)
             os.kill(os.getpid(), signal.SIGINT)
         return 1

@@ -12,8 +12,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from clusterd.host.cgroups import cgroup_mount_point
-from clusterd.host.units import kill_cgroup
+from clusterd.host.cgroups import cgroup_mount_point, is_populated, kill_cgroup
 
 BOOT_SECONDS = 30.0
 SYSTEMD = Path("/lib/systemd/systemd")
@@ -146,7 +145,8 @@ def _own_cgroup() -> Iterator[Path]:
         yield cgroup
     finally:
         deadline = time.monotonic() + BOOT_SECONDS
-        while kill_cgroup(cgroup) and time.monotonic() < deadline:
+        while is_populated(cgroup) and time.monotonic() < deadline:
+            kill_cgroup(cgroup)
             time.sleep(0.02)
         for directory, _, _ in os.walk(cgroup, topdown=False):
             Path(directory).rmdir()

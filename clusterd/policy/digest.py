@@ -31,15 +31,15 @@ def restart_parameters(primitive: Primitive) -> dict[str, str]:
     return {k: v for k, v in primitive.params.items() if k not in reloadable}
 
 
-def is_same(recorded: str, today: str) -> bool:
+def is_same(recorded: str, current: str) -> bool:
     """Return whether the two digests describe the same configuration."""
-    return recorded.partition("/")[0] == today.partition("/")[0]
+    return recorded.partition("/")[0] == current.partition("/")[0]
 
 
-def is_reloadable(recorded: str, today: str) -> bool:
+def is_reloadable(recorded: str, current: str) -> bool:
     """Return whether the digests differ at most in reloadable parameters."""
     before = recorded.partition("/")[2]
-    return bool(before) and before == today.partition("/")[2]
+    return bool(before) and before == current.partition("/")[2]
 
 
 def _hashed(parts: list[object]) -> str:

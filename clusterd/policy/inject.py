@@ -163,17 +163,13 @@ def _count_failure(state: NodeState, event: OperationEvent, now: float) -> NodeS
     suffix = f"{event.resource}#{event.task}_{event.interval}"
     fatal = event.task in ("start", "stop")
     count, last = f"fail-count-{suffix}", f"last-failure-{suffix}"
-    pairs = dict(_first_block_pairs(state.transient))
+    block = state.transient[0] if state.transient else Block(id="transient")
+    pairs = dict(block.pairs)
     before = parse_int(pairs.get(count)) or 0
     pairs[count] = "INFINITY" if fatal else str(before + 1)
     pairs[last] = str(int(now))
-    block = state.transient[0] if state.transient else Block(id="transient")
     changed = replace(block, pairs=tuple(pairs.items()))
     return replace(state, transient=(changed, *state.transient[1:]))
-
-
-def _first_block_pairs(blocks: tuple[Block, ...]) -> tuple[tuple[str, str], ...]:
-    return blocks[0].pairs if blocks else ()
 
 
 def _new_history(cib: Cib, name: str) -> HistoryResource:
@@ -262,20 +258,15 @@ def _with_ticket(cib: Cib, event: TicketEvent, now: float) -> Cib:
     if event.ticket not in named | set(known):
         raise UnknownObjectError("ticket", event.ticket, (named | set(known)) - {""})
     before = known.get(event.ticket) or TicketState(id=event.ticket)
-    change = _ticket_attributes(event.change, now)
+    change = {
+        TicketChange.GRANT: {
+            "granted": "true",
+            "standby": "false",
+            "last-granted": str(int(now)),
+        },
+        TicketChange.REVOKE: {"granted": "false"},
+        TicketChange.STANDBY: {"standby": "true"},
+    }[event.change]
     changed = replace(before, attributes={**before.attributes, **change})
     known[event.ticket] = changed
     return replace(cib, tickets=tuple(known.values()))
-
-
-def _ticket_attributes(change: TicketChange, now: float) -> Mapping[str, str]:
-    match change:
-        case TicketChange.GRANT:
-            granted = {"granted": "true", "standby": "false"}
-            return {**granted, "last-granted": str(int(now))}
-        case TicketChange.REVOKE:
-            return {"granted": "false"}
-        case TicketChange.STANDBY:
-            return {"standby": "true"}
-        case _:
-            assert_never(change)

@@ -21,8 +21,8 @@ from clusterd.model.configuration import Configuration
 from clusterd.policy.decide import Decision, decide
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
-from clusterd.policy.to_cib.cib import configuration_to_cib
 from tests.corpus.cases import case_time, unpacked
+from tests.unit.policy.configuration_cib import configuration_to_cib
 
 Said = tuple[object, list[str], list[str]]
 

@@ -15,7 +15,6 @@ from clusterd.model.result import ExitCode
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind
 from clusterd.model.transition import ActionKind, Transition
-from clusterd.policy.render import render_plan, render_summary
 from tests.unit.policy.cluster import (
     Cluster,
     clone,
@@ -27,6 +26,7 @@ from tests.unit.policy.cluster import (
     primitive,
     together,
 )
+from tests.unit.policy.render import render_plan, render_summary
 
 # Each example simulates a cluster, which is slow on a busy machine, so there is no
 # deadline.

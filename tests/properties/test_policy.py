@@ -13,9 +13,9 @@ from clusterd.model.resource import Meta, OnDoubt, primitives_of
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.model.transition import Action, ActionKind
-from clusterd.policy.render import render_plan
 from tests.properties.live_clusters import LAW, NODES, clusters, text_of, troubled
 from tests.unit.policy.cluster import Cluster, monitor, primitive
+from tests.unit.policy.render import render_plan
 
 
 @LAW

@@ -1,7 +1,7 @@
 """The ordered checks that decide whether an instance can run on a node."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, replace
 
 from clusterd.model.reason import ScorePart
 from clusterd.model.score import INFINITY
@@ -10,7 +10,6 @@ from clusterd.policy.explain.describer import Describer
 from clusterd.policy.explain.findings import Check, Subject
 from clusterd.policy.explain.score_parts import ban_of
 from clusterd.policy.history.failcount import fail_count
-from clusterd.policy.world.action import Action
 from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.enums import QuorumPolicy, Role
 from clusterd.policy.world.node import Node
@@ -32,7 +31,7 @@ class Checks:
     describer: Describer
     leaf: Resource
     node: Node
-    visited: frozenset[Resource] = field(default_factory=frozenset)
+    visited: frozenset[Resource] = frozenset()
 
     def all(self) -> Iterator[Check]:
         """Yield every check, in the order of `Subject`.
@@ -139,50 +138,49 @@ class Checks:
                 return _fails(Subject.COLOCATION, text, rule, source)
         if ban is None:
             return _passes(Subject.COLOCATION, "no colocation constraint forbids it")
-        together = _ColocationFinder(
-            w=self.w, describer=self.describer, leaf=self.leaf, node=self.node
-        )
-        return Check(
-            subject=Subject.COLOCATION,
-            passed=False,
-            text=together.text(ban.source) or ban.what,
-            rule=ban.rule,
-            source=ban.source,
-            behind=self._behind(together.partner(ban.source)),
-        )
+        named = [each for each in self.w.colocations if each.id == ban.source]
+        text, behind = ban.what, None
+        if named:
+            own = next((each for each in named if self._is_dependent(each)), None)
+            partner = own.primary if own else named[0].dependent
+            text = self._colocation_text(own or named[0], partner)
+            behind = self._behind(partner)
+        failed = _fails(Subject.COLOCATION, text, ban.rule, ban.source)
+        return replace(failed, behind=behind)
 
-    def _behind(self, partner: Resource | None) -> Check | None:
+    def _is_dependent(self, colocation: Colocation) -> bool:
+        dependent = colocation.dependent
+        return dependent is self.leaf or dependent.is_ancestor_of(self.leaf)
+
+    def _colocation_text(self, colocation: Colocation, partner: Resource) -> str:
+        name = self.describer.name(partner)
+        if colocation.score < 0:
+            return f"must not run with {name}, which is placed there"
+        places = dict.fromkeys(each.name for each in assigned_nodes(partner))
+        if not places:
+            return f"must run with {name}, which cannot run on any node"
+        return f"must run with {name}, which is placed on {', '.join(places)}"
+
+    def _behind(self, partner: Resource) -> Check | None:
         """Return the check that keeps the colocation partner off this node, if any."""
-        if partner is None or partner in self.visited:
+        if partner in self.visited:
             return None
         visited = self.visited | {self.leaf, partner}
         for leaf in partner.leaves():
             if leaf in self.visited or leaf is self.leaf:
                 continue
-            checks = Checks(
-                w=self.w,
-                describer=self.describer,
-                leaf=leaf,
-                node=self.node,
-                visited=visited,
-            )
-            found = checks.blocking()
+            found = replace(self, leaf=leaf, visited=visited).blocking()
             if found is not None:
                 return found
         return None
 
     def _order(self) -> Check:
-        start = self._start()
-        if start is None or start.runnable:
-            return _passes(Subject.ORDER, "no order constraint blocks it")
-        for reason in self.describer.reasons(start):
-            if reason.rule[:3] == "ORD" or reason.rule == "ACT-6":
-                return _fails(Subject.ORDER, reason.text, reason.rule, reason.source)
+        start = next((a for a in self.leaf.actions[::-1] if a.task == "start"), None)
+        if start is not None and not start.runnable:
+            for why in self.describer.reasons(start):
+                if why.rule.startswith("ORD") or why.rule == "ACT-6":
+                    return _fails(Subject.ORDER, why.text, why.rule, why.source)
         return _passes(Subject.ORDER, "no order constraint blocks it")
-
-    def _start(self) -> Action | None:
-        starts = (each for each in reversed(self.leaf.actions) if each.task == "start")
-        return next(starts, None)
 
     def _score(self) -> Check:
         subject, leaf, chosen = Subject.SCORE, self.leaf, self.leaf.assigned_node
@@ -216,46 +214,3 @@ def _passes(subject: Subject, text: str) -> Check:
 
 def _fails(subject: Subject, text: str, rule: str, source: str = "") -> Check:
     return Check(subject=subject, passed=False, text=text, rule=rule, source=source)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _ColocationFinder:
-    """Finds the colocation partner that keeps `leaf` off `node`."""
-
-    w: World
-    describer: Describer
-    leaf: Resource
-    node: Node
-
-    def partner(self, constraint: str) -> Resource | None:
-        """Return the other resource of a colocation, or None if it is unknown."""
-        found = self._constraint(constraint)
-        if found is None:
-            return None
-        return found.primary if self._depends(found) else found.dependent
-
-    def text(self, constraint: str) -> str:
-        """Describe how a colocation excludes the node; empty if it is unknown."""
-        found = self._constraint(constraint)
-        other = self.partner(constraint)
-        if found is None or other is None:
-            return ""
-        name = self.describer.name(other)
-        places = [each.name for each in assigned_nodes(other)]
-        if found.score < 0:
-            return f"must not run with {name}, which is placed there"
-        if not places:
-            return f"must run with {name}, which cannot run on any node"
-        where = ", ".join(dict.fromkeys(places))
-        return f"must run with {name}, which is placed on {where}"
-
-    def _constraint(self, name: str) -> Colocation | None:
-        mine = [each for each in self.w.colocations if each.id == name]
-        for each in mine:
-            if self._depends(each):
-                return each
-        return mine[0] if mine else None
-
-    def _depends(self, colocation: Colocation) -> bool:
-        dependent = colocation.dependent
-        return dependent is self.leaf or dependent.is_ancestor_of(self.leaf)

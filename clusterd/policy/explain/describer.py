@@ -18,43 +18,33 @@ class Describer(Protocol):
 
     def name(self, resource: Resource) -> str:
         """Return the display name of a resource."""
-        ...
 
     def part(self, node: Node, part: ScorePart) -> ScorePart:
         """Return a score component, reworded for display."""
-        ...
 
     def unavailable(self, node: Node) -> Reason | None:
         """Return why a node cannot run any resource, or None (PLC-10)."""
-        ...
 
     def why_unmanaged(self, leaf: Resource) -> Reason:
         """Return why a resource is unmanaged."""
-        ...
 
     def awaited_fencing(self, leaf: Resource, node: Node) -> Node | None:
         """Return the lost node whose fencing it has to wait for (ACT-87)."""
-        ...
 
     def placement_reasons(self, leaf: Resource) -> tuple[Reason, ...]:
         """Return the reasons for its placement; empty if none are known."""
-        ...
 
     def reasons(self, action: Action) -> tuple[Reason, ...]:
         """Return why an action is scheduled, the main reason first."""
-        ...
 
     def fence_mode(self, mode: str) -> str:
         """Return the display name of a fencing mode (off, reboot or on)."""
-        ...
 
     def is_carried_out(self, action: Action) -> bool:
         """Tell whether an action of the graph would be dispatched now."""
-        ...
 
     def blocked_actions(self) -> tuple[str, ...]:
         """Describe the required actions that cannot run now."""
-        ...
 
 
 class CibDescriber:

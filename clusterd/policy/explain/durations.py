@@ -12,8 +12,12 @@ from clusterd.model.status import NodeHistory
 from clusterd.policy.unpack.values import parse_int
 from clusterd.policy.world.action import Action
 
-_TASKS = {"started": "start", "stopped": "stop", "promoted": "promote"}
-_KINDS = {**_TASKS, "demoted": "demote"}
+_KINDS = {
+    "started": "start",
+    "stopped": "stop",
+    "promoted": "promote",
+    "demoted": "demote",
+}
 """The operation behind each kind of history entry."""
 
 

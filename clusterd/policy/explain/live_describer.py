@@ -1,8 +1,9 @@
 """The `Describer` for a live cluster, which adds instance names, holds and failures."""
 
+from dataclasses import replace
+
 from clusterd.model.cluster import ClusterState
 from clusterd.model.exclusive import ORPHAN_POLICY
-from clusterd.model.names import InstanceName
 from clusterd.model.reason import Reason, ScorePart
 from clusterd.policy.decide import Decision
 from clusterd.policy.explain.describer import CibDescriber, obstacle
@@ -30,9 +31,7 @@ class LiveDescriber:
         self._causes = ActionReasons(self._context)
         self._hold_locations = {each.id: each for each in hold_locations(state)}
         placed = place_instances(self._context, self._action_order, self._causes)
-        self._reasons: dict[InstanceName, tuple[Reason, ...]] = {
-            each.instance: each.reasons for each in placed
-        }
+        self._reasons = {each.instance: each.reasons for each in placed}
 
     def name(self, resource: Resource) -> str:
         """Return the stable instance name."""
@@ -44,13 +43,11 @@ class LiveDescriber:
         if location is not None:
             what, who = location.what, location.author
             return ScorePart(what=what, score=part.score, source=who, rule="D11")
-        text = None
-        if part.rule in _OF_FAILURES:
-            text = ban_text(self._context, part.source, node)
-        if text is None:
+        if part.rule not in _OF_FAILURES:
             return part
-        source, rule = part.source, part.rule
-        return ScorePart(what=text, score=part.score, source=source, rule=rule)
+        return replace(
+            part, what=ban_text(self._context, part.source, node) or part.what
+        )
 
     def unavailable(self, node: Node) -> Reason | None:
         """Return the state of the member, or the hold with its author."""
@@ -106,10 +103,10 @@ class LiveDescriber:
 
     def blocked_actions(self) -> tuple[str, ...]:
         """Describe the actions that cannot run or are waiting, with their reasons."""
-        stands = (self._action_order.left_out, self._action_order.waiting)
+        tables = (self._action_order.left_out, self._action_order.waiting)
         return tuple(
             f"{describe(self._context, action)}: {reason.text}"
-            for known in stands
+            for known in tables
             for action, reason in known.items()
             if not action.pseudo
         )

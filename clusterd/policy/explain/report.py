@@ -218,13 +218,9 @@ class _Reporter:
             return f"fencing of {where}"
         if action.resource is None:
             return display_name(action)
-        task = "probe" if _is_probe(action) else action.task
+        task = "probe" if action.is_probe else action.task
         name = self.describer.name(action.resource)
         return f"{task} of {name}{f' on {where}' if where else ''}"
-
-
-def _is_probe(action: Action) -> bool:
-    return action.task == "monitor" and not action.interval
 
 
 def _chosen(leaf: Resource, node: Node) -> Reason:

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from functools import lru_cache
 
 from clusterd.model.reason import ScorePart
@@ -12,44 +11,31 @@ from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.scores import NODE_SCORE, PROMOTED_ROLE
 
-
-@dataclass(frozen=True, slots=True)
-class PartKind:
-    """A kind of score component, recognized by the scheduler's text for it."""
-
-    pattern: re.Pattern[str]
-    subject: Subject
-    rule: str
-
-
-def _kind(pattern: str, subject: Subject, rule: str) -> PartKind:
-    return PartKind(re.compile(pattern), subject, rule)
-
-
-PART_KINDS = (
-    _kind(r"stickiness", Subject.SCORE, "PLC-22"),
-    _kind(r"location|banned here", Subject.LOCATION, "PLC-16"),
-    _kind(r"colocation with .*", Subject.COLOCATION, "PLC-48"),
-    _kind(r"colocation of .*", Subject.COLOCATION, "PLC-56"),
-    _kind(rf"{NODE_SCORE}", Subject.NODE, "PLC-5"),
-    _kind(rf"{PROMOTED_ROLE}", Subject.SCORE, "PLC-119"),
-    _kind(r"promotion score", Subject.SCORE, "PLC-112"),
-    _kind(r".* failed too often", Subject.FAILURES, "PLC-24"),
-    _kind(r"locked to .*", Subject.LOCATION, "PLC-21"),
-    _kind(r"resource-discovery is exclusive .*", Subject.LOCATION, "PLC-27"),
-    _kind(r"not enough free capacity", Subject.CAPACITY, "PLC-145"),
-    _kind(r"must be stopped", Subject.ENABLED, "PLC-31"),
-    _kind(r"no longer configured", Subject.ENABLED, "HIS-14"),
-    _kind(r"instance limit reached", Subject.COPIES, "PLC-90"),
-    _kind(r"per-node instance limit reached", Subject.COPIES, "PLC-92"),
-    _kind(r"surplus instance|.* is not allowed here", Subject.COPIES, "PLC-92"),
-    _kind(r"the node is not available", Subject.NODE, "PLC-92"),
-    _kind(r"ticket .* is .*", Subject.TICKET, "PLC-151"),
-    _kind(r"(not )?the node of its replica", Subject.LOCATION, "PLC-132"),
-    _kind(r"bundle node is reserved for its replica", Subject.LOCATION, "INP-73"),
-    _kind(r"must run on node .*", Subject.LOCATION, "PLC-165"),
-    _kind(r"cannot run on remote or guest nodes", Subject.LOCATION, "PLC-164"),
+_KINDS = (
+    (r"stickiness", Subject.SCORE, "PLC-22"),
+    (r"location|banned here", Subject.LOCATION, "PLC-16"),
+    (r"colocation with .*", Subject.COLOCATION, "PLC-48"),
+    (r"colocation of .*", Subject.COLOCATION, "PLC-56"),
+    (NODE_SCORE, Subject.NODE, "PLC-5"),
+    (PROMOTED_ROLE, Subject.SCORE, "PLC-119"),
+    (r"promotion score", Subject.SCORE, "PLC-112"),
+    (r".* failed too often", Subject.FAILURES, "PLC-24"),
+    (r"locked to .*", Subject.LOCATION, "PLC-21"),
+    (r"resource-discovery is exclusive .*", Subject.LOCATION, "PLC-27"),
+    (r"not enough free capacity", Subject.CAPACITY, "PLC-145"),
+    (r"must be stopped", Subject.ENABLED, "PLC-31"),
+    (r"no longer configured", Subject.ENABLED, "HIS-14"),
+    (r"instance limit reached", Subject.COPIES, "PLC-90"),
+    (r"per-node instance limit reached", Subject.COPIES, "PLC-92"),
+    (r"surplus instance|.* is not allowed here", Subject.COPIES, "PLC-92"),
+    (r"the node is not available", Subject.NODE, "PLC-92"),
+    (r"ticket .* is .*", Subject.TICKET, "PLC-151"),
+    (r"(not )?the node of its replica", Subject.LOCATION, "PLC-132"),
+    (r"bundle node is reserved for its replica", Subject.LOCATION, "INP-73"),
+    (r"must run on node .*", Subject.LOCATION, "PLC-165"),
+    (r"cannot run on remote or guest nodes", Subject.LOCATION, "PLC-164"),
 )
+"""A pattern for the scheduler's text, with its check and rule."""
 _OF_HISTORY = re.compile(r"(?P<text>.*) \((?P<rule>HIS-\d+)\)")
 _NOT_OF_FAILURES = ("HIS-76", "HIS-77")
 
@@ -62,9 +48,9 @@ def classify(what: str) -> tuple[str, Subject, str]:
         managed = found["rule"] in _NOT_OF_FAILURES
         subject = Subject.MANAGED if managed else Subject.FAILURES
         return found["text"], subject, found["rule"]
-    for each in PART_KINDS:
-        if each.pattern.fullmatch(what):
-            return what, each.subject, each.rule
+    for pattern, subject, rule in _KINDS:
+        if re.fullmatch(pattern, what):
+            return what, subject, rule
     return what, Subject.SCORE, ""
 
 

@@ -40,8 +40,8 @@ class ActionOrder:
 
     def reasons_for(self, action: Action) -> list[Reason]:
         """Return what blocks or delays an action, the strongest reason first."""
-        stands = (self.left_out, self.waiting, self.replacing)
-        return [known[action] for known in stands if action in known]
+        tables = (self.left_out, self.waiting, self.replacing)
+        return [known[action] for known in tables if action in known]
 
 
 def order_actions(context: DecisionContext) -> ActionOrder:
@@ -166,7 +166,10 @@ def _sort(
             if not missing[follower]:
                 heappush(ready, (*_rank(follower), follower))
     stuck = [each for each, count in missing.items() if count]
-    for action, text in _loops(context, stuck, inputs):
+    members = set(stuck)
+    for action in sorted(stuck, key=_rank):
+        loop = _loop_through(action, members, inputs)
+        text = "order loop: " + ", ".join(describe(context, each) for each in loop)
         action_order.left_out[action] = Reason(text=text, rule="ORD-81")
     return ordered
 
@@ -174,19 +177,6 @@ def _sort(
 def _rank(action: Action) -> tuple[int, int]:
     """Return the sort key among ready actions: fencing first, then by number."""
     return (0 if action.task == "stonith" else 1, action.number)
-
-
-def _loops(
-    context: DecisionContext, stuck: list[Action], inputs: Inputs
-) -> Iterator[tuple[Action, str]]:
-    """Yield each action that is blocked by a loop, with a description of the loop."""
-    members = set(stuck)
-    for action in sorted(stuck, key=_rank):
-        loop = _loop_through(action, members, inputs)
-        yield (
-            action,
-            "order loop: " + ", ".join(describe(context, each) for each in loop),
-        )
 
 
 def _loop_through(start: Action, stuck: set[Action], inputs: Inputs) -> list[Action]:
@@ -290,10 +280,7 @@ def _why_not_fence(context: DecisionContext, action: Action) -> Reason | None:
     """
     if not context.state.has_quorum:
         return Reason(text="no quorum", rule="ACT-82")
-    node = action.node
-    if node is not None and (
-        context.is_lost(node) or context.is_fenced_while_online(node)
-    ):
+    if action.node is not None and context.needs_fencing(action.node):
         return None
     return Reason(text="an online node cannot be fenced in this cluster", rule="ACT-82")
 

@@ -60,7 +60,10 @@ def conflict_orderings(
         return
     for action in actions:
         leaf = action.resource
-        if leaf is None or leaf.is_collective or not _is_start_or_probe(action):
+        if leaf is None or leaf.is_collective:
+            continue
+        # A probe could detect the other resource and mistake it for its own.
+        if not action.is_probe and action.task not in _ACTIVATING:
             continue
         successor = context.primitives.get(base_name(leaf))
         if successor is None:
@@ -83,12 +86,6 @@ def is_as_configured(operation: Operation, primitive: Primitive) -> bool:
     spec = primitive.operation(operation.operation)
     params = {**primitive.params, **spec.params} if spec else primitive.params
     return operation.params == params and operation.agent == str(primitive.agent)
-
-
-def _is_start_or_probe(action: Action) -> bool:
-    """Tell whether the action starts a resource, or could detect the wrong one."""
-    is_probe = action.task == "monitor" and not action.interval
-    return is_probe or action.task in _ACTIVATING
 
 
 def _outdated_instances(context: DecisionContext) -> Iterator[_OutdatedInstance]:
@@ -130,10 +127,9 @@ def _stop(context: DecisionContext, outdated: _OutdatedInstance) -> Action:
     node cannot be fenced.
     """
     leaf, node = outdated.leaf, outdated.node
-    is_fenced = context.is_lost(node) or context.is_fenced_while_online(node)
     for action in leaf.actions:
         is_its = action.task == "stop" and action.node is node
-        if is_its and (is_fenced or not action.pseudo):
+        if is_its and (not action.pseudo or context.needs_fencing(node)):
             return action
     return Action(
         number=0, resource=leaf, key=f"{leaf.id}_stop_0", task="stop", node=node

@@ -29,38 +29,26 @@ from clusterd.policy.live.cib_configuration import (
     node_names,
     options,
     resources,
+    tags,
 )
 from clusterd.policy.live.cib_history import history_resource, recorded_operation
 from clusterd.policy.live.cib_operations import operation_defaults
 from clusterd.policy.live.digests import CHANGED
 from clusterd.policy.live.fencing import is_surely_stopped, may_fence
 from clusterd.policy.live.holds import maintenance, settings_of, standby
-from clusterd.policy.live.notation import Pair, block, boolean, score
-from clusterd.policy.to_cib.blocks import blocks
-from clusterd.policy.to_cib.cib import tags
+from clusterd.policy.live.notation import Pair, block, blocks, boolean, score
 
 Histories = dict[NodeName, list[tuple[ResourceName, NodeHistory]]]
 
-ONLINE = {
-    "in_ccm": "true",
-    "crmd": "online",
-    "join": "member",
-    "expected": "member",
+_ONLINE = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}
+_DOWN = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}
+_PRESENCE = {
+    MemberState.ONLINE: _ONLINE,
+    MemberState.LOST: {**_DOWN, "expected": "member"},
+    MemberState.OFFLINE: _DOWN,
+    MemberState.PENDING: _DOWN,
 }
-LOST = {
-    "in_ccm": "false",
-    "crmd": "offline",
-    "join": "down",
-    "expected": "member",
-}
-"""Expected to be a member, so it must be fenced (INP-34)."""
-DOWN = {
-    "in_ccm": "false",
-    "crmd": "offline",
-    "join": "down",
-    "expected": "down",
-}
-"""Offline and clean (INP-34); also a node that was never admitted."""
+"""Node state attributes; a node that is down but expected must be fenced (INP-34)."""
 
 
 def to_cib(state: ClusterState) -> Cib:
@@ -136,21 +124,13 @@ def _node_states(state: ClusterState, names: list[NodeName]) -> Iterator[NodeSta
     }
     for name in names:
         member = members.get(name)
+        presence = _PRESENCE[member.state] if member else _DOWN
+        transient = sorted(_attributes(state, name, AttributeKind.TRANSIENT).items())
         yield NodeState(
-            attributes={"id": name, "uname": name, **_presence(member)},
-            transient=(*_failures(state, name), *_transient(state, name)),
+            attributes={"id": name, "uname": name, **presence},
+            transient=(*_failures(state, name), *block(f"{name}-status", transient)),
             resources=_history_resources(member, histories, primitives, leased),
         )
-
-
-def _presence(member: Member | None) -> dict[str, str]:
-    match member.state if member is not None else MemberState.OFFLINE:
-        case MemberState.ONLINE:
-            return ONLINE
-        case MemberState.LOST:
-            return LOST
-        case MemberState.OFFLINE | MemberState.PENDING:
-            return DOWN
 
 
 def _by_node(state: ClusterState) -> Histories:
@@ -217,12 +197,6 @@ def _failures(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
             pairs.append((f"fail-count-{name}", score(count.count)))
             pairs.append((f"last-failure-{name}", str(int(count.last_wall))))
     return block(f"{node}-failures", sorted(pairs))
-
-
-def _transient(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
-    """Return the transient attributes, such as promotion scores (PLC-110)."""
-    known = _attributes(state, node, AttributeKind.TRANSIENT)
-    return block(f"{node}-status", sorted(known.items()))
 
 
 def _attributes(

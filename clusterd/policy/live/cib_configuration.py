@@ -16,13 +16,10 @@ from clusterd.model.cib import (
     CibGroup,
     CibPrimitive,
     CibResource,
+    Tag,
 )
 from clusterd.model.cluster import ClusterState
-from clusterd.model.configuration import (
-    Configuration,
-    NoQuorumPolicy,
-    Properties,
-)
+from clusterd.model.configuration import Configuration, NoQuorumPolicy
 from clusterd.model.constraint import Colocation
 from clusterd.model.names import ResourceName
 from clusterd.model.property_table import PROPERTY_TABLE
@@ -35,7 +32,9 @@ from clusterd.model.resource import (
     Resource,
     Ruled,
 )
+from clusterd.policy.live.cib_constraints import constraint
 from clusterd.policy.live.cib_operations import configured_operations
+from clusterd.policy.live.cib_options import meta_pairs, property_pairs
 from clusterd.policy.live.fencing import awaits_some_proof, may_fence, may_fence_for
 from clusterd.policy.live.holds import (
     HoldLocation,
@@ -43,12 +42,14 @@ from clusterd.policy.live.holds import (
     hold_locations,
     primitives_in_maintenance,
 )
-from clusterd.policy.live.notation import Pair, boolean, score
-from clusterd.policy.to_cib.blocks import Choice, blocks
-from clusterd.policy.to_cib.constraints import constraint
-from clusterd.policy.to_cib.meta import meta_pairs
-from clusterd.policy.to_cib.options import property_pairs
-from clusterd.policy.to_cib.resources import agent_class, param_blocks
+from clusterd.policy.live.notation import (
+    Choice,
+    Pair,
+    agent_class,
+    blocks,
+    boolean,
+    score,
+)
 
 SUPPORTED_OPTIONS = frozenset(
     spec.pacemaker_names[0] for spec in PROPERTY_TABLE if spec.forwarded
@@ -75,28 +76,23 @@ def options(state: ClusterState) -> tuple[Block, ...]:
     """
     properties = state.configuration.properties
     held = properties.maintenance or cluster_maintenance(state) is not None
+    pairs = [
+        ("cluster-name", state.configuration.cluster_name),
+        ("no-quorum-policy", _WITHOUT_QUORUM[properties.no_quorum_policy].value),
+        ("symmetric-cluster", boolean(properties.symmetric)),
+        ("stonith-enabled", "true"),
+        ("have-watchdog", "true"),
+        ("maintenance-mode", boolean(held)),
+        ("stop-all-resources", boolean(properties.stop_all)),
+        ("start-failure-is-fatal", boolean(properties.start_failure_is_fatal)),
+        ("batch-limit", str(properties.batch_limit)),
+        *(pair for pair in property_pairs(properties) if pair[0] in SUPPORTED_OPTIONS),
+    ]
     choices = (
         (each.when, {k: v for k, v in each.meta.items() if k in SUPPORTED_OPTIONS})
         for each in properties.rules
     )
-    return blocks("cluster-options", _options(state, properties, held=held), choices)
-
-
-def _options(
-    state: ClusterState, properties: Properties, *, held: bool
-) -> Iterator[Pair]:
-    yield "cluster-name", state.configuration.cluster_name
-    yield "no-quorum-policy", _WITHOUT_QUORUM[properties.no_quorum_policy].value
-    yield "symmetric-cluster", boolean(properties.symmetric)
-    yield "stonith-enabled", "true"
-    yield "have-watchdog", "true"
-    yield "maintenance-mode", boolean(held)
-    yield "stop-all-resources", boolean(properties.stop_all)
-    yield "start-failure-is-fatal", boolean(properties.start_failure_is_fatal)
-    yield "batch-limit", str(properties.batch_limit)
-    for name, value in property_pairs(properties):
-        if name in SUPPORTED_OPTIONS:
-            yield name, value
+    return blocks("cluster-options", pairs, choices)
 
 
 def resources(state: ClusterState) -> tuple[CibResource, ...]:
@@ -252,10 +248,7 @@ def _anti_colocated_clones(configuration: Configuration) -> Iterator[ResourceNam
 
 
 def meta_blocks(
-    identity: str,
-    meta: Meta,
-    rules: Iterable[Ruled] = (),
-    own: Iterable[Pair] = (),
+    identity: str, meta: Meta, rules: Iterable[Ruled] = (), own: Iterable[Pair] = ()
 ) -> tuple[Block, ...]:
     """Return meta-attribute blocks; `own` overrides configured values and rules."""
     values = dict(own)
@@ -297,3 +290,17 @@ def _hold_constraint(location: HoldLocation) -> CibConstraint:
     if location.is_promotion:
         values["role"] = "Promoted"
     return CibConstraint(kind="rsc_location", id=location.id, attributes=values)
+
+
+def param_blocks(config: Resource) -> tuple[Block, ...]:
+    """Return a resource's instance attributes, which children inherit (INP-85)."""
+    return blocks(
+        f"{config.name}-instance_attributes",
+        config.params.items(),
+        ((each.when, each.params) for each in config.rules),
+    )
+
+
+def tags(configuration: Configuration) -> tuple[Tag, ...]:
+    """Return the `tags` section."""
+    return tuple(Tag(id=each.name, members=each.members) for each in configuration.tags)

@@ -17,8 +17,7 @@ from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
 from clusterd.policy.live.digests import current_digest, op_digests, spec_of
 from clusterd.policy.live.fencing import READ_ONLY_OPERATIONS, is_surely_stopped
-from clusterd.policy.live.notation import milliseconds
-from clusterd.policy.to_cib.resources import agent_class
+from clusterd.policy.live.notation import agent_class, milliseconds
 
 _STATUS = {
     Outcome.PENDING: "-1",
@@ -64,10 +63,7 @@ def history_resource(
 
 
 def recorded_agent(history: NodeHistory) -> AgentName:
-    """Return the agent that started a removed resource.
-
-    Raises ValueError if unknown.
-    """
+    """Return the agent that started a removed resource. Raises ValueError."""
     dispatched = recorded_operation(history)
     if dispatched is None:
         raise ValueError(f"the agent of {history.instance} is unknown")
@@ -96,15 +92,11 @@ def results_in_order(history: NodeHistory) -> Iterator[tuple[str, OperationResul
     if start is not None and start not in recent and start != history.failure:
         yield "last_start_0", start
     if history.last is not None:
-        yield _entry_name(history, history.last, "last_0"), history.last
+        yield "last_failure_0" if history.last == older else "last_0", history.last
     for each in monitors:
         yield f"{each.operation}_{milliseconds(each.interval)}", each
     if history.failure is not None and history.failure not in recent:
         yield "last_failure_0", history.failure
-
-
-def _entry_name(history: NodeHistory, result: OperationResult, name: str) -> str:
-    return "last_failure_0" if result == history.last_failure else name
 
 
 @dataclass(slots=True, kw_only=True)
@@ -122,11 +114,9 @@ class _HistoryWriter:
             assert dispatched is not None, "checked by `history_resource`"
             yield self._assumed_start(history, dispatched)
             return
-        if _is_last_result_lost(history):
-            yield from self._pending(history)
-            return
-        for identity, result in results_in_order(history):
-            yield from self._result(identity, history, result)
+        if not _is_last_result_lost(history):
+            for identity, result in results_in_order(history):
+                yield from self._result(identity, history, result)
         yield from self._pending(history)
 
     def _result(
@@ -256,11 +246,7 @@ def _is_last_result_lost(history: NodeHistory) -> bool:
 def _may_have_started(history: NodeHistory, changes: list[Operation]) -> bool:
     starting = any(each.operation in _CHANGES for each in changes)
     known = history.last is not None and not _is_last_result_lost(history)
-    return starting or (known and not is_surely_stopped(_settled(history)))
-
-
-def _settled(history: NodeHistory) -> NodeHistory:
-    return NodeHistory(node=history.node, instance=history.instance, last=history.last)
+    return starting or (known and not is_surely_stopped(replace(history, pending=())))
 
 
 def _synthetic_result(

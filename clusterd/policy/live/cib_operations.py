@@ -5,8 +5,7 @@ from collections.abc import Iterator, Mapping
 from clusterd.model.cib import Block, Op
 from clusterd.model.configuration import Configuration
 from clusterd.model.resource import OnFail, OperationSpec, Primitive, Ruled
-from clusterd.policy.live.notation import Pair, boolean, duration, role
-from clusterd.policy.to_cib.blocks import Choice, blocks
+from clusterd.policy.live.notation import Choice, Pair, blocks, boolean, duration, role
 
 _ON_FAIL_NAME = "on-fail"
 _STOP_ON_FAIL_WITHOUT_FENCING = (OnFail.IGNORE, OnFail.BLOCK)
@@ -43,7 +42,7 @@ def _op(identity: str, spec: OperationSpec, *, may_fence: bool) -> Op:
     meta = _without_fencing(spec.meta, may_fence=may_fence)
     return Op(
         id=identity,
-        attributes=dict(_attributes(spec, on_fail)),
+        attributes=dict(op_attributes(spec, on_fail)),
         meta=blocks(
             f"{identity}-meta",
             [*implied, *meta.items()],
@@ -87,7 +86,8 @@ def _without_fencing(meta: Mapping[str, str], *, may_fence: bool) -> dict[str, s
     return found
 
 
-def _attributes(spec: OperationSpec, on_fail: OnFail | None) -> Iterator[Pair]:
+def op_attributes(spec: OperationSpec, on_fail: OnFail | None) -> Iterator[Pair]:
+    """Yield the XML attributes of an `<op>`."""
     yield "name", spec.name
     yield "interval", duration(spec.interval)
     if spec.timeout > 0:

@@ -43,7 +43,6 @@ class DecisionContext:
     _proofs: dict[tuple[ResourceName, str], bool] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        """Build the indexes."""
         tops = self.state.configuration.resources
         self.names = instance_names(self.state, self.world)
         self.members = {each.name: each for each in self.state.members}
@@ -81,6 +80,10 @@ class DecisionContext:
             and self.member_state(node) is MemberState.ONLINE
             and may_fence(self.state)
         )
+
+    def needs_fencing(self, node: Node) -> bool:
+        """Tell whether a node is lost, or is to be fenced although it is online."""
+        return self.is_lost(node) or self.is_fenced_while_online(node)
 
     def is_stopped_by_fencing(self, resource: Resource, node: Node) -> bool:
         """Tell whether only the fencing of online `node` stops `resource` there."""

@@ -3,12 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
 from clusterd.model.result import FailCount
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.unpack.values import seconds
-from clusterd.policy.world.resource import Resource
 
 _EXPIRED = "it expired"
 """The scheduler's reason for clearing an expired failure; it must match exactly."""
@@ -21,11 +20,6 @@ class ExpiredFailCount:
     node: NodeName
     name: ResourceName
     reason: Reason
-
-    @property
-    def instance(self) -> InstanceName:
-        """Return the name under which it is counted."""
-        return InstanceName(self.name)
 
 
 def expired_fail_counts(context: DecisionContext) -> list[ExpiredFailCount]:
@@ -90,13 +84,7 @@ def _overdue(context: DecisionContext) -> Iterator[ExpiredFailCount]:
 
 def _expiry(context: DecisionContext, count: FailCount) -> float | None:
     """Return when a fail count expires, or None if it does not."""
-    leaf = _leaf(context, history_name(count.instance))
+    name = history_name(count.instance)
+    leaf = next((e for e in leaves(context.world) if base_name(e) == name), None)
     timeout = seconds(leaf.failure_timeout) if leaf is not None else 0
     return float(int(count.last_wall) + timeout + 1) if timeout > 0 else None
-
-
-def _leaf(context: DecisionContext, name: ResourceName) -> Resource | None:
-    for leaf in leaves(context.world):
-        if base_name(leaf) == name:
-            return leaf
-    return None

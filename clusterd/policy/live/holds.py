@@ -121,24 +121,16 @@ def settings_of(state: ClusterState, node: NodeName) -> NodeSettings | None:
 
 def cluster_maintenance(state: ClusterState) -> Reason | None:
     """Return the hold that puts the whole cluster into maintenance, or None."""
-    for hold in active_holds(state):
-        if hold.kind is HoldKind.MAINTENANCE and not hold.node and not hold.resource:
-            return _reason(hold)
-    return None
-
-
-def resources_in_maintenance(state: ClusterState) -> dict[ResourceName, Reason]:
-    """Return the resources that a maintenance hold names directly (INP-45)."""
-    return {
-        hold.resource: _reason(hold)
-        for hold in active_holds(state)
-        if hold.kind is HoldKind.MAINTENANCE and hold.resource
-    }
+    return _held(state, None, HoldKind.MAINTENANCE)
 
 
 def primitives_in_maintenance(state: ClusterState) -> dict[ResourceName, Reason]:
     """Return the primitives under a maintenance hold, their own or a parent's."""
-    held = resources_in_maintenance(state)
+    held = {
+        hold.resource: _reason(hold)
+        for hold in active_holds(state)
+        if hold.kind is HoldKind.MAINTENANCE and hold.resource
+    }
     found: dict[ResourceName, Reason] = {}
     for top in state.configuration.resources if held else ():
         _collect(top, None, held, found)
@@ -166,9 +158,9 @@ def _collect(
                 found[resource.name] = reason
 
 
-def _held(state: ClusterState, node: NodeName, kind: HoldKind) -> Reason | None:
+def _held(state: ClusterState, node: NodeName | None, kind: HoldKind) -> Reason | None:
     for hold in active_holds(state):
-        if hold.kind is kind and hold.node == node and not hold.resource:
+        if hold.kind is kind and (hold.node or None) == node and not hold.resource:
             return _reason(hold)
     return None
 

@@ -14,7 +14,6 @@ from clusterd.model.names import (
     history_name,
     instance_name,
 )
-from clusterd.model.status import NodeHistory
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
@@ -41,8 +40,11 @@ def _numbers(state: ClusterState, w: World, clone: Resource) -> dict[Resource, i
     for online in (True, False):
         for node in (each for each in w.nodes if each.online is online):
             for instance in clone.children:
-                if online or not instance.removed:
-                    _keep(taken, instance, _recorded_numbers(state, instance, node))
+                if instance.removed and not online:
+                    continue
+                for number in _recorded_numbers(state, instance, node):
+                    if instance not in taken.values():
+                        taken.setdefault(number, instance)
     numbers = {instance: number for number, instance in taken.items()}
     free = (each for each in range(len(clone.children)) if each not in taken)
     for instance in sorted(
@@ -51,12 +53,6 @@ def _numbers(state: ClusterState, w: World, clone: Resource) -> dict[Resource, i
         if instance not in numbers:
             numbers[instance] = next(free)
     return numbers
-
-
-def _keep(taken: dict[int, Resource], instance: Resource, known: Iterator[int]) -> None:
-    for number in known:
-        if instance not in taken.values():
-            taken.setdefault(number, instance)
 
 
 def _recorded_numbers(
@@ -68,11 +64,6 @@ def _recorded_numbers(
             continue
         name = history_name(InstanceName(leaf.id))
         history = state.status.of(NodeName(node.name), name)
-        number = _number(history) if history is not None else None
-        if number is not None:
-            yield number
-
-
-def _number(history: NodeHistory) -> int | None:
-    digits = history.instance.partition(":")[2]
-    return int(digits) if digits.isdecimal() else None
+        digits = history.instance.partition(":")[2] if history is not None else ""
+        if digits.isdecimal():
+            yield int(digits)

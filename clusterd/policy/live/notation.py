@@ -1,12 +1,15 @@
-"""Format values as CIB strings (INP-10 to INP-16)."""
+"""Format values as CIB strings and attribute sets (INP-10 to INP-17)."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
-from clusterd.model.cib import Block
+from clusterd.model.agent import AgentName
+from clusterd.model.cib import Block, Condition, Rule
 from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
 
 Pair = tuple[str, str]
+Choice = tuple[Condition | None, Mapping[str, str]]
+"""A condition and the values that apply when it passes."""
 
 
 def boolean(value: bool) -> str:  # noqa: FBT001  # The value to format.
@@ -45,3 +48,32 @@ def block(identity: str, pairs: Iterable[Pair]) -> tuple[Block, ...]:
     for name, value in pairs:
         table.setdefault(name, value)
     return (Block(id=identity, pairs=tuple(table.items())),) if table else ()
+
+
+def blocks(
+    identity: str, pairs: Iterable[Pair], choices: Iterable[Choice] = ()
+) -> tuple[Block, ...]:
+    """Return the attribute sets; earlier choices outrank later ones and `pairs`."""
+    ruled = [each for each in choices if each[1]]
+    found = [
+        Block(
+            id=f"{identity}-{number}",
+            score=str(len(ruled) - number + 1),
+            rules=() if when is None else (as_rule(when),),
+            pairs=tuple(values.items()),
+        )
+        for number, (when, values) in enumerate(ruled, 1)
+    ]
+    return (*found, *block(identity, pairs))
+
+
+def as_rule(when: Condition) -> Rule:
+    """Return a condition as a rule of its own."""
+    return (
+        when if isinstance(when, Rule) else Rule(boolean_op="and", conditions=(when,))
+    )
+
+
+def agent_class(agent: AgentName) -> str:
+    """Return an agent's Pacemaker class."""
+    return "stonith" if agent.standard == "fence" else agent.standard

@@ -1,6 +1,6 @@
 """Build the `Operation` that a node runs for a scheduler action (INP-90 to INP-93)."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from clusterd.model.exclusive import ORPHAN_POLICY
@@ -35,10 +35,10 @@ def build_operation(context: DecisionContext, action: Action) -> Operation | Non
     resource, node = action.resource, action.node
     if resource is None or node is None:
         return None
-    source = _OperationBuilder(
+    builder = _OperationBuilder(
         context=context, action=action, resource=resource, node=node
     )
-    return source.cancelled() if action.task == "cancel" else source.operation()
+    return builder.cancelled() if action.task == "cancel" else builder.operation()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,10 +56,6 @@ class _OperationBuilder:
     def history(self) -> NodeHistory | None:
         return self.context.history(self.resource, self.node)
 
-    @property
-    def is_probe(self) -> bool:
-        return self.action.task == "monitor" and not self.action.interval
-
     def operation(self) -> Operation:
         spec = self._spec()
         timeout = self._timeout(spec)
@@ -68,6 +64,11 @@ class _OperationBuilder:
         )
         exclusive = loss_policy is not None and loss_policy.is_leased
         primitive = self.primitive
+        # A removed resource uses the agent and parameters that started it.
+        source: Primitive | Operation | None = primitive
+        if primitive is None and self.history is not None:
+            source = recorded_operation(self.history)
+        own_params = spec.params if spec is not None else {}
         return Operation(
             operation_id="",
             node=NodeName(self.node.name),
@@ -78,14 +79,14 @@ class _OperationBuilder:
             timeout=timeout,
             start_delay=spec.start_delay if spec is not None else 0.0,
             expected=int(self.action.meta.get("op_target_rc", "0")),
-            agent=self._agent(),
-            params=self._params(spec),
+            agent=str(source.agent) if source else "",
+            params={**source.params, **own_params} if source else {},
             meta=dict(self._meta(spec, timeout)),
             exclusive=exclusive,
             release=loss_policy.release.value if loss_policy and exclusive else "",
-            watch=is_true(self._setting("events", "true")),
+            watch=is_true(self.resource.meta.get("events", "true")),
             digest=digest_of(primitive, spec) if primitive is not None else "",
-            private=self._private(),
+            private=source.private if source else (),
         )
 
     def cancelled(self) -> Operation | None:
@@ -117,35 +118,12 @@ class _OperationBuilder:
         if spec is not None:
             return effective_timeout(spec)
         primitive = self.primitive
-        if not self.is_probe or primitive is None:
+        if not self.action.is_probe or primitive is None:
             return DEFAULT_TIMEOUT
         monitors = [each for each in primitive.recurring() if each.name == "monitor"]
         if not monitors:
             return DEFAULT_TIMEOUT
         return effective_timeout(min(monitors, key=lambda each: each.interval))
-
-    def _setting(self, name: str, default: str) -> str:
-        return self.resource.meta.get(name, default)
-
-    def _agent(self) -> str:
-        """Return the agent; for a removed resource, the one that started it."""
-        if self.primitive is not None:
-            return str(self.primitive.agent)
-        source = recorded_operation(self.history) if self.history is not None else None
-        return source.agent if source is not None else ""
-
-    def _private(self) -> tuple[str, ...]:
-        if self.primitive is not None:
-            return self.primitive.private
-        source = recorded_operation(self.history) if self.history is not None else None
-        return source.private if source is not None else ()
-
-    def _params(self, spec: OperationSpec | None) -> Mapping[str, str]:
-        if self.primitive is not None:
-            own = spec.params if spec is not None else {}
-            return {**self.primitive.params, **own}
-        source = recorded_operation(self.history) if self.history is not None else None
-        return dict(source.params) if source is not None else {}
 
     def _meta(self, spec: OperationSpec | None, timeout: float) -> Iterator[Pair]:
         """Yield the CRM_meta_* values, without the prefix (OUT-14)."""

@@ -62,15 +62,11 @@ class PendingOperations:
     """Required actions that follow an optional action of a changing resource."""
 
     def __post_init__(self) -> None:
-        """Index the pending operations and the actions that they block."""
-        for pending_operation in _find_pending(self.context):
-            place = (
-                history_name(pending_operation.operation.instance),
-                pending_operation.node.name,
-            )
-            self.by_place.setdefault(place, []).append(pending_operation)
-            for action in _blocked_by(pending_operation):
-                self.held.setdefault(action, []).append(pending_operation)
+        for pending in _find_pending(self.context):
+            place = (history_name(pending.operation.instance), pending.node.name)
+            self.by_place.setdefault(place, []).append(pending)
+            for action in _blocked_by(pending):
+                self.held.setdefault(action, []).append(pending)
 
     def before(self, action: Action) -> list[PendingOperation]:
         """Return the pending operations on the same resource and node as `action`.
@@ -127,19 +123,19 @@ def _find_pending(context: DecisionContext) -> Iterator[PendingOperation]:
             yield PendingOperation(operation=operation, leaf=leaf, node=node)
 
 
-def _blocked_by(pending_operation: PendingOperation) -> Iterator[Action]:
+def _blocked_by(pending: PendingOperation) -> Iterator[Action]:
     """Yield the successors of the start or promotion that the scheduler takes as done.
 
     The search continues through optional pseudo-actions of groups and clones.
     """
-    operation = pending_operation.operation.operation
-    if pending_operation.leaf is None or operation == "notify":
+    operation = pending.operation.operation
+    if pending.leaf is None or operation == "notify":
         return
     held = "promote" if operation in ("promote", "demote") else "start"
     stopping = operation not in ("start", "promote")
     queue = [
         edge
-        for action in pending_operation.leaf.actions
+        for action in pending.leaf.actions
         if action.task == held and not (stopping and action.in_graph)
         for edge in action.after
     ]

@@ -94,13 +94,11 @@ class PlacementReasons:
         if source in self._colocations:
             text = self._describe_colocation(self._colocations[source], what, score)
             return ScorePart(what=text, score=score, source=source)
-        found = _RULE.search(what)
-        if found is None:
-            return ScorePart(what=what, score=score, source=source)
-        text = what[: found.start()]
-        if found[1] in _OF_FAILURES:
-            text = ban_text(self.context, source, node) or text
-        return ScorePart(what=text, score=score, source=source)
+        if found := _RULE.search(what):
+            what = what[: found.start()]
+            if found[1] in _OF_FAILURES:
+                what = ban_text(self.context, source, node) or what
+        return ScorePart(what=what, score=score, source=source)
 
     def _describe_colocation(
         self, constraint: Colocation, what: str, score: int

@@ -85,17 +85,14 @@ class _Placer:
             return self.causes.placement.why_nowhere(leaf), None
         start = _start_on(leaf, node)
         if start is not None and not start.runnable:
-            return [*self._obstacles(start), *notes], None
+            unknown = Reason(text="it cannot start", rule="ACT-5")
+            return [*(self.causes.of_action(start) or [unknown]), *notes], None
         if start is not None and start in self.action_order.left_out:
             return [self.action_order.left_out[start], *notes], None
         waits = [
             w for each in leaf.actions if (w := self.action_order.waiting.get(each))
         ]
         return [self._chosen(leaf, node), *waits, *notes], node
-
-    def _obstacles(self, start: Action) -> list[Reason]:
-        found = self.causes.of_action(start)
-        return found or [Reason(text="it cannot start", rule="ACT-5")]
 
     def _chosen(self, leaf: Resource, node: Node) -> Reason:
         """Return why this node was chosen (PLC-33, PLC-37)."""

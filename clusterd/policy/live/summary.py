@@ -35,8 +35,8 @@ def summarize(
     context: DecisionContext, action_order: ActionOrder, causes: ActionReasons
 ) -> tuple[Summary, ...]:
     """Return a line for each lost node, then for each primitive that changes."""
-    teller = _Summarizer(context, action_order, causes)
-    return (*teller.nodes(), *teller.resources())
+    summarizer = _Summarizer(context, action_order, causes)
+    return (*summarizer.nodes(), *summarizer.resources())
 
 
 def fencing_reason(context: DecisionContext, node: Node) -> Reason:
@@ -61,9 +61,7 @@ class _Summarizer:
 
     def nodes(self) -> Iterator[Summary]:
         for node in self.context.world.nodes:
-            if not self.context.is_lost(
-                node
-            ) and not self.context.is_fenced_while_online(node):
+            if not self.context.needs_fencing(node):
                 continue
             why = [fencing_reason(self.context, node)]
             verb = Verb.FENCE
@@ -111,8 +109,11 @@ class _Summarizer:
     ) -> Iterator[Reason]:
         """Yield a line's reasons: obstacles first, then the cause of the change."""
         for action in actions:
-            if action.task == "stop" and self._is_lost(action):
-                yield from self._lost(action)
+            node = action.node
+            if action.task == "stop" and node and self.context.is_lost(node):
+                if not self.context.state.has_quorum:
+                    yield _NO_QUORUM
+                yield Reason(text=f"{node.name} is lost", rule="ACT-87")
                 return
         obstacles = [each for each in actions if not each.runnable]
         if not obstacles and line.verb in (Word.RESTART, Word.RELOAD):
@@ -127,15 +128,6 @@ class _Summarizer:
             yield from self.causes.why_demote(leaf)
         elif not found:
             yield from self.causes.why_stop(leaf)
-
-    def _is_lost(self, action: Action) -> bool:
-        return action.node is not None and self.context.is_lost(action.node)
-
-    def _lost(self, stop: Action) -> Iterator[Reason]:
-        if not self.context.state.has_quorum:
-            yield _NO_QUORUM
-        node = stop.node.name if stop.node is not None else ""
-        yield Reason(text=f"{node} is lost", rule="ACT-87")
 
 
 def _actions(leaf: Resource, line: ResourceLine) -> Iterator[Action]:

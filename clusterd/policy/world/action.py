@@ -77,6 +77,11 @@ class Action:
         """The opposite of `optional`."""
         return not self.optional
 
+    @property
+    def is_probe(self) -> bool:
+        """Whether this is a non-recurring monitor."""
+        return self.task == "monitor" and not self.interval
+
     def __repr__(self) -> str:
         return f"<{self.key} on {self.node.name if self.node else None}>"
 

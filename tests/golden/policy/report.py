@@ -2,10 +2,10 @@
 
 from clusterd.model.names import ResourceName
 from clusterd.model.transition import Transition
-from clusterd.policy.render import render_placement, render_plan, render_summary
 from tests.golden.policy.explanation import explain
 from tests.golden.policy.scenario import read_cluster
 from tests.unit.policy.cluster import Cluster
+from tests.unit.policy.render import render_placement, render_plan, render_summary
 
 RULE = "----"
 

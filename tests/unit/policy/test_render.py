@@ -3,7 +3,7 @@
 from clusterd.model.names import NodeName
 from clusterd.model.reason import Reason
 from clusterd.model.transition import Summary, Transition, Verb
-from clusterd.policy.render import render_plan, summary_line
+from tests.unit.policy.render import render_plan, summary_line
 
 
 def test_empty_plan_prints_nothing_to_do() -> None:

@@ -1,4 +1,4 @@
-"""Format a transition as stable text for dry runs, logs and golden tests."""
+"""Format a transition as stable text for golden files and failure messages."""
 
 from collections.abc import Iterator
 

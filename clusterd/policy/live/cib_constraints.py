@@ -17,8 +17,7 @@ from clusterd.model.constraint import (
     SetOrder,
     Ticket,
 )
-from clusterd.policy.live.notation import Pair, boolean, role, score
-from clusterd.policy.to_cib.blocks import as_rule
+from clusterd.policy.live.notation import Pair, as_rule, boolean, role, score
 
 
 def constraint(config: Constraint) -> CibConstraint:

@@ -2,7 +2,7 @@
 
 from clusterd.config.loader import load
 from clusterd.model.cib import Cib, CibBundle, CibClone, CibGroup, CibPrimitive
-from clusterd.policy.to_cib.cib import configuration_to_cib
+from tests.unit.policy.configuration_cib import configuration_to_cib
 
 
 def wanted(text: str) -> Cib:

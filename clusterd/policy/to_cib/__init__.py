@@ -1,1 +1,0 @@
-"""Convert a clusterd `Configuration` into the CIB that the scheduler reads."""

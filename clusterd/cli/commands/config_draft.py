@@ -173,5 +173,7 @@ def drop(session: Session, name: str | None) -> int:
     """
     selected = _select_draft(name)
     drafts.delete_draft(selected.name)
-    session.inform(f"Draft {selected.name} deleted. Commands now change the cluster.")
+    active = active_draft()
+    target = f"still change draft {active}" if active else "now change the cluster"
+    session.inform(f"Draft {selected.name} deleted. Commands {target}.")
     return int(Exit.DONE)

@@ -110,6 +110,22 @@ def test_draft_commit_merges_concurrent_changes(
     assert none.stdout == ""
 
 
+def test_draft_drop_reports_what_commands_change_afterwards(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
+    *_, inactive, active = console(
+        server.path,
+        tmp_path,
+        "config draft new spring",
+        "config draft new autumn",
+        "config draft drop spring",
+        "config draft drop autumn",
+    )
+
+    assert "Commands still change draft autumn." in inactive.stderr
+    assert "Commands now change the cluster." in active.stderr
+
+
 def test_rollback_creates_new_version(server: ApiServerThread, tmp_path: Path) -> None:
     changed, undone = console(
         server.path, tmp_path, "resource update vip nic=eth1", "config rollback 1"

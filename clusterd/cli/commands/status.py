@@ -18,7 +18,12 @@ from clusterd.cli.render.inventory import GROUPINGS, Grouping
 from clusterd.cli.render.nagios import UNKNOWN, nagios_result
 from clusterd.cli.render.status import StatusLayout, render_status
 from clusterd.cli.session import Session
-from clusterd.state.documents import ResourceDocument, StatusDocument
+from clusterd.state.documents import (
+    HoldDocument,
+    NodeDocument,
+    ResourceDocument,
+    StatusDocument,
+)
 
 
 @click.command(cls=Command)
@@ -148,9 +153,7 @@ def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocum
         **document,
         "nodes": nodes,
         "resources": resources,
-        "holds": [
-            h for h in document["holds"] if {h["node"], h["resource"]} & {*kept, None}
-        ],
+        "holds": _related_holds(document, nodes, resources),
         "problems": [
             p for p in document["problems"] if p["what"].removeprefix("node ") in kept
         ],
@@ -161,6 +164,33 @@ def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocum
             if {o["resource"], o["node"]} & kept
         ],
     }
+
+
+def _related_holds(
+    document: StatusDocument,
+    nodes: Sequence[NodeDocument],
+    resources: Sequence[ResourceDocument],
+) -> list[HoldDocument]:
+    """Return the holds that affect these nodes and resources.
+
+    A resource is also affected by holds on its members, on its group or clone, and on
+    a whole node on which it runs.
+    """
+    members = {each["name"] for each in _flatten(resources)}
+    related = {
+        each["name"].partition(":")[0]
+        for each in _flatten(document["resources"])
+        if any(inner["name"] in members for inner in _flatten([each]))
+    } | members
+    selected = {each["name"] for each in nodes}
+    hosts = {node for each in resources for node in each["nodes"]}
+    return [
+        hold
+        for hold in document["holds"]
+        if hold["node"] in selected
+        or hold["resource"] in related
+        or (hold["resource"] is None and hold["node"] in (None, *hosts))
+    ]
 
 
 def _matches(name: str, pattern: str) -> bool:

@@ -8,7 +8,7 @@ from clusterd.api.client import ApiError
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.layout import plain_text
 from clusterd.cli.render.status import StatusLayout, render_status
-from clusterd.state.documents import StatusDocument
+from clusterd.state.documents import HoldDocument, StatusDocument
 from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
@@ -36,6 +36,45 @@ def test_filter_matches_clone_instances(name: str) -> None:
         "haproxy:1",
         "haproxy:2",
     }
+
+
+@pytest.mark.parametrize(
+    ("name", "node", "resource", "is_kept"),
+    [
+        ("vip", None, None, True),
+        ("vip", None, "vip", True),
+        ("vip", "n2", "vip", True),
+        ("vip", "n1", None, True),
+        ("vip", "n2", None, False),
+        ("vip", None, "haproxy", False),
+        ("vip", "n1", "haproxy", False),
+        ("haproxy:0", None, "haproxy-clone", True),
+        ("haproxy-clone", "n2", "haproxy", True),
+        ("n2", None, None, True),
+        ("n2", "n2", None, True),
+        ("n2", "n2", "vip", True),
+        ("n2", "n1", None, False),
+        ("n2", None, "vip", False),
+    ],
+)
+def test_filter_keeps_only_related_holds(
+    name: str, node: str | None, resource: str | None, *, is_kept: bool
+) -> None:
+    hold = HoldDocument(
+        kind="ban" if node and resource else "maintenance",
+        node=node,
+        resource=resource,
+        author="alice",
+        message="",
+        since_wall=0.0,
+        until_wall=None,
+        until_reboot=False,
+        undo="",
+    )
+
+    document = filter_status({**_document(), "holds": [hold]}, [name])
+
+    assert document["holds"] == ([hold] if is_kept else [])
 
 
 def test_unknown_name_suggests_closest() -> None:

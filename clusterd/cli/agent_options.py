@@ -6,10 +6,16 @@ from typing import TypeVar
 
 import click
 
-from clusterd.cli.options import Duration, GlobalOptions
+from clusterd.cli.options import GlobalOptions, combine, no_color_option, output_option
 from clusterd.cli.session import Session, use_color
 
 T = TypeVar("T")
+
+_folder_option = click.option(
+    "--folder", "directories", multiple=True, metavar="DIR",
+    help="Directory that contains OCF provider directories; may be repeated.  [default:"
+    " the agents shipped with clusterd, then /usr/lib/ocf/resource.d]",
+)  # fmt: skip
 
 
 def local_options(*formats: str) -> Callable[[Callable[..., T]], Callable[..., T]]:
@@ -28,35 +34,16 @@ def local_options(*formats: str) -> Callable[[Callable[..., T]], Callable[..., T
             session = Session(output=output or allowed[0], is_colored=is_colored)
             return function(session, **rest)
 
-        for option in (
-            click.option(
-                "--folder", "directories", multiple=True, metavar="DIR",
-                help="Directory that contains OCF provider directories; may be"
-                " repeated.  [default: the agents shipped with clusterd, then"
-                " /usr/lib/ocf/resource.d]",
-            ),
-            click.option("--no-color", is_flag=True, help="Disable colored output."),
-            click.option(
-                "-o", "--output", type=click.Choice(allowed), help="Output format."
-            ),
-        ):  # fmt: skip
-            wrapper = option(wrapper)
-        return wrapper
+        return combine(output_option(allowed), no_color_option, _folder_option)(wrapper)
 
     return decorate
 
 
-def parameter_options(function: Callable[..., T]) -> Callable[..., T]:
-    """Accept agent parameters as trailing `NAME=VALUE` or as `--param NAME=VALUE`."""
-    function = click.option(
+parameter_options = combine(
+    click.argument("param_args", nargs=-1, metavar="[NAME=VALUE]..."),
+    click.option(
         "--param", "-p", "param_options", multiple=True, metavar="NAME=VALUE",
         help="Agent parameter; NAME=@FILE reads the value from a file, which keeps"
         " secrets out of `ps`.",
-    )(function)  # fmt: skip
-    return click.argument("param_args", nargs=-1, metavar="[NAME=VALUE]...")(function)
-
-
-timeout_option = click.option(
-    "--timeout", "timeout", type=Duration(),
-    help="Operation timeout.  [default: from the agent's metadata]",
+    ),
 )  # fmt: skip

@@ -8,7 +8,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
+from clusterd.cli.errors import api_error
 from clusterd.cli.local_agents import LocalAgent
 from clusterd.host.agent_files import command_line
 
@@ -48,7 +49,7 @@ def trace_agent(agent: LocalAgent) -> Iterator[TracedAgent]:
 
 def _trace_command(agent: LocalAgent) -> tuple[str, ...]:
     if agent.name.standard != "ocf":
-        raise ApiError(_cannot_trace_error(f"`{agent.name}` is not an OCF agent"))
+        raise _cannot_trace(f"`{agent.name}` is not an OCF agent")
     with agent.file.open("rb") as stream:
         first = stream.readline(256).decode(errors="replace")
     command_args = first.removeprefix("#!").split() if first.startswith("#!") else []
@@ -62,9 +63,7 @@ def _trace_command(agent: LocalAgent) -> tuple[str, ...]:
         python = command_args[0] if python == str(agent.file) else python
         ignore = "--ignore-dir=/usr/lib:/usr/local/lib"
         return (python, "-m", "trace", "--trace", ignore, str(agent.file))
-    raise ApiError(
-        _cannot_trace_error(f"{agent.file} is neither a shell nor a Python program")
-    )
+    raise _cannot_trace(f"{agent.file} is neither a shell nor a Python program")
 
 
 def _wrapper_script(command_args: tuple[str, ...], trace: Path) -> str:
@@ -80,5 +79,5 @@ def _wrapper_script(command_args: tuple[str, ...], trace: Path) -> str:
     )
 
 
-def _cannot_trace_error(text: str) -> Fault:
-    return Fault(code="E-AGENT", text=f"cannot trace: {text}", exit=Exit.USAGE)
+def _cannot_trace(reason: str) -> ApiError:
+    return api_error("E-AGENT", f"cannot trace: {reason}", exit_code=Exit.USAGE)

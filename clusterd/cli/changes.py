@@ -1,7 +1,6 @@
 """The flow of commands that change state: preview, confirm, commit and wait."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import NotRequired, TypedDict, cast
 
 import click
@@ -11,7 +10,7 @@ from clusterd.api.responses import ChangeAnswer
 from clusterd.cli.preview_documents import OutlookDocument
 from clusterd.cli.render.interruptions import render_interruptions
 from clusterd.cli.session import Session
-from clusterd.cli.waiting import WaitResult, report_interrupt, should_wait, wait_settled
+from clusterd.cli.waiting import WaitResult, report_interrupt, wait_settled
 from clusterd.state.documents import Health, HistoryDocument
 
 
@@ -23,28 +22,6 @@ class ChangeOptions(TypedDict):
     wait_for: float | None
     no_wait: bool
     request_id: str | None
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ChangeMode:
-    """How to make a change: dry run, confirmation, waiting and idempotency key."""
-
-    dry_run: bool
-    yes: bool
-    wait_for: float | None
-    no_wait: bool
-    request_id: str | None
-
-
-def change_mode(options: ChangeOptions) -> ChangeMode:
-    """Extract the ChangeMode from options that may contain other keys."""
-    return ChangeMode(
-        dry_run=options["dry_run"],
-        yes=options["yes"],
-        wait_for=options["wait_for"],
-        no_wait=options["no_wait"],
-        request_id=options["request_id"],
-    )
 
 
 class ChangeDocument(ChangeAnswer):
@@ -78,7 +55,7 @@ def run_change(
     session: Session,
     method: str,
     args: Mapping[str, Json],
-    mode: ChangeMode,
+    options: ChangeOptions,
     undo: str = "",
     summarize: Callable[[], str] = str,
 ) -> int:
@@ -87,11 +64,11 @@ def run_change(
     `undo` is the command that reverts it. `summarize` returns a final message, which is
     printed once the cluster has settled.
     """
-    args = {**args, "request_id": mode.request_id}
-    if mode.dry_run:
+    args = {**args, "request_id": options["request_id"]}
+    if options["dry_run"]:
         return _dry_run(session, method, args)
     must_confirm = (
-        method in _DISRUPTIVE_METHODS and session.is_interactive and not mode.yes
+        method in _DISRUPTIVE_METHODS and session.is_interactive and not options["yes"]
     )
     if must_confirm:
         preview = _request_preview(session, method, args)
@@ -102,19 +79,27 @@ def run_change(
     if not session.is_data_output and not must_confirm:
         _print_plan(session, response)
     waited: WaitResult | None = None
-    if response["changed"] and should_wait(
-        session, mode.wait_for, no_wait=mode.no_wait
-    ):
-        try:
-            waited = wait_settled(session, response["index"], mode.wait_for)
-        except KeyboardInterrupt:
-            return report_interrupt()
+    try:
+        if response["changed"]:
+            waited = wait_after_change(session, response["index"], options)
+    except KeyboardInterrupt:
+        return report_interrupt()
     code = _report_result(session, response, waited, undo)
     if waited is not None and not session.is_data_output:
         summary = summarize()
         if summary:
             session.inform(summary)
     return code
+
+
+def wait_after_change(
+    session: Session, index: int, options: ChangeOptions
+) -> WaitResult | None:
+    """Wait for the cluster to settle if on a terminal or with `--wait`."""
+    is_wanted = options["wait_for"] is not None or session.is_interactive
+    if options["no_wait"] or not is_wanted:
+        return None
+    return wait_settled(session, index, options["wait_for"])
 
 
 def _request_preview(
@@ -137,7 +122,7 @@ def _dry_run(session: Session, method: str, args: Mapping[str, Json]) -> int:
     else:
         _print_plan(session, preview)
         session.inform("Nothing was changed.")
-    return int(Exit.DIFFERS if preview["would_change"] else Exit.DONE)
+    return Exit.DIFFERS if preview["would_change"] else Exit.DONE
 
 
 def _print_plan(session: Session, response: ChangeAnswer | DryRunResponse) -> None:
@@ -162,7 +147,7 @@ def _report_result(
     if undo and response["changed"] and not session.is_data_output:
         session.inform(f"To undo: {undo}")
     failed = waited is not None and bool(waited.failures())
-    return int(Exit.REFUSED if failed else Exit.DONE)
+    return Exit.REFUSED if failed else Exit.DONE
 
 
 def _result_document(
@@ -174,7 +159,7 @@ def _result_document(
     return {
         **document,
         "settled": True,
-        "health": waited.answer["health"],
+        "health": waited.response["health"],
         "events": waited.events,
         "seconds": round(waited.seconds, 3),
     }

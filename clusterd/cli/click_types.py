@@ -39,8 +39,25 @@ class OptionalValueOption(click.Option):
         return f"{names}[={value}]", record[1]
 
 
-class Command(click.Command):
-    """A command whose help prints the docstring's `Examples:` section verbatim."""
+class _ExamplesHelp(click.Command):
+    """Prints the `Examples:` section of the docstring verbatim in the help."""
+
+    def format_help_text(
+        self, ctx: click.Context, formatter: click.HelpFormatter
+    ) -> None:
+        # Python before 3.13 does not dedent docstrings.
+        description, _, examples = cleandoc(self.help or "").partition(EXAMPLES)
+        formatter.write_paragraph()
+        with formatter.indentation():
+            formatter.write_text(description.strip())
+        if examples:
+            with formatter.section("Examples"):
+                for each in dedent(examples).rstrip().splitlines():
+                    formatter.write(f"  {each}".rstrip() + "\n")
+
+
+class Command(_ExamplesHelp):
+    """A command with examples in its help and options with optional values."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Fill in omitted optional values, then parse as usual."""
@@ -52,17 +69,11 @@ class Command(click.Command):
             args[:end] = [each.attach_default(arg) for arg in args[:end]]
         return super().parse_args(ctx, args)
 
-    def format_help_text(
-        self, ctx: click.Context, formatter: click.HelpFormatter
-    ) -> None:
-        """Write the wrapped description, then the examples verbatim."""
-        write_help(self.help or "", formatter)
-
 
 def load_command(location: str) -> click.Command:
-    """Import and return the command at `MODULE:NAME`."""
+    """Import and return the command at `MODULE:NAME` in the `commands` package."""
     module, _, name = location.partition(":")
-    command = getattr(importlib.import_module(module), name)
+    command = getattr(importlib.import_module(f"clusterd.cli.commands.{module}"), name)
     assert isinstance(command, click.Command), location
     return command
 
@@ -91,7 +102,7 @@ class UnknownCommandError(click.UsageError):
         self.hint = hint
 
 
-class Group(click.Group):
+class Group(_ExamplesHelp, click.Group):
     """A command group with lazily imported subcommands and typo suggestions."""
 
     command_class: type[click.Command] | None = Command
@@ -101,12 +112,12 @@ class Group(click.Group):
         self._lazy_commands: dict[str, str] = {}
 
     def add_lazy_commands(self, module: str, *names: str, **functions: str) -> None:
-        """Register subcommands from a module that is imported on first use.
+        """Register subcommands from a module in `commands`, imported on first use.
 
         `functions` maps a command name to its function where the two differ.
         """
         functions |= {each: each.replace("-", "_") for each in names}
-        self._lazy_commands |= {k: f"{module}:{name}" for k, name in functions.items()}
+        self._lazy_commands |= {k: f"{module}:{f}" for k, f in functions.items()}
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all subcommands."""
@@ -140,12 +151,6 @@ class Group(click.Group):
         tail = f". Did you mean {near}?" if near else ""
         return UnknownCommandError(f"{text}{tail}", ctx, f"{ctx.command_path} --help")
 
-    def format_help_text(
-        self, ctx: click.Context, formatter: click.HelpFormatter
-    ) -> None:
-        """Write the wrapped description, then the examples verbatim."""
-        write_help(self.help or "", formatter)
-
     def format_commands(
         self, ctx: click.Context, formatter: click.HelpFormatter
     ) -> None:
@@ -177,16 +182,3 @@ class DefaultGroup(Group):
         if not args or args[0] not in (*self.commands, *ctx.help_option_names):
             args = [next(iter(self.commands)), *args]
         return super().parse_args(ctx, args)
-
-
-def write_help(text: str, formatter: click.HelpFormatter) -> None:
-    """Write a docstring: wrapped text, then its examples line by line."""
-    # Python before 3.13 does not dedent docstrings.
-    description, _, examples = cleandoc(text).partition(EXAMPLES)
-    formatter.write_paragraph()
-    with formatter.indentation():
-        formatter.write_text(description.strip())
-    if examples:
-        with formatter.section("Examples"):
-            for each in dedent(examples).rstrip().splitlines():
-                formatter.write(f"  {each}".rstrip() + "\n")

@@ -7,7 +7,7 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changes import ChangeMode
+from clusterd.cli.changes import ChangeOptions, wait_after_change
 from clusterd.cli.config_rebase import CONFLICT, rebase_request
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.layout import plain_text
@@ -15,8 +15,7 @@ from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import format_diagnostics, render_comparison
 from clusterd.cli.render.protection import protection_summary
 from clusterd.cli.session import Session
-from clusterd.cli.waiting import WaitResult, report_interrupt, should_wait, wait_settled
-from clusterd.state.documents import StatusDocument
+from clusterd.cli.waiting import WaitResult, report_interrupt
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
 """Inspects the preview of a change; raises ApiError to reject it."""
@@ -77,7 +76,7 @@ class _ApplyRequest:
 def apply_text(
     session: Session,
     args: dict[str, Json],
-    mode: ChangeMode,
+    options: ChangeOptions,
     check: PreviewCheck | None = None,
     *,
     is_whole_file: bool = False,
@@ -88,45 +87,44 @@ def apply_text(
     other settings are merged in. `check` sees the preview before anything is committed.
     `is_whole_file`: report the protection of all resources, not only where it changes.
     """
-    request = _ApplyRequest(session, {**args, "request_id": mode.request_id})
-    must_confirm = session.is_interactive and not mode.yes
-    if mode.dry_run or must_confirm or check is not None:
+    request = _ApplyRequest(session, {**args, "request_id": options["request_id"]})
+    must_confirm = session.is_interactive and not options["yes"]
+    if options["dry_run"] or must_confirm or check is not None:
         preview = request.submit(dry_run=True)
         if not preview["ok"]:
             return _report_invalid(session, preview)
         if check is not None:
             check(preview)
-        if mode.dry_run:
+        if options["dry_run"]:
             return _report_dry_run(session, preview, is_whole_file=is_whole_file)
         if must_confirm:
-            _confirm(session, preview)
+            show_comparison(session, preview)
+            if preview["changes"]:
+                click.confirm("Proceed?", abort=True, err=True)
     response = request.submit()
     if not response["ok"]:
         return _report_invalid(session, response)
     if not must_confirm:
         show_comparison(session, response)
-    return _wait_and_report(session, response, mode, is_whole_file=is_whole_file)
-
-
-def _confirm(session: Session, preview: ApplyAnswer) -> None:
-    show_comparison(session, preview)
-    if preview["changes"]:
-        click.confirm("Proceed?", abort=True, err=True)
+    return _wait_and_report(session, response, options, is_whole_file=is_whole_file)
 
 
 def _wait_and_report(
-    session: Session, response: ApplyAnswer, mode: ChangeMode, *, is_whole_file: bool
+    session: Session,
+    response: ApplyAnswer,
+    options: ChangeOptions,
+    *,
+    is_whole_file: bool,
 ) -> int:
     waited: WaitResult | None = None
-    if response["changed"] and should_wait(
-        session, mode.wait_for, no_wait=mode.no_wait
-    ):
-        try:
-            waited = wait_settled(session, response["index"], mode.wait_for)
-        except KeyboardInterrupt:
-            return report_interrupt()
+    try:
+        if response["changed"]:
+            waited = wait_after_change(session, response["index"], options)
+    except KeyboardInterrupt:
+        return report_interrupt()
+    if waited is not None:
         # Replace the predicted protection with what the nodes found on starting.
-        status = cast("StatusDocument", session.query("status"))
+        status = session.status()
         if "protection" in status:
             response["protection"] = status["protection"]
     _show_protection(session, response, is_whole_file=is_whole_file)
@@ -138,7 +136,7 @@ def _report_invalid(session: Session, response: ApplyAnswer) -> int:
         session.print_document(ApplyAnswer, response)
     session.inform(format_diagnostics(response["diagnostics"]))
     session.inform("nothing was changed")
-    return int(Exit.USAGE)
+    return Exit.USAGE
 
 
 def _report_dry_run(
@@ -153,7 +151,7 @@ def _report_dry_run(
             session.inform(
                 f"Nothing was changed. Apply with: --if-version {response['base']}"
             )
-    return int(Exit.DIFFERS if response["changes"] else Exit.DONE)
+    return Exit.DIFFERS if response["changes"] else Exit.DONE
 
 
 def show_comparison(session: Session, response: ComparisonDocument) -> None:
@@ -196,4 +194,4 @@ def _report_result(
     else:
         session.write(f"Configuration v{response['version']} is unchanged.")
     failed = waited is not None and bool(waited.failures())
-    return int(Exit.REFUSED if failed else Exit.DONE)
+    return Exit.REFUSED if failed else Exit.DONE

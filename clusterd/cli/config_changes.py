@@ -3,14 +3,15 @@
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import TypeVar, cast
+from typing import cast
 
 import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.close_match import closest_match
-from clusterd.api.protocol import Exit, Fault, Json
-from clusterd.cli.changes import ChangeOptions, change_mode
+from clusterd.api.protocol import Exit, Json
+from clusterd.cli.assignments import parse_assignments
+from clusterd.cli.changes import ChangeOptions
 from clusterd.cli.config_apply import (
     PreviewCheck,
     add_preview,
@@ -19,34 +20,51 @@ from clusterd.cli.config_apply import (
 )
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import Draft, active_draft, load_draft, save_draft
-from clusterd.cli.options import change_options, message_option
+from clusterd.cli.errors import api_error
+from clusterd.cli.options import (
+    change_options,
+    combine,
+    message_option,
+    session_options,
+)
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
-from clusterd.config.editing.assignments import Edit, Put, apply_edits
+from clusterd.config.editing.assignments import Edit, Put, apply_edits, field_edits
 from clusterd.config.editing.document import EditError, YamlDocument
-from clusterd.config.editing.objects import ObjectExistsError, UnknownObjectError
+from clusterd.config.editing.objects import (
+    ObjectExistsError,
+    UnknownObjectError,
+    path_of,
+)
 from clusterd.config.emitter import Block
-
-T = TypeVar("T")
+from clusterd.config.schema import SHAPES
 
 
 class ConfigEditOptions(ChangeOptions):
-    """The options added by `config_edit_options`, as click passes them."""
+    """The options added by `config_command`, as click passes them."""
 
     message: str
     if_version: int | None
 
 
-def config_edit_options(function: Callable[..., T]) -> Callable[..., T]:
-    """Add the options of every command that edits the configuration."""
-    function = click.option(
-        "--if-version",
-        type=int,
-        metavar="N",
+class UpdateOptions(ConfigEditOptions):
+    """The arguments and options of `update` for a group, clone or bundle."""
+
+    fields: tuple[str, ...]
+    meta: tuple[str, ...]
+
+
+config_command = combine(
+    message_option,
+    change_options,
+    click.option(
+        "--if-version", type=int, metavar="N",
         help="Base the change on version N; exit 6 if it conflicts with a later"
         " change.",
-    )(function)
-    return message_option(change_options(function))
+    ),
+    session_options(),
+)  # fmt: skip
+"""Adds the options of a command that edits the configuration, and passes a Session."""
 
 
 def edit_config(
@@ -71,12 +89,24 @@ def edit_config(
 
 def declare_nodes(session: Session, text: str) -> Iterator[Edit]:
     """Yield edits that list all members under `nodes`, so that they can be named."""
-    response = session.query("names")
-    names = response.get("nodes") if isinstance(response, dict) else []
     document = YamlDocument.of(text)
-    for each in names if isinstance(names, list) else ():
-        if document.find(("nodes", str(each))) is None:
-            yield Put(("nodes", str(each)), Block(()))
+    for each in session.query_list("names", "nodes"):
+        if document.find(("nodes", each)) is None:
+            yield Put(("nodes", each), Block(()))
+
+
+def update_object(
+    session: Session, kind: str, name: str, options: UpdateOptions
+) -> int:
+    """Change the fields and meta attributes of a group, clone or bundle."""
+
+    def edit(text: str) -> Iterator[Edit]:
+        path = path_of(text, name, f"{kind}s")
+        yield from field_edits(SHAPES[kind], path, parse_assignments(options["fields"]))
+        meta = parse_assignments(options["meta"])
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), meta)
+
+    return edit_config(session, edit, options)
 
 
 def submit_config(
@@ -93,7 +123,7 @@ def submit_config(
         "if_version": base,
         "message": options["message"] or _command_summary(),
     }
-    return apply_text(session, args, change_mode(options), check)
+    return apply_text(session, args, options, check)
 
 
 def _command_summary() -> str:
@@ -119,7 +149,7 @@ def update_draft(
             f"Only draft {draft.name} was changed. To apply it: clusterctl config"
             " draft commit"
         )
-    return int(Exit.DONE if response["ok"] else Exit.USAGE)
+    return Exit.DONE if response["ok"] else Exit.USAGE
 
 
 def diff_config(session: Session, text: str, name: str) -> ComparisonDocument:
@@ -144,22 +174,20 @@ def translate_edit_errors() -> Iterator[None]:
     try:
         yield
     except UnknownObjectError as error:
-        raise ApiError(_not_found_error(error)) from None
+        raise _not_found_error(error) from None
     except ObjectExistsError as error:
         hint = f"to change it: clusterctl {error.noun} update {error.name}"
-        raise ApiError(
-            Fault(code="E-EXISTS", text=str(error), hint=hint, exit=Exit.CONFLICT)
-        ) from None
+        raise api_error("E-EXISTS", str(error), hint, Exit.CONFLICT) from None
     except EditError as error:
         hint = "clusterctl config edit"
-        raise ApiError(Fault(code="E-EDIT", text=str(error), hint=hint)) from None
+        raise api_error("E-EDIT", str(error), hint) from None
 
 
-def _not_found_error(error: UnknownObjectError) -> Fault:
+def _not_found_error(error: UnknownObjectError) -> ApiError:
     near = closest_match(error.name, error.known)
     text = f"{error}. Did you mean {near}?" if near else str(error)
     listed = ", ".join(error.known[:12])
     hint = f"available: {listed}" if listed and not near else ""
     codes = {"resource": "E-UNKNOWN-RES", "node": "E-UNKNOWN-NODE"}
     code = codes.get(error.noun, "E-UNKNOWN")
-    return Fault(code=code, text=text, hint=hint, exit=Exit.NOT_FOUND)
+    return api_error(code, text, hint, Exit.NOT_FOUND)

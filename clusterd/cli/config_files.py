@@ -1,17 +1,15 @@
 """Read the FILE argument of `config` commands, expanding includes and variables."""
 
 import sys
-from collections.abc import Callable
 from pathlib import Path
-from typing import TypedDict, TypeVar
+from typing import TypedDict
 
 import click
 
 from clusterd.api.protocol import REQUEST_BYTES
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.errors import CommandLineError, os_error_text
-
-T = TypeVar("T")
+from clusterd.cli.options import combine
 
 
 class FileOptions(TypedDict):
@@ -22,21 +20,19 @@ class FileOptions(TypedDict):
     variables: tuple[str, ...]
 
 
-def file_options(function: Callable[..., T]) -> Callable[..., T]:
-    """Add FILE, or `-f FILE`, and `--var`."""
-    function = click.option(
+file_argument = combine(
+    click.argument("file", required=False),
+    click.option(
+        "-f", "--file", "file_option", metavar="FILE", help="Input file; - reads stdin."
+    ),
+)
+file_options = combine(
+    file_argument,
+    click.option(
         "--var", "variables", multiple=True, metavar="NAME=VALUE",
         help="Set variable ${NAME}; overrides `variables` in FILE.",
-    )(function)  # fmt: skip
-    return file_argument(function)
-
-
-def file_argument(function: Callable[..., T]) -> Callable[..., T]:
-    """Add FILE, or `-f FILE`."""
-    function = click.option(
-        "-f", "--file", "file_option", metavar="FILE", help="Input file; - reads stdin."
-    )(function)
-    return click.argument("file", required=False)(function)
+    ),
+)  # fmt: skip
 
 
 def read_config_file(options: FileOptions) -> tuple[str, str]:

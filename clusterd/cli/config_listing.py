@@ -3,7 +3,7 @@
 import re
 from typing import TypedDict
 
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import Json
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import active_draft, load_draft
 from clusterd.cli.session import Session
@@ -40,26 +40,27 @@ def node_to_json(document: YamlDocument, node: Node | None) -> Json:
     return int(node.text) if is_plain and is_number else node.text
 
 
+def listed_names(text: str, *path: str) -> list[str]:
+    """Return the items of the list at `path`, such as a group's members."""
+    node = YamlDocument.of(text).find(path)
+    return [each.value.text for each in node.entries] if node is not None else []
+
+
 def _format_inline(document: YamlDocument, node: Node) -> str:
     """Format a value on one line, without its outer brackets."""
     text = inline(tree_of(document, node))
     return text[1:-1] if text[:1] in ("{", "[") else text
 
 
-def list_section(session: Session, path: Path, noun: str) -> int:
+def list_section(session: Session, path: Path, noun: str) -> None:
     """Print the name and settings of each entry in a section."""
     document = YamlDocument.of(working_text(session))
     node = document.find(path)
     entries = node.entries if node is not None else ()
-    if session.is_data_output:
-        found = [
-            EntryDocument(name=each.key, settings=node_to_json(document, each.value))
-            for each in entries
-        ]
-        session.print_list(EntryDocument, found)
-    elif entries:
-        rows = [(each.key, _format_inline(document, each.value)) for each in entries]
-        session.print_table((noun.upper(), "SETTINGS"), rows)
-    else:
-        session.inform(f"no {noun}s are configured")
-    return int(Exit.DONE)
+    found = [
+        EntryDocument(name=each.key, settings=node_to_json(document, each.value))
+        for each in entries
+    ]
+    rows = ((each.key, _format_inline(document, each.value)) for each in entries)
+    header = (noun.upper(), "SETTINGS")
+    session.print_rows(EntryDocument, found, header, rows, f"no {noun}s are configured")

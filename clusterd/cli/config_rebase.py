@@ -28,6 +28,11 @@ def fetch_config(session: Session, version: int | None = None) -> TextDocument:
     return cast("TextDocument", session.query("config-show", {"version": version}))
 
 
+def fetch_versions(session: Session) -> list[ConfigVersionDocument]:
+    """Fetch the stored configuration versions, newest first. Raises ApiError."""
+    return session.query_list("config-log", "versions")
+
+
 def rebase_request(
     session: Session, args: dict[str, Json], conflict: ApiError
 ) -> dict[str, Json]:
@@ -58,9 +63,7 @@ def rebase_request(
 
 def _versions_since(session: Session, base: int) -> Iterator[str]:
     """Yield the author and message of each version after `base`."""
-    response = session.query("config-log")
-    versions = response.get("versions") if isinstance(response, dict) else []
-    for each in reversed(cast("list[ConfigVersionDocument]", versions)):
+    for each in reversed(fetch_versions(session)):
         if each["version"] > base:
             message = f": {each['message']}" if each["message"] else ""
             yield f"  v{each['version']} by {each['author']}{message}"

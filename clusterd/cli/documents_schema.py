@@ -31,7 +31,7 @@ from clusterd.cli.document_kinds import API_VERSION, kind_of
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
 _PRINT_CALL = re.compile(
-    r"\.(print_document|print_list|print_json_line)\(\s*([A-Z]\w+),"
+    r"\.print_(document|result|list|rows|json_line)\(\s*([A-Z]\w+),"
 )
 """Matches the Session calls that print a document, and captures its type."""
 _JSON = get_type_hints(LocalClient.request)["return"]
@@ -84,7 +84,7 @@ def _printed_kinds() -> Iterator[tuple[str, Any]]:
         module = import_module(each.name)
         for method, name in _PRINT_CALL.findall(inspect.getsource(module)):
             shape = getattr(module, name)
-            if method == "print_list":
+            if method in ("list", "rows"):
                 yield f"{kind_of(shape)}List", _ListOf(shape)
             else:
                 yield kind_of(shape), shape

@@ -8,9 +8,8 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
-from clusterd.cli.errors import CommandLineError
+from clusterd.api.protocol import Exit
+from clusterd.cli.errors import CommandLineError, api_error
 
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,63}")
 
@@ -53,9 +52,7 @@ def load_draft(name: str) -> Draft:
         message = f'no draft "{name}"'
         hint = f"available: {', '.join(list_names())}" if list_names() else ""
         hint = hint or f"clusterctl config draft new {name}"
-        raise ApiError(
-            Fault(code="E-UNKNOWN", text=message, hint=hint, exit=Exit.NOT_FOUND)
-        ) from None
+        raise api_error("E-UNKNOWN", message, hint, Exit.NOT_FOUND) from None
     return Draft(name, int(head.rpartition("v")[2]), text)
 
 

@@ -2,6 +2,7 @@
 
 import click
 
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 
 
@@ -26,6 +27,13 @@ EXIT_MEANINGS = {
     Exit.TIMEOUT: "timed out while waiting (cluster operations continue)",
     Exit.INTERRUPTED: "interrupted by the user (cluster operations continue)",
 }
+
+
+def api_error(
+    code: str, text: str, hint: str = "", exit_code: Exit = Exit.REFUSED
+) -> ApiError:
+    """Return an error that is reported like one from the daemon."""
+    return ApiError(Fault(code=code, text=text, hint=hint, exit=exit_code))
 
 
 def format_error(error: Fault) -> str:

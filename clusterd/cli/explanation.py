@@ -1,6 +1,5 @@
 """Compute the result of `clusterctl explain` and its JSON document."""
 
-from collections.abc import Iterator
 from dataclasses import asdict, dataclass, is_dataclass
 from enum import Enum
 from typing import Annotated, TypedDict
@@ -69,13 +68,13 @@ def explain_resource(
 
     `with_what_if` adds the effect of node failures. Raises UnknownObjectError.
     """
-    imagined = scenario.run_scheduler(()).imagined
-    decision, words = imagined.decision, imagined.describer
-    explanation = explain(decision, name, words)
-    checks = () if node is None else why_not(decision, name, node, words)
+    hypothetical = scenario.run_scheduler(()).hypothetical
+    decision, describer = hypothetical.decision, hypothetical.describer
+    explanation = explain(decision, name, describer)
+    checks = () if node is None else why_not(decision, name, node, describer)
 
     def imagine(event: NodeEvent) -> HypotheticalDecision:
-        return scenario.run_scheduler((event,)).imagined
+        return scenario.run_scheduler((event,)).hypothetical
 
     analysis = WhatIfAnalysis(
         decision=decision, durations=scenario.durations, imagine=imagine
@@ -142,8 +141,6 @@ def _to_json(value: object) -> Json:
 
 def _latest_entry(scenario: Scenario, names: set[str]) -> HistoryEntry | None:
     """Return the newest history entry about one of these resources."""
-    entries: Iterator[HistoryEntry] = iter(())
-    if isinstance(scenario, LiveScenario):
-        entries = reversed(scenario.history)
+    entries = reversed(scenario.history if isinstance(scenario, LiveScenario) else ())
     matching = (e for e in entries if history_name(InstanceName(e.resource)) in names)
     return next(matching, None)

@@ -55,7 +55,7 @@ def table(
 
     With `width`, cells wrap at word boundaries to fit.
     """
-    body = [[_span(cell) for cell in row] for row in rows]
+    body = [line(*row) for row in rows]
     used = [n for n in range(len(header)) if any(row[n].text for row in body)]
     head = [Span(title, Style.BOLD) for title in header]
     lines = [[row[n] for n in used] for row in (head, *body)]
@@ -141,10 +141,6 @@ def wrap_line(source: Line, width: int, indent: int | None = None) -> Lines:
     return (*lines, tuple(current))
 
 
-def _span(cell: Cell) -> Span:
-    return cell if isinstance(cell, Span) else Span(cell)
-
-
 def _align_cells(row: Sequence[Span], widths: Sequence[int]) -> Line:
     spans: list[Span] = []
     gap = 0
@@ -154,6 +150,20 @@ def _align_cells(row: Sequence[Span], widths: Sequence[int]) -> Line:
             gap = 0
         gap += width - len(cell.text) + 2
     return tuple(spans)
+
+
+def wrap_lines(
+    lines: Iterable[Line], width: int | None, indent: int | None = None
+) -> Lines:
+    """Apply `wrap_line` to each line, unless `width` is None."""
+    if width is None:
+        return tuple(lines)
+    return tuple(part for each in lines for part in wrap_line(each, width, indent))
+
+
+def count_noun(number: int, noun: str) -> str:
+    """Format as `1 error` or `2 errors`."""
+    return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
 def indented(content: Lines, by: str = "  ") -> Lines:

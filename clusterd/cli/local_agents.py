@@ -11,7 +11,8 @@ from pathlib import Path
 
 from clusterd.agents.metadata import MetadataError
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
+from clusterd.cli.errors import api_error
 from clusterd.host.agent_files import (
     BUILTIN_AGENT_DIRECTORY,
     AgentUnreadableError,
@@ -46,9 +47,7 @@ def resolve_agent(text: str, directories: Sequence[Path]) -> Iterator[LocalAgent
         return
     file = Path(text).absolute()
     if not file.is_file():
-        raise ApiError(
-            _agent_error("E-UNKNOWN-AGENT", f"agent file {file} does not exist")
-        )
+        raise _agent_error("E-UNKNOWN-AGENT", f"agent file {file} does not exist")
     with tempfile.TemporaryDirectory(prefix="clusterd-agent-") as directory:
         provider = Path(directory, "local")
         provider.mkdir()
@@ -62,7 +61,7 @@ def read_metadata(agent: LocalAgent) -> AgentMetadata:
     try:
         return load_agent_metadata(agent.name, agent.directories)
     except (AgentUnreadableError, MetadataError) as error:
-        raise ApiError(_agent_error("E-AGENT", str(error), Exit.REFUSED)) from error
+        raise _agent_error("E-AGENT", str(error), Exit.REFUSED) from error
 
 
 def read_all_metadata(
@@ -84,9 +83,7 @@ def _find_installed(text: str, directories: tuple[Path, ...]) -> LocalAgent:
     name = _resolve_name(text, directories)
     file = find_agent(name, directories)
     if file is None:
-        raise ApiError(
-            _unknown_agent_error(text, map(str, list_all_agents(directories)))
-        )
+        raise _unknown_agent_error(text, directories)
     return LocalAgent(name=name, file=file, directories=directories)
 
 
@@ -103,20 +100,14 @@ def _resolve_name(text: str, directories: Sequence[Path]) -> AgentName:
     if len(preferred) == 1:
         return preferred[0]
     if not preferred:
-        raise ApiError(
-            _unknown_agent_error(text, map(str, list_all_agents(directories)))
-        )
+        raise _unknown_agent_error(text, directories)
     names = ", ".join(map(str, preferred))
-    raise ApiError(
-        _agent_error(
-            "E-AGENT", f"agent `{text}` is ambiguous; it matches {names}", Exit.USAGE
-        )
-    )
+    message = f"agent `{text}` is ambiguous; it matches {names}"
+    raise _agent_error("E-AGENT", message, Exit.USAGE)
 
 
-def _unknown_agent_error(name: str, known: Iterator[str]) -> Fault:
-    """Return the error for an unknown agent, with the closest name."""
-    names = list(known)
+def _unknown_agent_error(name: str, directories: Sequence[Path]) -> ApiError:
+    names = list(map(str, list_all_agents(directories)))
     near = get_close_matches(name, names, n=1, cutoff=0.4)
     tail = f" Did you mean {near[0]}?" if near else ""
     return _agent_error("E-UNKNOWN-AGENT", f'no agent "{name}" on this node.{tail}')
@@ -131,5 +122,5 @@ def search_path(given: Sequence[str]) -> tuple[Path, ...]:
     )
 
 
-def _agent_error(code: str, text: str, exit_code: Exit = Exit.NOT_FOUND) -> Fault:
-    return Fault(code=code, text=text, hint="clusterctl agent list", exit=exit_code)
+def _agent_error(code: str, text: str, exit_code: Exit = Exit.NOT_FOUND) -> ApiError:
+    return api_error(code, text, "clusterctl agent list", exit_code)

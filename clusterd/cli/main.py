@@ -5,7 +5,7 @@ import re
 import signal
 import sys
 from collections.abc import Sequence
-from typing import TypedDict
+from typing import Any, TypedDict
 
 import click
 
@@ -20,7 +20,13 @@ from clusterd.api.protocol import (
 from clusterd.cli.catalog import ALL_COMMANDS, COMMON_COMMANDS, OTHER_COMMANDS
 from clusterd.cli.click_types import Group, load_command
 from clusterd.cli.errors import format_error
-from clusterd.cli.options import FORMATS, Duration, GlobalOptions
+from clusterd.cli.options import (
+    FORMATS,
+    GlobalOptions,
+    no_color_option,
+    output_option,
+    timeout_option,
+)
 from clusterd.cli.session import OutputClosedError, Session, inform
 
 
@@ -40,9 +46,7 @@ class LazyGroup(Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import and return the command, or None."""
         entry = ALL_COMMANDS.get(cmd_name)
-        if entry is None:
-            return None
-        return load_command(entry.location)
+        return load_command(entry[0]) if entry else None
 
     def format_commands(
         self, ctx: click.Context, formatter: click.HelpFormatter
@@ -53,7 +57,7 @@ class LazyGroup(Group):
             ("Other commands", OTHER_COMMANDS),
         ):
             with formatter.section(title):
-                formatter.write_dl([(n, e.help) for n, e in entries.items()])
+                formatter.write_dl([(n, text) for n, (_, text) in entries.items()])
 
 
 @click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"]})
@@ -66,19 +70,11 @@ class LazyGroup(Group):
     "--context", metavar="NAME",
     help="Remote cluster to use; see `clusterctl context`.  [env: CLUSTERD_CONTEXT]",
 )  # fmt: skip
-@click.option("--timeout", type=Duration(), help="How long to wait for the daemon.")
-@click.option("-o", "--output", type=click.Choice(FORMATS), help="Output format.")
-@click.option("--no-color", is_flag=True, help="Disable colored output.")
+@timeout_option
+@output_option(FORMATS)
+@no_color_option
 @click.pass_context
-def clusterctl(
-    ctx: click.Context,
-    socket_path: str | None,
-    context: str | None,
-    timeout: float | None,
-    output: str | None,
-    *,
-    no_color: bool,
-) -> None:
+def clusterctl(ctx: click.Context, /, **options: Any) -> None:
     """Inspect and manage a clusterd cluster.
 
     Examples:
@@ -86,13 +82,7 @@ def clusterctl(
       clusterctl explain vip               explain where a resource runs
       clusterctl standby node1 --for 2h    drain a node for two hours
     """
-    ctx.obj = GlobalOptions(
-        socket_path=socket_path,
-        context=context,
-        timeout=timeout,
-        output=output,
-        no_color=no_color,
-    )
+    ctx.obj = GlobalOptions(**options)
 
 
 def run(args: Sequence[str]) -> int:
@@ -117,7 +107,7 @@ def run(args: Sequence[str]) -> int:
     except click.ClickException as error:
         _report_usage_error(error)
         return int(Exit.USAGE)
-    return int(result) if isinstance(result, int) else int(Exit.DONE)
+    return int(result or Exit.DONE)  # A command that cannot fail returns None.
 
 
 def _report_error(error: Fault, args: Sequence[str]) -> int:

@@ -18,11 +18,8 @@ Pages = dict[str, str]
 
 def man_pages() -> Pages:
     """Return the page of `clusterctl` and those of its commands."""
-    context = click.Context(clusterctl, info_name="clusterctl")
     pages = {"clusterctl.1": _page(["clusterctl"], clusterctl, _overview())}
-    for name in ALL_COMMANDS:
-        command = clusterctl.get_command(context, name)
-        assert command is not None, f"the catalog names {name}"
+    for name, command in subcommands(clusterctl):
         path = ["clusterctl", name]
         pages[f"clusterctl-{name}.1"] = _page(
             path, command, _subcommand_sections(path, command)
@@ -50,8 +47,8 @@ def _page(path: list[str], command: click.Command, rest: Iterator[str]) -> str:
 
 def _overview() -> Iterator[str]:
     yield ".SH COMMANDS"
-    for name, entry in ALL_COMMANDS.items():
-        yield from (".TP", f".BR clusterctl-{name} (1)", _escape_roff(entry.help))
+    for name, (_, summary) in ALL_COMMANDS.items():
+        yield from (".TP", f".BR clusterctl-{name} (1)", _escape_roff(summary))
     yield ".SH EXIT STATUS"
     for code, meaning in EXIT_MEANINGS.items():
         yield from (".TP", f".B {int(code)}", _escape_roff(meaning.replace("`", "")))

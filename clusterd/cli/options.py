@@ -3,15 +3,14 @@
 import functools
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias, TypeVar
+from typing import Any, TypeAlias, TypeVar, cast
 
 import click
-from click.shell_completion import CompletionItem
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import SOCKET_PATH, Json
+from clusterd.api.protocol import SOCKET_PATH
 from clusterd.cli import current_context
 from clusterd.cli.click_types import OptionalValueOption
 from clusterd.cli.durations import parse_duration, parse_future
@@ -20,6 +19,7 @@ from clusterd.cli.session import Session, now_wall, use_color
 
 T = TypeVar("T")
 Function: TypeAlias = Callable[..., T]
+Decorator: TypeAlias = Callable[[Function[Any]], Function[Any]]
 COMPLETION_TIMEOUT = 0.1
 FORMATS = ("table", "wide", "json", "yaml", "tsv", "name")
 DOCUMENT_FORMATS = ("table", "wide", "json", "yaml")
@@ -57,6 +57,36 @@ class GlobalOptions:
     no_color: bool = False
 
 
+def combine(*decorators: Decorator) -> Decorator:
+    """Return one decorator that acts like these, stacked in this order."""
+
+    def decorate(function: Function[Any]) -> Function[Any]:
+        for each in reversed(decorators):
+            function = each(function)
+        return function
+
+    return decorate
+
+
+def output_option(formats: Sequence[str]) -> Decorator:
+    """Return the option `-o`, which accepts these formats."""
+    return click.option(
+        "-o", "--output", type=click.Choice(formats), help="Output format."
+    )
+
+
+timeout_option = click.option(
+    "--timeout", type=Duration(), help="How long to wait for the daemon."
+)
+no_color_option = click.option(
+    "--no-color", is_flag=True, help="Disable colored output."
+)
+_socket_option = click.option(
+    "--socket", "socket_path", metavar="PATH",
+    help="Path of the daemon's API socket.  [env: CLUSTERD_SOCKET]",
+)  # fmt: skip
+
+
 def session_options(*formats: str) -> Callable[[Function[T]], Function[T]]:
     """Add `-o`, `--timeout`, `--socket` and `--no-color`; pass a Session first."""
     allowed = formats or ("table", "json", "yaml")
@@ -84,28 +114,10 @@ def session_options(*formats: str) -> Callable[[Function[T]], Function[T]]:
             )
             return function(session, **rest)
 
-        return _add_session_options(wrapper, allowed)
+        options = (timeout_option, _socket_option, no_color_option)
+        return combine(output_option(allowed), *options)(wrapper)
 
     return decorate
-
-
-def _add_session_options(
-    function: Function[T], formats: tuple[str, ...]
-) -> Function[T]:
-    choices = click.Choice(formats)
-    function = click.option("--no-color", is_flag=True, help="Disable colored output.")(
-        function
-    )
-    function = click.option(
-        "--socket",
-        "socket_path",
-        metavar="PATH",
-        help="Path of the daemon's API socket.  [env: CLUSTERD_SOCKET]",
-    )(function)
-    function = click.option(
-        "--timeout", type=Duration(), help="How long to wait for the daemon."
-    )(function)
-    return click.option("-o", "--output", type=choices, help="Output format.")(function)
 
 
 def default_socket() -> str:
@@ -128,110 +140,78 @@ yes_option = click.option(
 )
 
 
-def change_options(function: Function[T]) -> Function[T]:
-    """Add the options of every command that changes the cluster."""
-    function = click.option(
-        "--no-wait",
-        is_flag=True,
-        help="Return as soon as the change is committed (default in scripts).",
-    )(function)
-    function = click.option(
-        "--wait",
-        "wait_for",
-        cls=OptionalValueOption,
-        bare="10min",
-        type=Duration(),
+change_options = combine(
+    click.option(
+        "--dry-run", is_flag=True,
+        help="Preview the change; exit 10 if anything would change, else 0.",
+    ),
+    yes_option,
+    click.option(
+        "--request-id", metavar="ID",
+        help="Idempotency key: a retry with the same ID is applied only once.",
+    ),
+    click.option(
+        "--wait", "wait_for", cls=OptionalValueOption, bare="10min", type=Duration(),
         help="Wait until the cluster has settled (default on a terminal), for at"
         " most 10min or --wait=DURATION.",
-    )(function)
-    function = click.option(
-        "--request-id",
-        metavar="ID",
-        help="Idempotency key: a retry with the same ID is applied only once.",
-    )(function)
-    function = yes_option(function)
-    return click.option(
-        "--dry-run",
-        is_flag=True,
-        help="Preview the change; exit 10 if anything would change, else 0.",
-    )(function)
-
-
-def message_option(function: Function[T]) -> Function[T]:
-    """Add `-m`, the reason for a change."""
-    return click.option(
-        "-m",
-        "--message",
-        metavar="TEXT",
-        default="",
-        help="Reason for the change; shown in `status` or `config log`.",
-    )(function)
-
-
-def expiry_options(function: Function[T]) -> Function[T]:
-    """Add `--for` and `--until`, which make a change expire."""
-    function = click.option(
-        "--until", metavar="TIME", help="Expire at this time, such as 06:00."
-    )(function)
-    return click.option(
+    ),
+    click.option(
+        "--no-wait", is_flag=True,
+        help="Return as soon as the change is committed (default in scripts).",
+    ),
+)  # fmt: skip
+change_command = combine(change_options, session_options())
+"""Adds the options of a command that changes the cluster, and passes a Session."""
+message_option = click.option(
+    "-m", "--message", metavar="TEXT", default="",
+    help="Reason for the change; shown in `status` or `config log`.",
+)  # fmt: skip
+expiry_options = combine(
+    click.option(
         "--for",
         "duration",
         type=Duration(),
         help="Expire after this duration, such as 2h.",
-    )(function)
+    ),
+    click.option("--until", metavar="TIME", help="Expire at this time, such as 06:00."),
+)
 
 
-def complete_nodes(
-    ctx: click.Context, _: click.Parameter, prefix: str
-) -> list[CompletionItem]:
-    """Complete node names."""
-    return _complete_kinds(ctx, ("nodes",), prefix)
+def completer(
+    candidates: Callable[[click.Context], Iterable[str]],
+) -> Callable[[click.Context, click.Parameter, str], list[str]]:
+    """Return a `shell_complete` function. On an API error it offers nothing."""
+
+    def complete(ctx: click.Context, _: click.Parameter, prefix: str) -> list[str]:
+        try:
+            return [each for each in candidates(ctx) if each.startswith(prefix)]
+        except ApiError:
+            return []
+
+    return complete
 
 
-def complete_resources(
-    ctx: click.Context, _: click.Parameter, prefix: str
-) -> list[CompletionItem]:
-    """Complete resource names."""
-    return _complete_kinds(ctx, ("resources",), prefix)
+def _cluster_names(ctx: click.Context, *kinds: str) -> list[str]:
+    client = completion_session(ctx).client(0.0)
+    found = cast(
+        "dict[str, list[str]]", client.request("names", {}, COMPLETION_TIMEOUT)
+    )
+    return [name for kind in kinds for name in found.get(kind, ())]
 
 
-def complete_names(
-    ctx: click.Context, _: click.Parameter, prefix: str
-) -> list[CompletionItem]:
-    """Complete node and resource names."""
-    return _complete_kinds(ctx, ("nodes", "resources"), prefix)
+complete_nodes = completer(lambda ctx: _cluster_names(ctx, "nodes"))
+complete_resources = completer(lambda ctx: _cluster_names(ctx, "resources"))
+complete_names = completer(lambda ctx: _cluster_names(ctx, "nodes", "resources"))
 
 
-def complete_agents(
-    ctx: click.Context, _: click.Parameter, prefix: str
-) -> list[CompletionItem]:
+@completer
+def complete_agents(_: click.Context) -> list[str]:
     """Complete the names of local agents, without the optional `ocf:`."""
     from clusterd.cli.local_agents import search_path  # noqa: PLC0415  # Slow import.
     from clusterd.host.agent_metadata import list_all_agents  # noqa: PLC0415
 
-    del ctx  # List the files: the daemon would run `meta-data` for every agent.
-    short = [
-        str(each).removeprefix("ocf:") for each in list_all_agents(search_path(()))
-    ]
-    return [CompletionItem(each) for each in short if each.startswith(prefix)]
-
-
-def _complete_kinds(
-    ctx: click.Context, kinds: tuple[str, ...], prefix: str
-) -> list[CompletionItem]:
-    found = _query_quietly(ctx, "names")
-    names = [name for kind in kinds for name in _strings(found.get(kind))]
-    return [CompletionItem(name) for name in names if name.startswith(prefix)]
-
-
-def _query_quietly(ctx: click.Context, method: str) -> dict[str, Json]:
-    """Return the response, or {} on error: completion must not print errors."""
-    client = completion_session(ctx).client(0.0)
-    try:
-        data = client.request(method, {}, COMPLETION_TIMEOUT)
-    except ApiError:
-        return {}
-    return data if isinstance(data, dict) else {}
+    # List the files: the daemon would run `meta-data` for every agent.
+    return [str(each).removeprefix("ocf:") for each in list_all_agents(search_path(()))]
 
 
 def completion_session(ctx: click.Context) -> Session:
@@ -239,10 +219,6 @@ def completion_session(ctx: click.Context) -> Session:
     path = ctx.params.get("socket_path")
     context = "" if path else default_context()
     return Session(socket_path=path or default_socket(), context=context)
-
-
-def _strings(value: object) -> list[str]:
-    return [e for e in value if isinstance(e, str)] if isinstance(value, list) else []
 
 
 def expiry_time(duration: float | None, until: str | None) -> float | None:

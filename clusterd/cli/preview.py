@@ -5,11 +5,7 @@ from typing import cast
 
 from clusterd.api.protocol import Json
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.preview_documents import (
-    BreakDocument,
-    ComparisonDocument,
-    OutlookDocument,
-)
+from clusterd.cli.preview_documents import ComparisonDocument, OutlookDocument
 from clusterd.cli.render.config import format_diagnostics
 from clusterd.cli.scenario import LiveScenario, Scenario, live_scenario
 from clusterd.cli.session import Session
@@ -57,14 +53,4 @@ def preview_state(session: Session, state: Json) -> OutlookDocument:
 
 def _preview(scenario: Scenario) -> OutlookDocument:
     document = simulation_document(run_simulation(scenario, ()))
-    interruptions = [
-        BreakDocument(
-            resource=each["resource"],
-            seconds=each["seconds"],
-            measured=each["measured"],
-            staying=each["staying"],
-            copies=each["copies"],
-        )
-        for each in document["interruptions"]
-    ]
-    return OutlookDocument(steps=len(document["steps"]), interruptions=interruptions)
+    return {"steps": len(document["steps"]), "interruptions": document["interruptions"]}

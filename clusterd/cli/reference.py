@@ -3,13 +3,12 @@
 `scripts/docs` writes it to docs/reference/cli.md.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import click
 
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit
-from clusterd.cli.catalog import ALL_COMMANDS
 from clusterd.cli.click_types import subcommands
 from clusterd.cli.command_hints import EQUIVALENTS
 from clusterd.cli.errors import EXIT_MEANINGS
@@ -20,16 +19,17 @@ WIDTH = 88
 
 def reference_page() -> str:
     """Return the whole page as Markdown."""
+    equivalents = [(f"`{k}`", f"`clusterctl {v}`") for k, v in EQUIVALENTS.items()]
     parts = [
         "# clusterctl",
         "Generated from the commands by `scripts/docs`.",
         _block(_help(["clusterctl"], clusterctl)),
-        *_commands(),
+        *_commands(["clusterctl"], clusterctl),
         "## Equivalents of other tools' commands",
         "If you type one of these commands from another tool, `clusterctl` suggests"
         " its equivalent. Deliberate differences are listed under"
         " [capabilities](capabilities.md).",
-        _table(("command", "equivalent"), _equivalent_rows()),
+        _table(("command", "equivalent"), equivalents),
         "## JSON and YAML output",
         "All `-o json` and `-o yaml` output has `apiVersion` and `kind`, including"
         " errors (`kind: Error`); lists have `items`. The"
@@ -38,29 +38,22 @@ def reference_page() -> str:
         " itself (`config export`, `config show -o yaml`), which is printed in the"
         " form that `config apply` accepts.",
         "## Exit codes",
-        _table(("code", "meaning"), _exit_code_rows()),
+        _table(("code", "meaning"), [(int(e), EXIT_MEANINGS[e]) for e in Exit]),
         "`status --check` uses the Nagios codes instead: 0 OK, 1 WARNING, 2 CRITICAL,"
         " 3 UNKNOWN.",
         "## Error codes",
-        _table(("code", "meaning"), iter(sorted(ERROR_CODES.items()))),
+        _table(("code", "meaning"), sorted(ERROR_CODES.items())),
     ]
     return "\n\n".join(parts) + "\n"
 
 
-def _commands() -> Iterator[str]:
-    context = click.Context(clusterctl, info_name="clusterctl")
-    for name in ALL_COMMANDS:
-        command = clusterctl.get_command(context, name)
-        assert command is not None, f"the catalog names {name}"
-        yield from _command(["clusterctl", name], command)
-
-
-def _command(path: list[str], command: click.Command) -> Iterator[str]:
-    yield f"{'#' * len(path)} {' '.join(path)}"
-    yield _block(_help(path, command))
-    if isinstance(command, click.Group):
-        for name, inner in subcommands(command):
-            yield from _command([*path, name], inner)
+def _commands(parent: list[str], group: click.Group) -> Iterator[str]:
+    for name, command in subcommands(group):
+        path = [*parent, name]
+        yield f"{'#' * len(path)} {' '.join(path)}"
+        yield _block(_help(path, command))
+        if isinstance(command, click.Group):
+            yield from _commands(path, command)
 
 
 def _help(path: list[str], command: click.Command) -> str:
@@ -77,17 +70,7 @@ def _block(text: str) -> str:
     return f"```\n{text}\n```"
 
 
-def _equivalent_rows() -> Iterator[tuple[str, str]]:
-    for typed, equivalent in EQUIVALENTS.items():
-        yield f"`{typed}`", f"`clusterctl {equivalent}`"
-
-
-def _exit_code_rows() -> Iterator[tuple[str, str]]:
-    for code in Exit:
-        yield str(int(code)), EXIT_MEANINGS[code]
-
-
-def _table(header: tuple[str, str], rows: Iterator[tuple[str, str]]) -> str:
+def _table(header: tuple[str, str], rows: Iterable[tuple[object, str]]) -> str:
     lines = [f"| {header[0]} | {header[1]} |", "| --- | --- |"]
     lines += [f"| {left} | {right} |" for left, right in rows]
     return "\n".join(lines)

@@ -6,9 +6,9 @@ from typing import TypedDict
 
 from clusterd import __version__
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.durations import Calendar, format_timestamp
-from clusterd.cli.errors import os_error_text
+from clusterd.cli.errors import api_error, os_error_text
 from clusterd.cli.layout import Cell, Lines, Span, Style, line, table
 from clusterd.cli.scenario import LiveScenario
 from clusterd.host.transition_store import (
@@ -69,9 +69,7 @@ def list_saved_inputs(
 
     Raises ApiError.
     """
-    store = TransitionStore(
-        Path(directory) if directory is not None else TRANSITIONS_DIRECTORY
-    )
+    store = TransitionStore(_directory(directory))
     documents: list[SavedInputDocument] = []
     errors: list[str] = []
     try:
@@ -112,22 +110,20 @@ def _row(saved: SavedInputDocument, calendar: Calendar) -> tuple[Cell, ...]:
 
 def load_saved_input(name: str, directory: str | None) -> SavedInput:
     """Return the saved input of a transition. Raises ApiError."""
-    path = Path(directory) if directory is not None else TRANSITIONS_DIRECTORY
+    path = _directory(directory)
     try:
         return TransitionStore(path).load(name)
     except UnknownTransitionError as error:
-        raise ApiError(
-            Fault(
-                code="E-UNKNOWN-TRANSITION",
-                text=str(error),
-                exit=Exit.NOT_FOUND,
-                hint=_hint(error, path),
-            )
-        ) from None
+        code, hint = "E-UNKNOWN-TRANSITION", _hint(error, path)
+        raise api_error(code, str(error), hint, Exit.NOT_FOUND) from None
     except SavedInputError as error:
-        raise ApiError(Fault(code="E-SAVED-INPUT", text=str(error))) from None
+        raise api_error("E-SAVED-INPUT", str(error)) from None
     except OSError as error:
         raise _read_error(error) from None
+
+
+def _directory(given: str | None) -> Path:
+    return TRANSITIONS_DIRECTORY if given is None else Path(given)
 
 
 def _hint(error: UnknownTransitionError, directory: Path) -> str:
@@ -140,7 +136,7 @@ def _hint(error: UnknownTransitionError, directory: Path) -> str:
 
 def _read_error(error: OSError) -> ApiError:
     text = f"{error.filename}: {os_error_text(error)}"
-    return ApiError(Fault(code="E-SAVED-INPUT", text=text))
+    return api_error("E-SAVED-INPUT", text)
 
 
 def _document(header: SavedHeader) -> SavedInputDocument:

@@ -18,15 +18,15 @@ from clusterd.model.secrets import (
 
 
 class ReportMasker:
-    """Finds the secrets in API answers, then masks them there and in free text.
+    """Finds the secrets in API responses, then masks them there and in free text.
 
     If an agent's metadata is unavailable, all of its parameters count as secret.
     """
 
-    def __init__(self, answers: Mapping[str, Json], agents: Json) -> None:
-        """`agents` is the answer of the `agents` method, or None."""
+    def __init__(self, responses: Mapping[str, Json], agents: Json) -> None:
+        """`agents` is the response to the `agents` method, or None."""
         found = [
-            each for response in answers.values() for each in _parameters(response)
+            each for response in responses.values() for each in _parameters(response)
         ]
         private = _private_parameters(agents)
         self._private: set[str] = set()
@@ -52,7 +52,7 @@ class ReportMasker:
         return mask_secrets(self._masker.mask(text))
 
     def mask_answer(self, response: Json) -> str:
-        """Return an API answer as JSON text without secrets."""
+        """Return an API response as JSON text without secrets."""
         return json.dumps(self._mask(response), indent=1, ensure_ascii=False) + "\n"
 
     def _mask(self, data: Json) -> Json:

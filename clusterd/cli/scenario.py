@@ -1,8 +1,9 @@
 """Scheduler input for `simulate` and `explain`: live, saved, or from a CIB file."""
 
+import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import cast
+from pathlib import Path
 
 from clusterd.cli.session import Session
 from clusterd.config.cib.reader import read
@@ -26,7 +27,6 @@ from clusterd.policy.inject import inject
 from clusterd.policy.live.cib import to_cib
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import parse_timing
-from clusterd.state.documents import StatusDocument
 from clusterd.state.held_resources import leased_resources, release_bound
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data
@@ -36,7 +36,7 @@ from clusterd.wire.codec import from_data
 class ScenarioResult:
     """The scheduler's decision after some events. `votes` is None for a CIB file."""
 
-    imagined: HypotheticalDecision
+    hypothetical: HypotheticalDecision
     votes: Votes | None
 
 
@@ -62,7 +62,7 @@ class CibScenario:
         # Saved CIBs often have their passwords removed.
         decision = decide(cib, self.at, scores=scores, sanitized=True)
         found = HypotheticalDecision(decision=decision, describer=CibDescriber())
-        return ScenarioResult(imagined=found, votes=None)
+        return ScenarioResult(hypothetical=found, votes=None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,27 +86,25 @@ class LiveScenario:
     ) -> ScenarioResult:
         """Inject `events` and run the scheduler. Raises UnknownObjectError."""
         state, cib = apply_events(self.state, events)
-        decision = self._decide(cib, scores=scores)
-        words = LiveDescriber(state, decision)
-        found = HypotheticalDecision(decision=decision, describer=words)
-        return ScenarioResult(imagined=found, votes=votes_of(state))
+        decision = decide(cib, self.state.now_wall, scores=scores)
+        describer = LiveDescriber(state, decision)
+        found = HypotheticalDecision(decision=decision, describer=describer)
+        return ScenarioResult(hypothetical=found, votes=votes_of(state))
 
     def decide_unchanged(self) -> Decision:
         """Run the scheduler on the unmodified state, as the coordinator does."""
-        return self._decide(to_cib(self.state), scores=False)
-
-    def _decide(self, cib: Cib, *, scores: bool) -> Decision:
-        return decide(cib, self.state.now_wall, scores=scores)
+        return decide(to_cib(self.state), self.state.now_wall, scores=False)
 
 
 Scenario = CibScenario | LiveScenario
 
 
-def cib_scenario(text: bytes, file: str, at: float | None, clock: float) -> CibScenario:
-    """Parse a CIB. `at` defaults to its execution date, then to `clock`.
+def read_cib_scenario(file: str, at: float | None, clock: float) -> CibScenario:
+    """Read a CIB (- is stdin). `at` defaults to its execution date, then to `clock`.
 
-    Raises CibError.
+    Raises CibError or OSError.
     """
+    text = sys.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
     parsed = read(text, file=file)
     if at is None:
         written = execution_date(parsed.cib)
@@ -117,7 +115,7 @@ def cib_scenario(text: bytes, file: str, at: float | None, clock: float) -> CibS
 
 def live_scenario(session: Session, at: float | None = None) -> LiveScenario:
     """Fetch the cluster's state; `at` overrides the time. Raises ApiError."""
-    status = cast("StatusDocument", session.query("status"))
+    status = session.status()
     replicated = from_data(Replicated, session.query("state"))
     state = replicated.view(
         has_quorum=status["quorum"]["has"],

@@ -8,11 +8,14 @@ import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import TYPE_CHECKING, Any, TextIO, TypeVar, cast
+
+import click
 
 from clusterd.api.client import Client, LocalClient, Stream
 from clusterd.api.protocol import SOCKET_PATH, TIMEOUT, Json
 from clusterd.cli.document_kinds import wrap_document, wrap_list
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import (
     Cell,
     Lines,
@@ -21,8 +24,11 @@ from clusterd.cli.layout import (
     line,
     plain_text,
     table,
-    wrap_line,
+    wrap_lines,
 )
+
+if TYPE_CHECKING:
+    from clusterd.state.documents import StatusDocument
 
 T = TypeVar("T", bound=Mapping[str, object])
 DATA_FORMATS = ("json", "yaml", "tsv", "name")
@@ -78,13 +84,44 @@ class Session:
             return connect_context(self.context, grace)
         return LocalClient(self.socket_path, author(), grace)
 
-    def query(self, method: str, args: Mapping[str, Json] | None = None) -> Json:
-        """Send a read-only request. Raises ApiError."""
-        return self.client().request(method, args, self.timeout or TIMEOUT)
+    def query(
+        self,
+        method: str,
+        args: Mapping[str, Json] | None = None,
+        timeout: float = TIMEOUT,
+    ) -> Json:
+        """Send a request; `--timeout` overrides `timeout`. Raises ApiError."""
+        return self.client().request(method, args, self.timeout or timeout)
 
-    def change(self, method: str, args: Mapping[str, Json]) -> Json:
-        """Send a request that changes the cluster. Raises ApiError."""
-        return self.client().request(method, args, self.timeout or CHANGE_TIMEOUT)
+    def change(
+        self, method: str, args: Mapping[str, Json], timeout: float = CHANGE_TIMEOUT
+    ) -> Json:
+        """Like `query`, but wait long enough for a commit."""
+        return self.query(method, args, timeout)
+
+    def query_list(
+        self, method: str, key: str, args: Mapping[str, Json] | None = None
+    ) -> list[Any]:
+        """Return the list under `key` in the response. Raises ApiError."""
+        return cast("dict[str, list[Any]]", self.query(method, args))[key]
+
+    def status(self) -> "StatusDocument":
+        """Fetch the cluster status. Raises ApiError."""
+        return cast("StatusDocument", self.query("status"))
+
+    def confirm(
+        self, question: str, refusal: str, *, expected: str | None = None
+    ) -> None:
+        """Ask for a yes, or for the word `expected`. Raises click.Abort if declined.
+
+        Without a terminal, raises CommandLineError with the text `refusal`.
+        """
+        if not self.is_interactive:
+            raise CommandLineError(refusal)
+        if expected is None:
+            click.confirm(question, abort=True, err=True)
+        elif click.prompt(question, err=True) != expected:
+            raise click.Abort
 
     def stream(
         self, method: str, args: Mapping[str, Json], timeout: float, *, endless: bool
@@ -105,11 +142,8 @@ class Session:
 
     def write(self, text: str) -> None:
         """Print text on stdout, replacing characters that its encoding lacks."""
-        encoding = sys.stdout.encoding
-        shown = for_encoding(text, encoding)
-        encoded = shown.encode(encoding or "utf-8", "backslashreplace")
         try:
-            print(encoded.decode(encoding or "utf-8"), flush=True)  # noqa: T201
+            _print(text, sys.stdout)
         except BrokenPipeError:
             raise OutputClosedError from None
 
@@ -117,6 +151,31 @@ class Session:
         """Print one document in the selected data format."""
         if not self._print_flat([document]):
             self._print_structured(wrap_document(shape, document))
+
+    def print_result(self, shape: type[T], document: T, text: str | Lines) -> None:
+        """Print the document in a data format, or else `text`."""
+        if self.is_data_output:
+            self.print_document(shape, document)
+        elif isinstance(text, str):
+            self.write(text)
+        else:
+            self.print_lines(text)
+
+    def print_rows(
+        self,
+        shape: type[T],
+        documents: Sequence[T],
+        header: Sequence[str],
+        rows: Iterable[Sequence[Cell]],
+        empty: str,
+    ) -> None:
+        """Print the documents in a data format, or else their rows or `empty`."""
+        if self.is_data_output:
+            self.print_list(shape, documents)
+        elif documents:
+            self.print_table(header, rows)
+        else:
+            self.inform(empty)
 
     def print_json_line(self, shape: type[T], document: T) -> None:
         """Print a document as one line of JSON."""
@@ -162,14 +221,14 @@ def inform(text: str) -> None:
     """Print a message on stderr, word-wrapped on a terminal."""
     if sys.stderr.isatty():
         width = shutil.get_terminal_size((120, 40)).columns
-        lines = (
-            part for each in text.split("\n") for part in wrap_line(line(each), width)
-        )
-        text = plain_text(tuple(lines))
-    encoding = sys.stderr.encoding
-    shown = for_encoding(text, encoding)
-    encoded = shown.encode(encoding or "utf-8", "backslashreplace")
-    print(encoded.decode(encoding or "utf-8"), file=sys.stderr, flush=True)  # noqa: T201
+        text = plain_text(wrap_lines(map(line, text.split("\n")), width))
+    _print(text, sys.stderr)
+
+
+def _print(text: str, stream: TextIO) -> None:
+    encoding = stream.encoding or "utf-8"
+    encoded = for_encoding(text, stream.encoding).encode(encoding, "backslashreplace")
+    print(encoded.decode(encoding), file=stream, flush=True)
 
 
 def author() -> str:

@@ -100,7 +100,7 @@ class Simulation(NamedTuple):
     @property
     def decision(self) -> Decision:
         """The scheduler's decision."""
-        return self.result.imagined.decision
+        return self.result.hypothetical.decision
 
 
 def run_simulation(
@@ -120,9 +120,9 @@ def run_with_failures(
     Raises UnknownObjectError.
     """
     first = run_simulation(scenario, events)
-    decision, words = first.decision, first.result.imagined.describer
-    codes = failing_actions(decision, words, failures)
-    execution = simulate_execution(decision, words, codes.keys())
+    decision, describer = first.decision, first.result.hypothetical.describer
+    codes = failing_actions(decision, describer, failures)
+    execution = simulate_execution(decision, describer, codes.keys())
     fired = [each.action for each in execution.fired]
     later = scenario.run_scheduler((*events, *result_events(fired, codes)))
     return first._replace(codes=codes), Simulation(scenario, tuple(failures), later, {})
@@ -130,9 +130,9 @@ def run_with_failures(
 
 def simulation_document(simulation: Simulation) -> SimulationDocument:
     """Convert a simulation to its JSON document."""
-    decision, words = simulation.decision, simulation.result.imagined.describer
+    decision, describer = simulation.decision, simulation.result.hypothetical.describer
     world = decision.world
-    execution = simulate_execution(decision, words, simulation.codes.keys())
+    execution = simulate_execution(decision, describer, simulation.codes.keys())
     done = [each.action for each in execution.done]
     before = current_locations(world)
     after = locations_after(before, done)
@@ -147,27 +147,28 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
         votes=_votes(simulation.result.votes),
         nodes=nodes,
         resources=[
-            _placement(leaf, before, after, words)
+            _placement(leaf, before, after, describer)
             for leaf in before
-            if _is_visible(leaf)
+            if leaf.active or not leaf.removed
         ],
         summary=texts(
             [
-                _with_display_names(each, world, words)
+                _with_display_names(each, world, describer)
                 for each in decision.summary
                 if _takes_effect(each, simulation, done)
             ]
         ),
-        steps=build_steps(execution, times, words, simulation.codes),
+        steps=build_steps(execution, times, describer, simulation.codes),
         # After a failure, only the next transition ends the interruptions.
         interruptions=[]
         if execution.failed
         else [
-            _interruption(each, words) for each in interruptions(times, before, after)
+            _interruption(each, describer)
+            for each in interruptions(times, before, after)
         ],
         stuck=[
-            *(format_blocked_step(each, words) for each in stuck),
-            *words.blocked_actions(),
+            *(format_blocked_step(each, describer) for each in stuck),
+            *describer.blocked_actions(),
         ],
         recheck_at=world.recheck,
         warnings=[*simulation.scenario.warnings, *world.notices],
@@ -184,13 +185,15 @@ def _takes_effect(
     return isinstance(summary, NodeLine) or summary.resource in named
 
 
-def _with_display_names(summary: Line, world: World, words: Describer) -> Line:
+def _with_display_names(summary: Line, world: World, describer: Describer) -> Line:
     """Return a summary line with the user-facing resource name or fence action."""
     if isinstance(summary, NodeLine):
-        return replace(summary, mode=summary.mode and words.fence_mode(summary.mode))
+        return replace(
+            summary, mode=summary.mode and describer.fence_mode(summary.mode)
+        )
     if summary.resource not in world.by_id:
         return summary
-    return replace(summary, resource=words.name(world.by_id[summary.resource]))
+    return replace(summary, resource=describer.name(world.by_id[summary.resource]))
 
 
 def _votes(votes: Votes | None) -> VotesDocument | None:
@@ -201,19 +204,14 @@ def _votes(votes: Votes | None) -> VotesDocument | None:
     )
 
 
-def _interruption(found: Interruption, words: Describer) -> BreakDocument:
+def _interruption(found: Interruption, describer: Describer) -> BreakDocument:
     return BreakDocument(
-        resource=words.name(found.resource),
+        resource=describer.name(found.resource),
         seconds=found.seconds,
         measured=found.is_known,
         staying=found.staying,
         copies=found.copies,
     )
-
-
-def _is_visible(leaf: Resource) -> bool:
-    """Return False for a resource that is removed and no longer active."""
-    return not leaf.removed or bool(leaf.active)
 
 
 def _node(node: Node, done: Sequence[Action], after: Locations) -> NodeStateDocument:
@@ -240,9 +238,8 @@ def _state_after(
 
 
 def _switches_off(action: Action) -> bool:
-    if action.task == "do_shutdown":
-        return True
-    return action.task == "stonith" and action.fence_mode != "on"
+    is_fencing = action.task == "stonith" and action.fence_mode != "on"
+    return is_fencing or action.task == "do_shutdown"
 
 
 def _node_state(node: Node) -> str:
@@ -262,10 +259,10 @@ def _node_state(node: Node) -> str:
 
 
 def _placement(
-    leaf: Resource, before: Locations, after: Locations, words: Describer
+    leaf: Resource, before: Locations, after: Locations, describer: Describer
 ) -> PlaceDocument:
     return PlaceDocument(
-        resource=words.name(leaf),
+        resource=describer.name(leaf),
         agent=":".join(p for p in (leaf.standard, leaf.provider, leaf.type) if p),
         note=_note(leaf),
         now=[[role_name(role), node.name] for node, role in before[leaf].items()],

@@ -1,12 +1,13 @@
 """Parse and format the events that `simulate` injects, such as `--node-fail`."""
 
 import re
-from collections.abc import Callable, Iterator, Sequence
-from typing import TypedDict, TypeVar, assert_never
+from collections.abc import Iterator, Sequence
+from typing import TypedDict, assert_never
 
 import click
 
 from clusterd.cli.errors import CommandLineError
+from clusterd.cli.options import combine
 from clusterd.model.result import ExitCode
 from clusterd.policy.events import (
     ClearHistoryEvent,
@@ -19,8 +20,6 @@ from clusterd.policy.events import (
     TicketEvent,
 )
 from clusterd.policy.unpack.iso8601 import parse_date
-
-T = TypeVar("T")
 
 
 class EventOptions(TypedDict):
@@ -54,36 +53,30 @@ _RESULT = re.compile(
 )
 
 
-def event_options(function: Callable[..., T]) -> Callable[..., T]:
-    """Add the options for events; most can be repeated."""
-    for option, metavar, text in reversed(_OPTIONS):
-        function = click.option(option, multiple=True, metavar=metavar, help=text)(
-            function
-        )
-    function = click.option(
-        "--quorum",
-        type=click.Choice(("yes", "no")),
-        help="Simulate gaining or losing quorum.",
-    )(function)
-    function = click.option(
-        "--partition",
-        metavar="NODE,NODE/NODE",
-        help="Simulate a network partition into these groups, as seen by the majority.",
-    )(function)
-    function = click.option(
-        "--op-fail",
-        multiple=True,
-        metavar="RESULT",
-        help="Make this operation of the transition fail (syntax as for --op); show"
-        " the steps up to the failure and the next transition.",
-    )(function)
-    return click.option(
-        "--op",
-        multiple=True,
-        metavar="RESULT",
+event_options = combine(
+    click.option(
+        "--op", multiple=True, metavar="RESULT",
         help="Simulate an operation result: RESOURCE_TASK_MILLISECONDS@NODE=CODE,"
         " such as db_monitor_10000@node1=7 or db_start_0@node1=generic_error.",
-    )(function)
+    ),
+    click.option(
+        "--op-fail", multiple=True, metavar="RESULT",
+        help="Make this operation of the transition fail (syntax as for --op); show"
+        " the steps up to the failure and the next transition.",
+    ),
+    click.option(
+        "--partition", metavar="NODE,NODE/NODE",
+        help="Simulate a network partition into these groups, as seen by the majority.",
+    ),
+    click.option(
+        "--quorum", type=click.Choice(("yes", "no")),
+        help="Simulate gaining or losing quorum.",
+    ),
+    *(
+        click.option(name, multiple=True, metavar=metavar, help=text)
+        for name, metavar, text in _OPTIONS
+    ),
+)  # fmt: skip
 
 
 def parse_events(options: EventOptions) -> tuple[Event, ...]:

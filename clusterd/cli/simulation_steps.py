@@ -1,7 +1,6 @@
 """Convert a simulated transition graph into steps with timing and reasons."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import TypedDict
 
 from clusterd.policy.explain.describer import Describer
@@ -45,14 +44,40 @@ class StepDocument(TypedDict):
 
 
 def build_steps(
-    execution: Execution, times: Timeline, words: Describer, codes: Mapping[Action, int]
+    execution: Execution,
+    times: Timeline,
+    describer: Describer,
+    codes: Mapping[Action, int],
 ) -> list[StepDocument]:
     """Return the executed steps by wave. `codes` maps failing actions to exit codes."""
     waits = _step_dependencies(execution)
-    builder = _StepBuilder(waits=waits, times=times, words=words, codes=codes)
+
+    def step(synapse: Synapse) -> StepDocument:
+        action = synapse.action
+        time, reasons = times[action], describer.reasons(action)
+        first = reasons[0].text if reasons else ""
+        return StepDocument(
+            id=synapse.id,
+            wave=execution.waves[synapse.id],
+            what=_describe_action(action, describer),
+            task=action.task,
+            resource=_resource_name(action, describer),
+            node=action.node.name if action.node is not None else None,
+            interval_ms=action.interval,
+            waits_for=sorted(waits[action]),
+            begins=time.begin,
+            ends=time.end,
+            measured=time.is_known,
+            fails=codes.get(action),
+            reason=first or action.reason,
+            reasons=[
+                CauseDocument(text=each.text, rule=each.rule, source=each.source)
+                for each in reasons
+            ],
+        )
+
     real = [each for each in execution.fired if is_step(each.action)]
-    real.sort(key=lambda each: execution.waves[each.id])
-    return [builder.step(each, execution.waves[each.id]) for each in real]
+    return sorted(map(step, real), key=lambda each: each["wave"])
 
 
 def is_step(action: Action) -> bool:
@@ -60,14 +85,14 @@ def is_step(action: Action) -> bool:
     return not action.pseudo or action.task == "stonith"
 
 
-def format_blocked_step(action: Action, words: Describer) -> str:
+def format_blocked_step(action: Action, describer: Describer) -> str:
     """Describe a step that cannot run, with its node."""
-    what = _describe_action(action, words)
+    what = _describe_action(action, describer)
     return f"{what} on {action.node.name}" if action.node is not None else what
 
 
-def _resource_name(action: Action, words: Describer) -> str | None:
-    return None if action.resource is None else words.name(action.resource)
+def _resource_name(action: Action, describer: Describer) -> str | None:
+    return None if action.resource is None else describer.name(action.resource)
 
 
 def _step_dependencies(execution: Execution) -> dict[Action, set[int]]:
@@ -83,39 +108,6 @@ def _step_dependencies(execution: Execution) -> dict[Action, set[int]]:
     return waits
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _StepBuilder:
-    waits: dict[Action, set[int]]
-    times: Timeline
-    words: Describer
-    codes: Mapping[Action, int]
-
-    def step(self, synapse: Synapse, wave: int) -> StepDocument:
-        action = synapse.action
-        time, name = self.times[action], _resource_name(action, self.words)
-        reasons = self.words.reasons(action)
-        first = reasons[0].text if reasons else ""
-        return StepDocument(
-            id=synapse.id,
-            wave=wave,
-            what=_describe_action(action, self.words),
-            task=action.task,
-            resource=name,
-            node=action.node.name if action.node is not None else None,
-            interval_ms=action.interval,
-            waits_for=sorted(self.waits[action]),
-            begins=time.begin,
-            ends=time.end,
-            measured=time.is_known,
-            fails=self.codes.get(action),
-            reason=first or action.reason,
-            reasons=[
-                CauseDocument(text=each.text, rule=each.rule, source=each.source)
-                for each in reasons
-            ],
-        )
-
-
 _TASK_LABELS = {
     "do_shutdown": "shut down",
     "clear_failcount": "clear failures of",
@@ -127,11 +119,11 @@ _TASK_LABELS = {
 }
 
 
-def _describe_action(action: Action, words: Describer) -> str:
+def _describe_action(action: Action, describer: Describer) -> str:
     """Describe an action without its node."""
     if action.task == "stonith":
-        return f"fence ({words.fence_mode(action.fence_mode)})"
-    resource = _resource_name(action, words)
+        return f"fence ({describer.fence_mode(action.fence_mode)})"
+    resource = _resource_name(action, describer)
     name = f" {resource}" if resource is not None else ""
     if action.task == "monitor" and not action.interval:
         return f"probe{name}"

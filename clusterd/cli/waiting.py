@@ -3,7 +3,7 @@
 import contextlib
 import time
 from collections.abc import Iterator
-from typing import cast
+from typing import NamedTuple, cast
 
 from clusterd.api.client import ApiError, Stream
 from clusterd.api.protocol import Exit, Json
@@ -18,15 +18,12 @@ WAIT_TIMEOUT = 600.0
 """Default seconds to wait; a database may take minutes to stop."""
 
 
-class WaitResult:
+class WaitResult(NamedTuple):
     """The final response of a wait, the events during it, and its duration."""
 
-    def __init__(
-        self, response: Reached, events: list[HistoryDocument], seconds: float
-    ) -> None:
-        self.answer = response
-        self.events = events
-        self.seconds = seconds
+    response: Reached
+    events: list[HistoryDocument]
+    seconds: float
 
     def failures(self) -> list[HistoryDocument]:
         """Return the operations that failed during the wait."""
@@ -40,13 +37,6 @@ class WaitResult:
         name = failed[-1]["resource"].partition(":")[0]
         text = f"Settled after {took}, but {len(failed)} operation(s) failed"
         return f"{text}; see: clusterctl explain {name}"
-
-
-def should_wait(session: Session, wait_for: float | None, *, no_wait: bool) -> bool:
-    """Return whether a command should wait: on a terminal, or with `--wait`."""
-    if no_wait:
-        return False
-    return wait_for is not None or session.is_interactive
 
 
 def wait_settled(
@@ -101,4 +91,4 @@ def _spinner(session: Session) -> Iterator[None]:
 def report_interrupt() -> int:
     """Tell the user that Ctrl-C undid nothing, and return the exit code."""
     inform("interrupted; cluster operations continue. To wait again: clusterctl wait")
-    return int(Exit.INTERRUPTED)
+    return Exit.INTERRUPTED

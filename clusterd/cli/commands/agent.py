@@ -7,14 +7,13 @@ from typing import TypedDict
 
 import click
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.agent_options import local_options
 from clusterd.cli.agent_templates import agent_template
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.agent_checks import lint, validate
 from clusterd.cli.commands.agent_run import run, trace
-from clusterd.cli.errors import CommandLineError, os_error_text
+from clusterd.cli.errors import CommandLineError, api_error, os_error_text
 from clusterd.cli.layout import BLANK_LINE, Cell, Lines, line, table
 from clusterd.cli.local_agents import (
     read_all_metadata,
@@ -81,7 +80,7 @@ for command in (validate, run, trace, lint):
 @agent.command("list")
 @click.argument("pattern", default="*")
 @local_options(*FORMATS)
-def list_agents(session: Session, pattern: str, directories: tuple[str, ...]) -> int:
+def list_agents(session: Session, pattern: str, directories: tuple[str, ...]) -> None:
     """List the agents on this machine, or those that match PATTERN.
 
     A pattern without a colon matches the last part of the name. Agents of all standards
@@ -96,22 +95,18 @@ def list_agents(session: Session, pattern: str, directories: tuple[str, ...]) ->
     if session.output == "name":
         for each in names:
             session.write(str(each))
-        return int(Exit.DONE)
+        return
     found = read_all_metadata(names, path)
-    if session.is_data_output:
-        session.print_list(AgentDocument, [_document(each) for each in found])
-    elif not found:
-        session.inform(f"no agent matches {pattern}")
-    else:
-        rows = [(str(each.name), each.version, each.summary) for each in found]
-        session.print_table(("AGENT", "VERSION", "DESCRIPTION"), rows)
-    return int(Exit.DONE)
+    documents = [_document(each) for each in found]
+    rows = [(str(each.name), each.version, each.summary) for each in found]
+    header, empty = ("AGENT", "VERSION", "DESCRIPTION"), f"no agent matches {pattern}"
+    session.print_rows(AgentDocument, documents, header, rows, empty)
 
 
 @agent.command()
 @click.argument("name", shell_complete=complete_agents)
 @local_options(*FORMATS)
-def show(session: Session, name: str, directories: tuple[str, ...]) -> int:
+def show(session: Session, name: str, directories: tuple[str, ...]) -> None:
     """Show the parameters and operations of one agent.
 
     Examples:
@@ -121,11 +116,9 @@ def show(session: Session, name: str, directories: tuple[str, ...]) -> int:
     """
     with resolve_agent(name, search_path(directories)) as agent:
         found = _document(read_metadata(agent))
-    if session.is_data_output:
-        session.print_document(AgentDocument, found)
-    else:
-        session.print_lines(_render_agent(found, session.table_width))
-    return int(Exit.DONE)
+    session.print_result(
+        AgentDocument, found, _render_agent(found, session.table_width)
+    )
 
 
 def _matches(name: AgentName, pattern: str) -> bool:
@@ -201,7 +194,7 @@ def _render_agent(agent: AgentDocument, width: int | None) -> Lines:
     "--language", type=click.Choice(("python", "shell")), default="python",
     help="python uses the `clusterd.ocf` SDK; shell is plain sh without libraries.",
 )  # fmt: skip
-def new(path: str, language: str) -> int:
+def new(path: str, language: str) -> None:
     """Create a working agent from a template that keeps a process running.
 
     The last part of PATH becomes the agent's name. An existing file is never
@@ -222,7 +215,6 @@ def new(path: str, language: str) -> int:
         file.chmod(0o755)
     except OSError as error:
         why = f"{path}: {os_error_text(error)}"
-        raise ApiError(Fault(code="E-AGENT", text=why, exit=Exit.CONFLICT)) from error
+        raise api_error("E-AGENT", why, exit_code=Exit.CONFLICT) from error
     shown = path if "/" in path else f"./{path}"
     Session().inform(f"next: clusterctl agent lint {shown} --lifecycle")
-    return int(Exit.DONE)

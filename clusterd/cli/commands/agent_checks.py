@@ -9,12 +9,13 @@ from clusterd.agents.lint import Finding, Weight
 from clusterd.agents.ocf import CHECK_LEVEL
 from clusterd.agents.validation import validate_parameters
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.agent_lint import lint_agent
 from clusterd.cli.agent_options import local_options, parameter_options
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
-from clusterd.cli.layout import BLANK_LINE, Line, Lines, Span, Style, line
+from clusterd.cli.errors import api_error
+from clusterd.cli.layout import BLANK_LINE, Line, Lines, Span, Style, count_noun, line
 from clusterd.cli.local_agents import (
     LocalAgent,
     read_metadata,
@@ -24,7 +25,7 @@ from clusterd.cli.local_agents import (
 from clusterd.cli.options import complete_agents
 from clusterd.cli.session import Session
 from clusterd.host.runner_client import RunnerSettings
-from clusterd.host.standalone_run import StandaloneResult, run_standalone
+from clusterd.host.standalone_run import run_standalone
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
@@ -69,7 +70,7 @@ def validate(
     param_options: tuple[str, ...],
     level: int,
     directories: tuple[str, ...],
-) -> int:
+) -> None:
     """Check parameters against the agent's metadata, then run its validate-all.
 
     Examples:
@@ -82,16 +83,11 @@ def validate(
         problems = validate_parameters(metadata, params)
         if problems:
             message = "; ".join(each.text for each in problems)
-            raise ApiError(_validation_error(agent, message))
+            raise _validation_error(agent, message)
         if metadata.supports("validate-all"):
             _run_validate_all(agent, params, level)
-    if session.is_data_output:
-        session.print_document(
-            AgentValidationDocument, {"agent": str(agent.name), "ok": True}
-        )
-    else:
-        session.write(f"{agent.name}: valid")
-    return int(Exit.DONE)
+    document = AgentValidationDocument(agent=str(agent.name), ok=True)
+    session.print_result(AgentValidationDocument, document, f"{agent.name}: valid")
 
 
 def _run_validate_all(agent: LocalAgent, params: dict[str, str], level: int) -> None:
@@ -111,24 +107,16 @@ def _run_validate_all(agent: LocalAgent, params: dict[str, str], level: int) -> 
     is_unimplemented = result.code is ExitCode.UNIMPLEMENTED
     if result.outcome is Outcome.DONE and (not result.code or is_unimplemented):
         return
-    reason = result.reason or _last_output_line(run) or result.code.name.lower()
-    raise ApiError(
-        _validation_error(agent, f"validate-all returned {int(result.code)}: {reason}")
+    last_line = "".join((run.stderr or run.stdout).strip().splitlines()[-1:])
+    reason = result.reason or last_line or result.code.name.lower()
+    raise _validation_error(
+        agent, f"validate-all returned {int(result.code)}: {reason}"
     )
 
 
-def _last_output_line(run: StandaloneResult) -> str:
-    lines = (run.stderr or run.stdout).strip().splitlines()
-    return lines[-1] if lines else ""
-
-
-def _validation_error(agent: LocalAgent, text: str) -> Fault:
-    return Fault(
-        code="E-AGENT",
-        text=f"{agent.name.type}: {text}.",
-        hint=f"clusterctl agent show {agent.name}",
-        exit=Exit.USAGE,
-    )
+def _validation_error(agent: LocalAgent, text: str) -> ApiError:
+    hint = f"clusterctl agent show {agent.name}"
+    return api_error("E-AGENT", f"{agent.name.type}: {text}.", hint, Exit.USAGE)
 
 
 @click.command(cls=Command)
@@ -161,29 +149,21 @@ def lint(
     with resolve_agent(name, search_path(directories)) as agent:
         found = lint_agent(agent, params, lifecycle=lifecycle)
     errors = sum(each.weight is Weight.ERROR for each in found)
-    if session.is_data_output:
-        findings = list(map(_finding_document, found))
-        session.print_document(
-            AgentLintDocument, {"agent": str(agent.name), "findings": findings}
-        )
-    else:
-        session.print_lines(_render_findings(agent, found, errors))
-    return int(Exit.NO if errors else Exit.DONE)
-
-
-def _finding_document(finding: Finding) -> FindingDocument:
-    return {"weight": finding.weight.value, "line": finding.line, "text": finding.text}
+    findings = [
+        FindingDocument(weight=e.weight.value, line=e.line, text=e.text) for e in found
+    ]
+    document = AgentLintDocument(agent=str(agent.name), findings=findings)
+    session.print_result(
+        AgentLintDocument, document, _render_findings(agent, found, errors)
+    )
+    return Exit.NO if errors else Exit.DONE
 
 
 def _render_findings(agent: LocalAgent, found: list[Finding], errors: int) -> Lines:
     advice = len(found) - errors
-    head = f"{agent.name}: {_count(errors, 'error')}, {_count(advice, 'hint')}"
+    head = f"{agent.name}: {count_noun(errors, 'error')}, {count_noun(advice, 'hint')}"
     lines = [line(head), *([BLANK_LINE] if found else []), *map(_finding_line, found)]
     return tuple(lines)
-
-
-def _count(number: int, what: str) -> str:
-    return f"{number} {what}{'' if number == 1 else 's'}"
 
 
 def _finding_line(finding: Finding) -> Line:

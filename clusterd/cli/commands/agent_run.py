@@ -11,7 +11,7 @@ from clusterd.agents.fence import TARGET
 from clusterd.agents.ocf import CHECK_LEVEL
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
-from clusterd.cli.agent_options import local_options, parameter_options, timeout_option
+from clusterd.cli.agent_options import local_options, parameter_options
 from clusterd.cli.agent_tracing import trace_agent
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
@@ -22,7 +22,7 @@ from clusterd.cli.local_agents import (
     resolve_agent,
     search_path,
 )
-from clusterd.cli.options import Duration, complete_agents
+from clusterd.cli.options import Duration, combine, complete_agents
 from clusterd.cli.session import Session
 from clusterd.host.runner_client import RunnerSettings
 from clusterd.host.standalone_run import StandaloneResult, run_standalone
@@ -77,34 +77,31 @@ class RunOptions(TypedDict):
     directories: tuple[str, ...]
 
 
-def run_options(function: "click.decorators.FC") -> "click.decorators.FC":
-    """Add the options that describe the operation."""
-    for option in (
-        click.option("--meta", multiple=True, metavar="NAME=VALUE",
-                     help="Meta attribute, such as clone_max=2."),
-        timeout_option,
-        click.option("--node", metavar="NAME", help="Node name.  [default: this host]"),
-        click.option("--instance", metavar="NAME",
-                     help="Resource name.  [default: the agent's type]"),
-        click.option("--interval", type=Duration(),
-                     help="Monitor interval; without it, a monitor is a probe."),
-        click.option("--level", type=int, help="OCF_CHECK_LEVEL, such as 10."),
-        click.option("--target", metavar="NODE", help="Node to fence."),
-        click.option("--environment", is_flag=True,
-                     help="Also print the agent's environment."),
-        click.option("--show-secrets", is_flag=True,
-                     help="Do not mask private parameters in the output."),
-    ):  # fmt: skip
-        function = option(function)
-    return function
+_run_options = combine(
+    click.argument("name", metavar="AGENT", shell_complete=complete_agents),
+    click.argument("action"),
+    parameter_options,
+    click.option("--show-secrets", is_flag=True,
+                 help="Do not mask private parameters in the output."),
+    click.option("--environment", is_flag=True,
+                 help="Also print the agent's environment."),
+    click.option("--target", metavar="NODE", help="Node to fence."),
+    click.option("--level", type=int, help="OCF_CHECK_LEVEL, such as 10."),
+    click.option("--interval", type=Duration(),
+                 help="Monitor interval; without it, a monitor is a probe."),
+    click.option("--instance", metavar="NAME",
+                 help="Resource name.  [default: the agent's type]"),
+    click.option("--node", metavar="NAME", help="Node name.  [default: this host]"),
+    click.option("--timeout", type=Duration(),
+                 help="Operation timeout.  [default: from the agent's metadata]"),
+    click.option("--meta", multiple=True, metavar="NAME=VALUE",
+                 help="Meta attribute, such as clone_max=2."),
+    local_options(),
+)  # fmt: skip
 
 
 @click.command(cls=Command)
-@click.argument("name", metavar="AGENT", shell_complete=complete_agents)
-@click.argument("action")
-@parameter_options
-@run_options
-@local_options()
+@_run_options
 def run(session: Session, **options: Unpack[RunOptions]) -> int:
     """Run one ACTION of an agent as the cluster would. Needs no cluster.
 
@@ -125,11 +122,7 @@ def run(session: Session, **options: Unpack[RunOptions]) -> int:
 
 
 @click.command(cls=Command)
-@click.argument("name", metavar="AGENT", shell_complete=complete_agents)
-@click.argument("action")
-@parameter_options
-@run_options
-@local_options()
+@_run_options
 def trace(session: Session, **options: Unpack[RunOptions]) -> int:
     """Run one ACTION of an agent and print each executed line on stderr.
 
@@ -154,15 +147,15 @@ def _exit_code(agent_run: StandaloneResult) -> int:
     """Map the agent's result to the exit code of the command."""
     result = agent_run.result
     if result.outcome is Outcome.TIMEOUT:
-        return int(Exit.TIMEOUT)
+        return Exit.TIMEOUT
     if result.outcome is not Outcome.DONE:
-        return int(Exit.REFUSED)
+        return Exit.REFUSED
     if result.code is ExitCode.NOT_RUNNING:
-        return int(Exit.NO)
+        return Exit.NO
     is_good = result.code in _ACTIVE
     if result.operation in ("monitor", "status"):
         is_good = is_good or result.code in _PROMOTED
-    return int(Exit.DONE if is_good else Exit.REFUSED)
+    return Exit.DONE if is_good else Exit.REFUSED
 
 
 def _build_operation(agent: LocalAgent, options: RunOptions) -> Operation:
@@ -221,12 +214,9 @@ def _print_result(
     environment = (
         dict(sorted(agent_run.environment.items())) if options["environment"] else {}
     )
-    if session.is_data_output:
-        session.print_document(
-            AgentRunDocument, _document(agent, agent_run, environment)
-        )
-    else:
-        session.print_lines(_render_run(agent, agent_run, environment))
+    document = _document(agent, agent_run, environment)
+    lines = _render_run(agent, agent_run, environment)
+    session.print_result(AgentRunDocument, document, lines)
 
 
 def _document(

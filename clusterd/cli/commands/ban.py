@@ -5,16 +5,15 @@ from typing import Unpack
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.cli.changes import ChangeMode, ChangeOptions, change_mode, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.options import (
-    change_options,
+    change_command,
     complete_nodes,
     complete_resources,
     expiry_options,
     expiry_time,
     message_option,
-    session_options,
 )
 from clusterd.cli.session import Session
 
@@ -35,8 +34,7 @@ def _hold_command(command_name: str, help_text: str) -> click.Command:
     @click.argument("node", shell_complete=complete_nodes)
     @expiry_options
     @message_option
-    @change_options
-    @session_options()
+    @change_command
     def command(
         session: Session, name: str, node: str, **options: Unpack[HoldOptions]
     ) -> int:
@@ -47,7 +45,7 @@ def _hold_command(command_name: str, help_text: str) -> click.Command:
             "until_wall": expiry_time(options["duration"], options["until"]),
         }
         undo = f"clusterctl resource un{command_name} {name} {node}"
-        return run_change(session, command_name, args, change_mode(options), undo=undo)
+        return run_change(session, command_name, args, options, undo=undo)
 
     return command
 
@@ -58,13 +56,12 @@ def _release_command(command_name: str, help_text: str) -> click.Command:
     @click.command(cls=Command, name=command_name, help=help_text)
     @click.argument("name", shell_complete=complete_resources)
     @click.argument("node", required=False, shell_complete=complete_nodes)
-    @change_options
-    @session_options()
+    @change_command
     def command(
         session: Session, name: str, node: str | None, **mode: Unpack[ChangeOptions]
     ) -> int:
         args: dict[str, Json] = {"resource": name, "node": node}
-        return run_change(session, command_name, args, ChangeMode(**mode))
+        return run_change(session, command_name, args, mode)
 
     return command
 

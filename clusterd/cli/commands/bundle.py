@@ -10,16 +10,18 @@ from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
-    config_edit_options,
+    UpdateOptions,
+    config_command,
     edit_config,
+    update_object,
 )
 from clusterd.cli.config_listing import list_section
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.session import Session
-from clusterd.config.editing.assignments import Edit, Put, field_edits, table
+from clusterd.config.editing.assignments import Edit, Put, table
 from clusterd.config.editing.edits import plain_of
-from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
+from clusterd.config.editing.objects import exists_unchanged, remove_object
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 from clusterd.config.schema import SHAPES
 
@@ -50,13 +52,13 @@ bundle.add_command(show)
 
 @bundle.command("list")
 @session_options(*FORMATS)
-def list_bundles(session: Session) -> int:
+def list_bundles(session: Session) -> None:
     """List the bundles.
 
     Examples:
       clusterctl bundle list
     """
-    return list_section(session, ("bundles",), "bundle")
+    list_section(session, ("bundles",), "bundle")
 
 
 @bundle.command()
@@ -77,8 +79,7 @@ def list_bundles(session: Session) -> int:
     "--options", "engine_options", metavar="TEXT", default="",
     help="Extra options for `podman run` or another container engine.",
 )  # fmt: skip
-@config_edit_options
-@session_options()
+@config_command
 def create(
     session: Session,
     name: str,
@@ -142,34 +143,20 @@ def _parse_colon_specs(
     metavar="FIELD=VALUE",
     help="Meta attribute for all replicas.",
 )
-@config_edit_options
-@session_options()
-def update(
-    session: Session,
-    name: str,
-    fields: tuple[str, ...],
-    meta: tuple[str, ...],
-    **options: Unpack[ConfigEditOptions],
-) -> int:
+@config_command
+def update(session: Session, name: str, **options: Unpack[UpdateOptions]) -> int:
     """Change the settings of bundle NAME; an empty value removes a setting.
 
     Examples:
       clusterctl bundle update web image=localhost/httpd:2 --dry-run
       clusterctl bundle update web replicas=3 --meta priority=10
     """
-
-    def edit(text: str) -> Iterator[Edit]:
-        path = path_of(text, name, "bundles")
-        yield from field_edits(SHAPES["bundle"], path, parse_assignments(fields))
-        yield from field_edits(SHAPES["meta"], (*path, "meta"), parse_assignments(meta))
-
-    return edit_config(session, edit, options)
+    return update_object(session, "bundle", name, options)
 
 
 @bundle.command()
 @click.argument("name", shell_complete=complete_resources)
-@config_edit_options
-@session_options()
+@config_command
 def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete bundle NAME and the constraints that refer to it.
 

@@ -4,22 +4,16 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command
-from clusterd.cli.options import (
-    change_options,
-    complete_nodes,
-    complete_resources,
-    session_options,
-)
+from clusterd.cli.options import change_command, complete_nodes, complete_resources
 from clusterd.cli.session import Session
 
 
 @click.command(cls=Command)
 @click.argument("resource", required=False, shell_complete=complete_resources)
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
-@change_options
-@session_options()
+@change_command
 def cleanup(
     session: Session,
     resource: str | None,
@@ -35,4 +29,4 @@ def cleanup(
       clusterctl cleanup haproxy --node node2
     """
     args = {"resource": resource, "node": node}
-    return run_change(session, "cleanup", args, ChangeMode(**options))
+    return run_change(session, "cleanup", args, options)

@@ -10,13 +10,15 @@ from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
-    config_edit_options,
+    UpdateOptions,
+    config_command,
     edit_config,
+    update_object,
 )
 from clusterd.cli.config_listing import list_section
 from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.session import Session
-from clusterd.config.editing.assignments import Edit, Put, field_edits, table
+from clusterd.config.editing.assignments import Edit, Put, table
 from clusterd.config.editing.edits import plain_of
 from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
 from clusterd.config.schema import SHAPES
@@ -41,21 +43,20 @@ clone.add_command(show)
 
 @clone.command("list")
 @session_options(*FORMATS)
-def list_clones(session: Session) -> int:
+def list_clones(session: Session) -> None:
     """List the clones.
 
     Examples:
       clusterctl clone list
     """
-    return list_section(session, ("clones",), "clone")
+    list_section(session, ("clones",), "clone")
 
 
 @clone.command()
 @click.argument("resource", shell_complete=complete_resources)
 @_FIELDS
 @click.option("--name", help="Name of the clone.  [default: RESOURCE-clone]")
-@config_edit_options
-@session_options()
+@config_command
 def create(
     session: Session,
     resource: str,
@@ -91,34 +92,20 @@ def create(
     metavar="FIELD=VALUE",
     help="Meta attribute for all instances.",
 )
-@config_edit_options
-@session_options()
-def update(
-    session: Session,
-    name: str,
-    fields: tuple[str, ...],
-    meta: tuple[str, ...],
-    **options: Unpack[ConfigEditOptions],
-) -> int:
+@config_command
+def update(session: Session, name: str, **options: Unpack[UpdateOptions]) -> int:
     """Change the settings of clone NAME; an empty value removes a setting.
 
     Examples:
       clusterctl clone update haproxy-clone max=2
       clusterctl clone update haproxy-clone --meta priority=10
     """
-
-    def edit(text: str) -> Iterator[Edit]:
-        path = path_of(text, name, "clones")
-        yield from field_edits(SHAPES["clone"], path, parse_assignments(fields))
-        yield from field_edits(SHAPES["meta"], (*path, "meta"), parse_assignments(meta))
-
-    return edit_config(session, edit, options)
+    return update_object(session, "clone", name, options)
 
 
 @clone.command()
 @click.argument("name", shell_complete=complete_resources)
-@config_edit_options
-@session_options()
+@config_command
 def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete clone NAME, keeping its resource as a single instance.
 

@@ -7,7 +7,7 @@ from typing import TypedDict, cast
 
 import click
 
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.cluster_health import health, info
 from clusterd.cli.durations import format_clock, format_span
@@ -64,16 +64,10 @@ def cluster() -> None:
 cluster.add_command(health)
 cluster.add_command(info)
 cluster.add_lazy_commands(
-    "clusterd.cli.commands.cluster_lifecycle",
-    "start",
-    "stop",
-    "hand-over",
-    "recover",
-    "destroy",
-    "rename",
+    "cluster_lifecycle", "start", "stop", "hand-over", "recover", "destroy", "rename"
 )
-cluster.add_lazy_commands("clusterd.cli.commands.cluster_key", "key")
-cluster.add_lazy_commands("clusterd.cli.commands.cluster_upgrade", "upgrade")
+cluster.add_lazy_commands("cluster_key", "key")
+cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 
 
 @cluster.command()
@@ -93,7 +87,7 @@ def init(
     name: str | None,
     address: tuple[str, ...],
     timing: str | None,
-) -> int:
+) -> None:
     """Create a cluster with this node as its first member, and generate its CA.
 
     On a terminal, prompts for missing values; press Enter to accept the default.
@@ -116,16 +110,15 @@ def init(
         "address": addresses,
         "timing": timing,
     }
-    response = _request_membership_change(session, "cluster-init", args)
+    response = session.change("cluster-init", args, MEMBERSHIP_TIMEOUT)
     membership = cast("MembershipDocument", response)
     if session.is_data_output:
         session.print_document(MembershipDocument, membership)
-        return int(Exit.DONE)
+        return
     session.write(f"cluster {membership['cluster']} created on {membership['node']}")
     if membership["fingerprint"]:
         session.write(f"CA fingerprint {membership['fingerprint']}")
     session.inform("To add another node: clusterctl cluster token")
-    return int(Exit.DONE)
 
 
 @cluster.command()
@@ -145,7 +138,7 @@ def join(
     address: tuple[str, ...],
     *,
     witness: bool,
-) -> int:
+) -> None:
     """Join the cluster that issued TOKEN (- reads stdin, @FILE reads a file).
 
     Examples:
@@ -159,14 +152,11 @@ def join(
         "address": ",".join(address),
         "witness": witness,
     }
-    response = _request_membership_change(session, "cluster-join", args)
+    response = session.change("cluster-join", args, MEMBERSHIP_TIMEOUT)
     joined = cast("MembershipDocument", response)
-    if session.is_data_output:
-        session.print_document(MembershipDocument, joined)
-        return int(Exit.DONE)
     members = ", ".join(joined["members"])
-    session.write(f"{joined['node']} joined cluster {joined['cluster']}: {members}")
-    return int(Exit.DONE)
+    text = f"{joined['node']} joined cluster {joined['cluster']}: {members}"
+    session.print_result(MembershipDocument, joined, text)
 
 
 @cluster.command()
@@ -177,7 +167,7 @@ def join(
 )  # fmt: skip
 @yes_option
 @session_options()
-def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
+def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
     """Remove this node from the cluster; its resources move or stop.
 
     If a majority is permanently lost, `--override quorum` leaves without it, so that a
@@ -189,18 +179,12 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
       clusterctl cluster leave --yes
     """
     if not yes:
-        if not session.is_interactive:
-            raise CommandLineError(
-                "this node would leave the cluster permanently; pass --yes to confirm"
-            )
-        click.confirm(
+        session.confirm(
             "This node will leave the cluster permanently. Proceed?",
-            abort=True,
-            err=True,
+            "this node would leave the cluster permanently; pass --yes to confirm",
         )
-    response = _request_membership_change(
-        session, "cluster-leave", {"override": list(override)}
-    )
+    args: dict[str, Json] = {"override": list(override)}
+    response = session.change("cluster-leave", args, MEMBERSHIP_TIMEOUT)
     left = cast("LeaveDocument", response)
     if session.is_data_output:
         session.print_document(LeaveDocument, left)
@@ -211,7 +195,6 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
             session.inform(
                 f"no other member was notified; if any remain, run there: {hint}"
             )
-    return int(Exit.DONE)
 
 
 @cluster.command()
@@ -226,7 +209,7 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
     help="Number of tokens, printed one per line.",
 )
 @session_options()
-def token(session: Session, valid_for: float, count: int) -> int:
+def token(session: Session, valid_for: float, count: int) -> None:
     """Create a single-use token with which a machine can join.
 
     Examples:
@@ -240,23 +223,13 @@ def token(session: Session, valid_for: float, count: int) -> int:
     ]
     if session.is_data_output and count == 1:
         session.print_document(TokenDocument, tokens[0])
-        return int(Exit.DONE)
-    if session.is_data_output:
+    elif session.is_data_output:
         session.print_list(TokenDocument, tokens)
-        return int(Exit.DONE)
-    for each in tokens:
-        session.write(each["token"])
-    end, now = tokens[0]["expires_wall"], now_wall()
-    at = format_clock(end, now, time.localtime)
-    session.inform(f"valid for one join, until {at} ({format_span(end - now)})")
-    return int(Exit.DONE)
-
-
-def _request_membership_change(
-    session: Session, method: str, args: dict[str, Json]
-) -> Json:
-    limit = session.timeout or MEMBERSHIP_TIMEOUT
-    return session.client().request(method, args, limit)
+    else:
+        session.write("\n".join(each["token"] for each in tokens))
+        end, now = tokens[0]["expires_wall"], now_wall()
+        at = format_clock(end, now, time.localtime)
+        session.inform(f"valid for one join, until {at} ({format_span(end - now)})")
 
 
 def _read_token(text: str) -> str:

@@ -11,7 +11,7 @@ from clusterd.cli.layout import Span, table
 from clusterd.cli.options import DOCUMENT_FORMATS, session_options
 from clusterd.cli.render.health import render_health
 from clusterd.cli.session import Session
-from clusterd.state.documents import HealthDocument, StatusDocument
+from clusterd.state.documents import HealthDocument
 
 HEALTH_TIMEOUT = 5.0
 """Seconds; includes waiting for nodes that do not respond."""
@@ -45,9 +45,7 @@ def health(session: Session) -> int:
       clusterctl cluster health
       clusterctl cluster health -o json
     """
-    limit = session.timeout or HEALTH_TIMEOUT
-    response = session.client().request("health", {}, limit)
-    document = cast("HealthDocument", response)
+    document = cast("HealthDocument", session.query("health", {}, HEALTH_TIMEOUT))
     if session.output == "tsv":
         session.print_tsv(document["checks"])
     elif session.is_data_output:
@@ -55,18 +53,18 @@ def health(session: Session) -> int:
     else:
         session.print_lines(render_health(document, session.width))
     is_bad = any(each["verdict"] == "error" for each in document["checks"])
-    return int(Exit.NO if is_bad else Exit.DONE)
+    return Exit.NO if is_bad else Exit.DONE
 
 
 @click.command(cls=Command)
 @session_options(*DOCUMENT_FORMATS)
-def info(session: Session) -> int:
+def info(session: Session) -> None:
     """Show the cluster's name, members, votes and configuration version.
 
     Examples:
       clusterctl cluster info
     """
-    status = cast("StatusDocument", session.query("status"))
+    status = session.status()
     quorum, config = status["quorum"], status["config"]
     spare = (quorum["expected"] - 1) // 2
     facts: ClusterDocument = {
@@ -83,7 +81,7 @@ def info(session: Session) -> int:
     }
     if session.is_data_output:
         session.print_document(ClusterDocument, facts)
-        return int(Exit.DONE)
+        return
     since = min(each["since_wall"] for each in status["nodes"])
     rows = [
         ("cluster", status["cluster"]),
@@ -101,4 +99,3 @@ def info(session: Session) -> int:
     session.print_lines(
         table(("", ""), [(Span(a), b) for a, b in rows], session.width)[1:]
     )
-    return int(Exit.DONE)

@@ -4,9 +4,7 @@ from typing import TypedDict, cast
 
 import click
 
-from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Group
-from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options, yes_option
 from clusterd.cli.session import Session
 
@@ -34,7 +32,7 @@ def key() -> None:
 @key.command()
 @yes_option
 @session_options()
-def rotate(session: Session, *, yes: bool) -> int:
+def rotate(session: Session, *, yes: bool) -> None:
     """Create a new CA and stop trusting the old one.
 
     Use this after a machine was stolen or given away, because every member holds the CA
@@ -46,15 +44,12 @@ def rotate(session: Session, *, yes: bool) -> int:
       clusterctl cluster key rotate --yes
     """
     if not yes:
-        if not session.is_interactive:
-            raise CommandLineError(
-                "remote users would need new access files; pass --yes to confirm"
-            )
-        question = "Remote users will need new access files. Proceed?"
-        click.confirm(question, abort=True, err=True)
-    limit = session.timeout or ROTATE_TIMEOUT
+        session.confirm(
+            "Remote users will need new access files. Proceed?",
+            "remote users would need new access files; pass --yes to confirm",
+        )
     response = cast(
-        "AuthorityDocument", session.client().request("rotate-keys", {}, limit)
+        "AuthorityDocument", session.change("rotate-keys", {}, ROTATE_TIMEOUT)
     )
     if session.is_data_output:
         session.print_document(AuthorityDocument, response)
@@ -64,4 +59,3 @@ def rotate(session: Session, *, yes: bool) -> int:
             session.inform(
                 f"{each} needs a new access file: clusterctl user create {each}"
             )
-    return int(Exit.DONE)

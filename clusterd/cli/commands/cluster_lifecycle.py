@@ -4,20 +4,13 @@ from typing import TypedDict, Unpack, cast
 
 import click
 
-from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_edit_options,
-    edit_config,
-)
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
 from clusterd.cli.options import complete_nodes, session_options, yes_option
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Put
 from clusterd.config.editing.document import Path
 from clusterd.config.emitter import quoted
-from clusterd.state.documents import StatusDocument
 
 DESTROY_TIMEOUT = 20.0
 _STOP_ALL: Path = ("cluster", "properties", "stop-all")
@@ -48,8 +41,7 @@ class RecoveryDocument(TypedDict):
 
 
 @click.command(cls=Command)
-@config_edit_options
-@session_options()
+@config_command
 def stop(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
     """Stop all resources on all nodes, in order. The nodes remain members.
 
@@ -64,8 +56,7 @@ def stop(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
 
 
 @click.command(cls=Command)
-@config_edit_options
-@session_options()
+@config_command
 def start(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
     """Start the resources again after `cluster stop`.
 
@@ -77,8 +68,7 @@ def start(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
 
 @click.command(cls=Command)
 @click.argument("name")
-@config_edit_options
-@session_options()
+@config_command
 def rename(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Rename the cluster; nothing else changes.
 
@@ -93,7 +83,7 @@ def rename(session: Session, name: str, **options: Unpack[ConfigEditOptions]) ->
 @click.command(cls=Command)
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @session_options()
-def hand_over(session: Session, node: str | None) -> int:
+def hand_over(session: Session, node: str | None) -> None:
     """Transfer the coordinator role to NODE, or to any eligible node.
 
     No resource moves. This is not needed before a reboot: another node takes over
@@ -104,18 +94,15 @@ def hand_over(session: Session, node: str | None) -> int:
       clusterctl cluster hand-over node2
     """
     response = cast("HandOverDocument", session.change("hand-over", {"node": node}))
-    if session.is_data_output:
-        session.print_document(HandOverDocument, response)
-    else:
-        already = "" if response["changed"] else " already"
-        session.write(f"{response['coordinator']} is{already} the coordinator")
-    return int(Exit.DONE)
+    already = "" if response["changed"] else " already"
+    text = f"{response['coordinator']} is{already} the coordinator"
+    session.print_result(HandOverDocument, response, text)
 
 
 @click.command(cls=Command)
 @yes_option
 @session_options()
-def recover(session: Session, *, yes: bool) -> int:
+def recover(session: Session, *, yes: bool) -> None:
     """Continue with this node alone after a majority is permanently lost.
 
     The configuration, users and holds are kept. Recent changes that had not reached
@@ -125,33 +112,31 @@ def recover(session: Session, *, yes: bool) -> int:
     Examples:
       clusterctl cluster recover
     """
-    status = cast("StatusDocument", session.query("status"))
+    status = session.status()
     own = status["node"]
-    others = [each["name"] for each in status["nodes"] if each["name"] != own]
+    others = ", ".join(each["name"] for each in status["nodes"] if each["name"] != own)
     if not yes:
-        if not session.is_interactive:
-            text = f"pass --yes to confirm that {', '.join(others)} are permanently off"
-            raise CommandLineError(text)
-        session.inform(
-            f"{', '.join(others)} must be off and must never return with their old"
-            " state."
+        if session.is_interactive:
+            session.inform(
+                f"{others} must be off and must never return with their old state."
+            )
+        session.confirm(
+            f"Type {own} to continue with this node alone",
+            f"pass --yes to confirm that {others} are permanently off",
+            expected=own,
         )
-        question = f"Type {own} to continue with this node alone"
-        if click.prompt(question, err=True) != own:
-            raise click.Abort
     response = session.change("cluster-recover", {})
     if session.is_data_output:
         session.print_document(RecoveryDocument, cast("RecoveryDocument", response))
     else:
-        session.write(f"{own} continues alone; removed: {', '.join(others)}")
+        session.write(f"{own} continues alone; removed: {others}")
         session.inform("To add another node: clusterctl cluster token")
-    return int(Exit.DONE)
 
 
 @click.command(cls=Command)
 @yes_option
 @session_options()
-def destroy(session: Session, *, yes: bool) -> int:
+def destroy(session: Session, *, yes: bool) -> None:
     """Delete the cluster and its configuration on all nodes.
 
     Requires quorum, and all resources must be stopped. Each node also deletes its
@@ -161,17 +146,14 @@ def destroy(session: Session, *, yes: bool) -> int:
       clusterctl cluster stop --wait
       clusterctl cluster destroy
     """
-    name = cast("StatusDocument", session.query("status"))["cluster"]
+    name = session.status()["cluster"]
     if not yes:
-        if not session.is_interactive:
-            raise CommandLineError(
-                f"cluster {name} would be deleted on all nodes; pass --yes to confirm"
-            )
-        question = f"The cluster will be deleted on all nodes. Type {name} to confirm"
-        if click.prompt(question, err=True) != name:
-            raise click.Abort
-    limit = session.timeout or DESTROY_TIMEOUT
-    response = session.client().request("cluster-destroy", {}, limit)
+        session.confirm(
+            f"The cluster will be deleted on all nodes. Type {name} to confirm",
+            f"cluster {name} would be deleted on all nodes; pass --yes to confirm",
+            expected=name,
+        )
+    response = session.change("cluster-destroy", {}, DESTROY_TIMEOUT)
     document = cast("DestructionDocument", response)
     if session.is_data_output:
         session.print_document(DestructionDocument, document)
@@ -182,4 +164,3 @@ def destroy(session: Session, *, yes: bool) -> int:
             session.inform(f"{each} was unreachable; run there: {hint}")
         if document["missed"]:
             session.inform("Then delete the secrets there (/etc/clusterd/secrets).")
-    return int(Exit.DONE)

@@ -60,16 +60,11 @@ def status(session: Session) -> int:
       clusterctl cluster upgrade status
     """
     state = cast("UpgradeDocument", session.query("upgrade"))
-    if session.is_data_output:
-        session.print_document(UpgradeDocument, state)
-    else:
-        rows = [(each["name"], each["version"] or "?") for each in state["nodes"]]
-        advice = _advice(state)
-        session.print_lines(
-            (line(advice), BLANK_LINE, *table(("NODE", "VERSION"), rows))
-        )
+    rows = [(each["name"], each["version"] or "?") for each in state["nodes"]]
+    lines = (line(_advice(state)), BLANK_LINE, *table(("NODE", "VERSION"), rows))
+    session.print_result(UpgradeDocument, state, lines)
     is_done = state["finalized"] and not state["behind"]
-    return int(Exit.DONE if is_done else Exit.DIFFERS)
+    return Exit.DONE if is_done else Exit.DIFFERS
 
 
 def _advice(state: UpgradeDocument) -> str:
@@ -84,16 +79,13 @@ def _advice(state: UpgradeDocument) -> str:
 
 @upgrade.command()
 @session_options()
-def finalize(session: Session) -> int:
+def finalize(session: Session) -> None:
     """Enable the new version's features. No node can be downgraded afterwards.
 
     Examples:
       clusterctl cluster upgrade finalize
     """
     result = cast("FinalizedDocument", session.change("upgrade-finalize", {}))
-    if session.is_data_output:
-        session.print_document(FinalizedDocument, result)
-    else:
-        already = "" if result["changed"] else " already"
-        session.write(f"the upgrade to {result['version']} is{already} finalized")
-    return int(Exit.DONE)
+    already = "" if result["changed"] else " already"
+    text = f"the upgrade to {result['version']} is{already} finalized"
+    session.print_result(FinalizedDocument, result, text)

@@ -14,7 +14,7 @@ _BASH_PRELUDE = "COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n"
 @click.command(cls=Command)
 @click.argument("shell", type=click.Choice(_SHELLS))
 @click.pass_context
-def completion(ctx: click.Context, shell: str) -> int:
+def completion(ctx: click.Context, shell: str) -> None:
     """Print the completion script for bash, fish or zsh.
 
     Examples:
@@ -30,4 +30,3 @@ def completion(ctx: click.Context, shell: str) -> int:
     if shell == "bash":
         text = _BASH_PRELUDE + text
     Session().write(text.rstrip("\n"))
-    return 0

@@ -11,6 +11,7 @@ from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import (
     ConfigurationAnswer,
     ConfigVersionDocument,
+    DiagnosticDocument,
     ValidationAnswer,
 )
 from clusterd.cli.click_types import Group
@@ -21,6 +22,7 @@ from clusterd.cli.config_files import (
     read_config_file,
     read_file,
 )
+from clusterd.cli.config_rebase import fetch_versions
 from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.preview_documents import ComparisonDocument
@@ -43,10 +45,9 @@ def config() -> None:
     """
 
 
-_PACKAGE = "clusterd.cli.commands"
-config.add_lazy_commands(f"{_PACKAGE}.config_edit", "apply", "edit", "rollback")
-config.add_lazy_commands(f"{_PACKAGE}.config_draft", "draft")
-config.add_lazy_commands(f"{_PACKAGE}.config_set", "unset", "export", set="set_value")
+config.add_lazy_commands("config_edit", "apply", "edit", "rollback")
+config.add_lazy_commands("config_draft", "draft")
+config.add_lazy_commands("config_set", "unset", "export", set="set_value")
 
 
 class RemarkDocument(TypedDict):
@@ -69,7 +70,7 @@ class ImportDocument(TypedDict):
     "--version", type=int, help="Show this version instead of the current one."
 )
 @session_options("text", "json", "yaml")
-def show(session: Session, version: int | None) -> int:
+def show(session: Session, version: int | None) -> None:
     """Print the configuration as it was written, including comments.
 
     Examples:
@@ -84,7 +85,6 @@ def show(session: Session, version: int | None) -> int:
         session.write(shown["text"].rstrip("\n"))
     else:
         session.inform("there is no configuration yet: clusterctl config apply FILE")
-    return int(Exit.DONE)
 
 
 @config.command()
@@ -103,9 +103,7 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
     text, name = read_config_file(options)
     response = None if offline else _validate_online(session, text, name)
     if response is None:
-        from clusterd.cli.config_validation import validate_text  # noqa: PLC0415  # Loads yaml.
-
-        response = validate_text(text, name)
+        response = _validate_offline(text, name)
         session.inform(
             "agents and their parameters were not checked (no daemon was contacted)"
         )
@@ -117,7 +115,19 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
             session.inform(diagnostics)
         if response["ok"]:
             session.write(f"{name}: valid")
-    return int(Exit.DONE if response["ok"] else Exit.USAGE)
+    return Exit.DONE if response["ok"] else Exit.USAGE
+
+
+def _validate_offline(text: str, name: str) -> ValidationAnswer:
+    """Return the same result as the daemon, but without checking agents."""
+    from clusterd.config.loader import load  # noqa: PLC0415  # Loads yaml.
+
+    loaded = load(text, file=name, metadata=None)
+    found = [
+        cast("DiagnosticDocument", {**each.as_data(), "rendered": each.render()})
+        for each in loaded.diagnostics
+    ]
+    return {"ok": loaded.configuration is not None, "diagnostics": found}
 
 
 def _validate_online(session: Session, text: str, name: str) -> ValidationAnswer | None:
@@ -161,22 +171,19 @@ def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) 
                 )
             )
     if not response["ok"]:
-        return int(Exit.USAGE)
-    return int(Exit.DIFFERS if response["changes"] else Exit.DONE)
+        return Exit.USAGE
+    return Exit.DIFFERS if response["changes"] else Exit.DONE
 
 
 @config.command()
 @session_options(*FORMATS)
-def log(session: Session) -> int:
+def log(session: Session) -> None:
     """List the configuration versions with their authors, newest first.
 
     Examples:
       clusterctl config log
     """
-    response = cast(
-        "dict[str, list[ConfigVersionDocument]]", session.query("config-log")
-    )
-    versions = response["versions"]
+    versions = fetch_versions(session)
     if session.is_data_output:
         session.print_list(ConfigVersionDocument, versions)
     elif versions:
@@ -185,7 +192,6 @@ def log(session: Session) -> int:
         )
     else:
         session.inform("there is no configuration yet: clusterctl config apply FILE")
-    return int(Exit.DONE)
 
 
 @config.command(name="import")
@@ -223,7 +229,7 @@ def import_(
     result = import_text(data, name)
     if result.text is None:
         session.inform(result.errors)
-        return int(Exit.USAGE)
+        return Exit.USAGE
     if session.is_data_output:
         remarks = [
             RemarkDocument(fate=each.disposition.value, line=each.line, text=each.text)
@@ -240,7 +246,7 @@ def import_(
         session.inform(line)
     if result.errors:
         session.inform(result.errors)
-    return int(Exit.USAGE if result.errors else Exit.DONE)
+    return Exit.USAGE if result.errors else Exit.DONE
 
 
 def _write(path: str, text: str) -> None:

@@ -3,22 +3,20 @@
 from typing import TypedDict, Unpack
 
 import click
-from click.shell_completion import CompletionItem
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli import drafts
 from clusterd.cli.click_types import Group
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
-    config_edit_options,
+    config_command,
     diff_config,
     submit_config,
 )
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import Draft, active_draft, load_draft
-from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import FORMATS, session_options
+from clusterd.cli.errors import CommandLineError, api_error
+from clusterd.cli.options import FORMATS, completer, session_options
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
 
@@ -45,12 +43,7 @@ def draft() -> None:
     """
 
 
-def _complete(
-    _: click.Context, __: click.Parameter, prefix: str
-) -> list[CompletionItem]:
-    return [
-        CompletionItem(each) for each in drafts.list_names() if each.startswith(prefix)
-    ]
+_complete = completer(lambda _: drafts.list_names())
 
 
 _NAME = click.argument("name", required=False, shell_complete=_complete)
@@ -69,7 +62,7 @@ def _select_draft(name: str | None) -> Draft:
 @draft.command()
 @click.argument("name")
 @session_options("text", "json", "yaml")
-def new(session: Session, name: str) -> int:
+def new(session: Session, name: str) -> None:
     """Create draft NAME from the current configuration and switch to it.
 
     Examples:
@@ -78,19 +71,17 @@ def new(session: Session, name: str) -> int:
     if name in drafts.list_names():
         hint = f"clusterctl config draft use {name}, or drop {name}"
         text = f"draft {name} already exists"
-        error = Fault(code="E-EXISTS", text=text, hint=hint, exit=Exit.CONFLICT)
-        raise ApiError(error)
+        raise api_error("E-EXISTS", text, hint, Exit.CONFLICT)
     current = fetch_config(session)
     drafts.save_draft(Draft(name, current["version"], current["text"]))
     drafts.activate(name)
     session.inform(f"Commands now change draft {name}, not the cluster.")
-    return int(Exit.DONE)
 
 
 @draft.command()
 @_NAME
 @session_options("text", "json", "yaml")
-def use(session: Session, name: str | None) -> int:
+def use(session: Session, name: str | None) -> None:
     """Switch to draft NAME, or back to the cluster if no name is given.
 
     Examples:
@@ -100,12 +91,11 @@ def use(session: Session, name: str | None) -> int:
     drafts.activate(name)
     target = f"draft {name}, not the cluster" if name else "the cluster"
     session.inform(f"Commands now change {target}.")
-    return int(Exit.DONE)
 
 
 @draft.command("list")
 @session_options(*FORMATS)
-def list_drafts(session: Session) -> int:
+def list_drafts(session: Session) -> None:
     """List your drafts.
 
     Examples:
@@ -115,13 +105,12 @@ def list_drafts(session: Session) -> int:
     if session.is_data_output:
         documents = [DraftDocument(name=e.name, base=e.base) for e in found]
         session.print_list(DraftDocument, documents)
-        return int(Exit.DONE)
+        return
     if not found:
         session.inform("there are no drafts")
     for each in found:
         mark = "  (in use)" if each.name == active_draft() else ""
         session.write(f"{each.name}  from v{each.base}{mark}")
-    return int(Exit.DONE)
 
 
 @draft.command()
@@ -138,14 +127,13 @@ def diff(session: Session, name: str | None) -> int:
     if session.is_data_output:
         session.print_document(ComparisonDocument, response)
     if not response["ok"]:
-        return int(Exit.USAGE)
-    return int(Exit.DIFFERS if response["changes"] else Exit.DONE)
+        return Exit.USAGE
+    return Exit.DIFFERS if response["changes"] else Exit.DONE
 
 
 @draft.command()
 @_NAME
-@config_edit_options
-@session_options()
+@config_command
 def commit(
     session: Session, name: str | None, **options: Unpack[ConfigEditOptions]
 ) -> int:
@@ -165,7 +153,7 @@ def commit(
 @draft.command()
 @_NAME
 @session_options("text", "json", "yaml")
-def drop(session: Session, name: str | None) -> int:
+def drop(session: Session, name: str | None) -> None:
     """Delete a draft.
 
     Examples:
@@ -176,4 +164,3 @@ def drop(session: Session, name: str | None) -> int:
     active = active_draft()
     target = f"still change draft {active}" if active else "now change the cluster"
     session.inform(f"Draft {selected.name} deleted. Commands {target}.")
-    return int(Exit.DONE)

@@ -7,12 +7,11 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changes import change_mode
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_apply import apply_text
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
-    config_edit_options,
+    config_command,
     edit_config,
     submit_config,
     update_draft,
@@ -21,7 +20,6 @@ from clusterd.cli.config_files import FileOptions, file_options, read_config_fil
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import active_draft, load_draft, state_directory, write_private
 from clusterd.cli.errors import CommandLineError, format_error
-from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
 
 _INITIAL_TEXT = """\
@@ -42,8 +40,7 @@ class ApplyOptions(FileOptions, ConfigEditOptions):
 
 @click.command(cls=Command)
 @file_options
-@config_edit_options
-@session_options()
+@config_command
 def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
     """Replace the configuration with FILE.
 
@@ -62,12 +59,11 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
         "if_version": options["if_version"],
         "message": options["message"],
     }
-    return apply_text(session, args, change_mode(options), is_whole_file=True)
+    return apply_text(session, args, options, is_whole_file=True)
 
 
 @click.command(cls=Command)
-@config_edit_options
-@session_options()
+@config_command
 def edit(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
     """Edit the configuration in your editor, review the plan and apply it.
 
@@ -100,10 +96,10 @@ def edit(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
             "Edit it again?", default=True, err=True
         ):
             _report_saved_text(session, path, base)
-            return int(Exit.REFUSED if code is None else code)
+            return Exit.REFUSED if code is None else code
     path.unlink()
     session.inform("nothing was changed")
-    return int(Exit.DONE)
+    return Exit.DONE
 
 
 def _try_apply(
@@ -145,8 +141,7 @@ def _report_saved_text(session: Session, path: Path, base: int) -> None:
 
 @click.command(cls=Command)
 @click.argument("version", type=int)
-@config_edit_options
-@session_options()
+@config_command
 def rollback(
     session: Session, version: int, **options: Unpack[ConfigEditOptions]
 ) -> int:

@@ -6,11 +6,10 @@ from typing import Unpack
 
 import click
 
-from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
-    config_edit_options,
+    config_command,
     edit_config,
     translate_edit_errors,
 )
@@ -35,8 +34,7 @@ def _path(text: str) -> Path:
 
 @click.command("set", cls=Command)
 @click.argument("assignments", nargs=-1, required=True, metavar="PATH=VALUE...")
-@config_edit_options
-@session_options()
+@config_command
 def set_value(
     session: Session, assignments: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
@@ -61,8 +59,7 @@ def set_value(
 
 @click.command(cls=Command)
 @click.argument("paths", nargs=-1, required=True, metavar="PATH...")
-@config_edit_options
-@session_options()
+@config_command
 def unset(
     session: Session, paths: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
@@ -84,7 +81,7 @@ def unset(
 
 @click.command(cls=Command)
 @session_options("yaml", "json", "commands")
-def export(session: Session) -> int:
+def export(session: Session) -> None:
     """Print the configuration as canonical YAML, as JSON or as commands.
 
     To print it as it was written, use `config show`.
@@ -105,4 +102,3 @@ def export(session: Session) -> int:
                 # No apiVersion or kind, so that `config apply` accepts it.
                 output = json.dumps(node_to_json(document, document.root), indent=2)
     session.write(output)
-    return int(Exit.DONE)

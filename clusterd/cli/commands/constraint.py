@@ -5,38 +5,35 @@ from collections.abc import Iterator
 from typing import TypedDict, Unpack, cast
 
 import click
-from click.shell_completion import CompletionItem
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Json
-from clusterd.api.responses import ConfigVersionDocument
+from clusterd.api.protocol import Json
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
-    config_edit_options,
+    config_command,
     declare_nodes,
     edit_config,
     translate_edit_errors,
 )
 from clusterd.cli.config_listing import working_text
-from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.config_rebase import fetch_config, fetch_versions
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (
     DOCUMENT_FORMATS,
     FORMATS,
     complete_nodes,
     complete_resources,
+    completer,
     completion_session,
     session_options,
 )
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Add, Drop, Edit, apply_edits
 from clusterd.config.editing.assignments import table as table_of
-from clusterd.config.editing.constraints import ConstraintEntry
-from clusterd.config.editing.constraints import find_constraint as constraint_of
+from clusterd.config.editing.constraints import ConstraintEntry, find_constraint
 from clusterd.config.editing.constraints import list_constraints as listed
-from clusterd.config.editing.document import EditError, YamlDocument
+from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.edits import plain_of
 from clusterd.config.emitter import Block, Items, Tree
 from clusterd.config.schema import SHAPES
@@ -72,15 +69,11 @@ def constraint() -> None:
     """
 
 
-def _complete(
-    ctx: click.Context, _: click.Parameter, prefix: str
-) -> list[CompletionItem]:
-    try:
+@completer
+def _complete(ctx: click.Context) -> list[str]:
+    with translate_edit_errors():
         found = listed(fetch_config(completion_session(ctx))["text"])
-    except (ApiError, EditError):
-        return []
-    names = [name for each in found for name in each.names]
-    return [CompletionItem(name) for name in names if name.startswith(prefix)]
+    return [name for each in found for name in each.names]
 
 
 _KINDS = ("order", "colocation", "location", "ticket")
@@ -106,9 +99,8 @@ def _split_other(keyword: str, words: tuple[str, ...]) -> tuple[str, tuple[str, 
 def _add(
     session: Session, kind: str, fields: dict[str, str], options: ConfigEditOptions
 ) -> int:
-    return _add_tree(
-        session, kind, table_of(SHAPES[kind], fields, is_short=True), options
-    )
+    definition = table_of(SHAPES[kind], fields, is_short=True)
+    return _add_tree(session, kind, definition, options)
 
 
 def _add_tree(
@@ -134,7 +126,7 @@ def _add_tree(
     help="Only constraints that refer to this resource.",
 )  # fmt: skip
 @session_options(*FORMATS)
-def list_constraints(session: Session, resource: str | None) -> int:
+def list_constraints(session: Session, resource: str | None) -> None:
     """List the constraints with their names.
 
     Examples:
@@ -146,14 +138,13 @@ def list_constraints(session: Session, resource: str | None) -> int:
         for each in listed(working_text(session))
         if resource is None or each.is_about(resource)
     ]
-    if session.is_data_output:
-        session.print_list(ConstraintDocument, [_document(each) for each in found])
-    elif found:
-        rows = [(each.names[0], each.kind, each.text) for each in found]
-        session.print_table(("CONSTRAINT", "KIND", "DESCRIPTION"), rows)
-    else:
-        session.inform("no constraints are configured")
-    return int(Exit.DONE)
+    documents = [_document(each) for each in found]
+    rows = ((each.names[0], each.kind, each.text) for each in found)
+    header, empty = (
+        ("CONSTRAINT", "KIND", "DESCRIPTION"),
+        "no constraints are configured",
+    )
+    session.print_rows(ConstraintDocument, documents, header, rows, empty)
 
 
 def _document(found: ConstraintEntry) -> ConstraintDocument:
@@ -166,8 +157,7 @@ def _document(found: ConstraintEntry) -> ConstraintDocument:
 @click.argument("word", type=click.Choice(["prefers", "avoids", "requires", "where"]))
 @click.argument("place", metavar="NODE[=SCORE]", shell_complete=complete_nodes)
 @_EXTRA_FIELDS
-@config_edit_options
-@session_options()
+@config_command
 def location(
     session: Session,
     resource: str,
@@ -211,8 +201,7 @@ def _condition(attribute: str, value: str) -> str:
     "words", nargs=-1, required=True, shell_complete=complete_resources,
     metavar="[with] OTHER [SCORE] [FIELD=VALUE]...",
 )  # fmt: skip
-@config_edit_options
-@session_options()
+@config_command
 def colocate(
     session: Session,
     resource: str,
@@ -236,8 +225,7 @@ def colocate(
 @click.argument("resource", shell_complete=complete_resources)
 @click.argument("other", shell_complete=complete_resources)
 @_EXTRA_FIELDS
-@config_edit_options
-@session_options()
+@config_command
 def separate(
     session: Session,
     resource: str,
@@ -261,8 +249,7 @@ def separate(
     "words", nargs=-1, required=True, shell_complete=complete_resources,
     metavar="[then] THEN [KIND] [FIELD=VALUE]...",
 )  # fmt: skip
-@config_edit_options
-@session_options()
+@config_command
 def order(
     session: Session,
     first: str,
@@ -287,8 +274,7 @@ def order(
     "words", nargs=-1, required=True, shell_complete=complete_resources,
     metavar="[FIELD=VALUE]... RESOURCE... [FIELD=VALUE]... [/ RESOURCE...]...",
 )  # fmt: skip
-@config_edit_options
-@session_options()
+@config_command
 def add_set_constraint(
     session: Session,
     kind: str,
@@ -328,25 +314,22 @@ def _sets(words: tuple[str, ...]) -> Iterator[Tree]:
 
 @constraint.command()
 @click.argument("name", shell_complete=_complete)
-@config_edit_options
-@session_options()
+@config_command
 def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete constraint NAME, as shown by `list` and `explain`.
 
     Examples:
       clusterctl constraint delete location-vip-node1
     """
-
-    def edit(text: str) -> Iterator[Edit]:
-        yield Drop(constraint_of(text, name).path)
-
-    return edit_config(session, edit, options)
+    return edit_config(
+        session, lambda text: [Drop(find_constraint(text, name).path)], options
+    )
 
 
 @constraint.command()
 @click.argument("name", shell_complete=_complete)
 @session_options(*DOCUMENT_FORMATS)
-def why(session: Session, name: str) -> int:
+def why(session: Session, name: str) -> None:
     """Show who added constraint NAME, when, and what effect it has.
 
     Examples:
@@ -354,7 +337,7 @@ def why(session: Session, name: str) -> int:
     """
     with translate_edit_errors():
         newest = fetch_config(session)["text"]
-        found = constraint_of(newest, name)
+        found = find_constraint(newest, name)
         args: dict[str, Json] = {
             "text": apply_edits(newest, [Drop(found.path)]),
             "file": "configuration",
@@ -368,28 +351,20 @@ def why(session: Session, name: str) -> int:
         session.print_document(
             ConstraintReasonDocument, cast("ConstraintReasonDocument", data)
         )
-        return int(Exit.DONE)
+        return
     session.write(f"{found.names[0]}: {found.text}")
     session.write(f"  added in {since}")
     if without is not None:
-        heading = (
-            "without it, the cluster would"
-            if without
-            else "without it, nothing would move"
-        )
-        session.write("\n    ".join([f"  {heading}", *without]))
-    return int(Exit.DONE)
+        effect = "the cluster would" if without else "nothing would move"
+        session.write("\n    ".join([f"  without it, {effect}", *without]))
 
 
 def _find_origin(session: Session, target: ConstraintEntry) -> str:
     """Describe the version that added a constraint, with its author and message."""
-    response = session.query("config-log")
-    log = response.get("versions") if isinstance(response, dict) else []
     origin = ""
-    for each in cast("list[ConfigVersionDocument]", log):
-        section = YamlDocument.of(fetch_config(session, each["version"])["text"]).find(
-            target.path[:2]
-        )
+    for each in fetch_versions(session):
+        text = fetch_config(session, each["version"])["text"]
+        section = YamlDocument.of(text).find(target.path[:2])
         known = section.plain() if section is not None else None
         if not (isinstance(known, list) and target.data in known):
             return origin

@@ -5,16 +5,13 @@ from pathlib import Path
 from typing import TypedDict
 
 import click
-from click.shell_completion import CompletionItem
 
 from clusterd.api.access_file import AccessFileError, parse_access_file
-from clusterd.api.protocol import Exit
 from clusterd.cli import contexts
 from clusterd.cli.click_types import Group
 from clusterd.cli.current_context import current_name
 from clusterd.cli.errors import CommandLineError, os_error_text
-from clusterd.cli.layout import line
-from clusterd.cli.options import FORMATS, session_options
+from clusterd.cli.options import FORMATS, completer, session_options
 from clusterd.cli.session import Session
 
 
@@ -28,11 +25,7 @@ class ContextDocument(TypedDict):
     doors: list[str]
 
 
-def complete_contexts(
-    _: click.Context, __: click.Parameter, prefix: str
-) -> list[CompletionItem]:
-    """Complete context names."""
-    return [CompletionItem(n) for n in contexts.list_names() if n.startswith(prefix)]
+complete_contexts = completer(lambda _: contexts.list_names())
 
 
 @click.group(cls=Group)
@@ -52,7 +45,7 @@ def context() -> None:
 @click.argument("file")
 @click.option("--name", help="Name of the context.  [default: the cluster's name]")
 @session_options()
-def add(session: Session, file: str, name: str | None) -> int:
+def add(session: Session, file: str, name: str | None) -> None:
     """Add a context from access file FILE (- for stdin) and switch to it.
 
     Examples:
@@ -74,14 +67,13 @@ def add(session: Session, file: str, name: str | None) -> int:
     contexts.select(name)
     session.write(f"context {name}: {access.cluster} as {access.user}")
     session.inform("To switch back to the local daemon: clusterctl context use --none")
-    return int(Exit.DONE)
 
 
 @context.command()
 @click.argument("name", required=False, shell_complete=complete_contexts)
 @click.option("--none", "is_none", is_flag=True, help="Switch to the local daemon.")
 @session_options()
-def use(session: Session, name: str | None, *, is_none: bool) -> int:
+def use(session: Session, name: str | None, *, is_none: bool) -> None:
     """Switch to context NAME.
 
     Examples:
@@ -94,12 +86,11 @@ def use(session: Session, name: str | None, *, is_none: bool) -> int:
         _require_context(name)
     contexts.select(name or "")
     session.write(f"using {name or 'the local daemon'}")
-    return int(Exit.DONE)
 
 
 @context.command("list")
 @session_options(*FORMATS)
-def list_contexts(session: Session) -> int:
+def list_contexts(session: Session) -> None:
     """List the contexts; `*` marks the current one.
 
     Examples:
@@ -116,14 +107,13 @@ def list_contexts(session: Session) -> int:
         ]
         session.print_table(["", "NAME", "CLUSTER", "USER"], rows)
     else:
-        session.print_lines((line("no contexts; using the local daemon"),))
-    return int(Exit.DONE)
+        session.write("no contexts; using the local daemon")
 
 
 @context.command()
 @click.argument("name", shell_complete=complete_contexts)
 @session_options()
-def remove(session: Session, name: str) -> int:
+def remove(session: Session, name: str) -> None:
     """Delete a context. The user remains valid until `clusterctl user remove`.
 
     Examples:
@@ -132,7 +122,6 @@ def remove(session: Session, name: str) -> int:
     _require_context(name)
     contexts.remove(name)
     session.write(f"context {name} removed")
-    return int(Exit.DONE)
 
 
 def _document(name: str, chosen: str) -> ContextDocument:

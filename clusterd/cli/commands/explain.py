@@ -1,17 +1,15 @@
 """`clusterctl explain`: show the reasons for a resource's placement."""
 
-import sys
 import time
-from pathlib import Path
 from typing import TypedDict, Unpack
 
 import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.errors import unknown_node, unknown_resource
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
-from clusterd.cli.errors import CommandLineError, os_error_text
+from clusterd.cli.errors import CommandLineError, api_error, os_error_text
 from clusterd.cli.explanation import (
     ExplanationDocument,
     PlacementReport,
@@ -22,7 +20,12 @@ from clusterd.cli.options import complete_nodes, complete_resources, session_opt
 from clusterd.cli.render.explain import render_explanation
 from clusterd.cli.render.why_not import render_why_not
 from clusterd.cli.replay import replay
-from clusterd.cli.scenario import LiveScenario, Scenario, cib_scenario, live_scenario
+from clusterd.cli.scenario import (
+    LiveScenario,
+    Scenario,
+    live_scenario,
+    read_cib_scenario,
+)
 from clusterd.cli.session import Session, now_wall
 from clusterd.cli.simulation_events import parse_timestamp
 from clusterd.config.cib.errors import CibError
@@ -92,7 +95,7 @@ def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:
         session.print_lines(
             render_explanation(report, node, time.localtime, session.width)
         )
-    return 0
+    return Exit.DONE
 
 
 def _explain(
@@ -108,10 +111,7 @@ def _explain(
         if error.what != "node" and resource in {each.name for each in members}:
             text = f"{resource} is a node, not a resource"
             hint = f"clusterctl node show {resource}"
-            failure = Fault(
-                code="E-UNKNOWN-RES", text=text, hint=hint, exit=Exit.NOT_FOUND
-            )
-            raise ApiError(failure) from None
+            raise api_error("E-UNKNOWN-RES", text, hint, Exit.NOT_FOUND) from None
         unknown = unknown_node if error.what == "node" else unknown_resource
         raise ApiError(unknown(error.name, error.known).fault) from None
     known = {each.node for i in report.explanation.instances for each in i.nodes}
@@ -131,8 +131,7 @@ def _load_scenario(session: Session, options: ExplainOptions) -> Scenario:
 
 def _read_cib(file: str, at: float | None) -> Scenario:
     try:
-        text = sys.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
-        return cib_scenario(text, file, at, now_wall())
+        return read_cib_scenario(file, at, now_wall())
     except CibError as error:
         raise CommandLineError(str(error)) from None
     except OSError as error:

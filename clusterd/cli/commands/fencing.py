@@ -43,7 +43,7 @@ def fencing() -> None:
     """
 
 
-fencing.add_lazy_commands("clusterd.cli.commands.fencing_level", "level")
+fencing.add_lazy_commands("fencing_level", "level")
 
 
 @fencing.command()
@@ -58,12 +58,11 @@ def status(session: Session) -> int:
       clusterctl fencing status -o json
     """
     document = _fetch_fencing(session)
-    if session.is_data_output:
-        session.print_document(FencingDocument, document)
-    else:
-        session.print_lines(render_fencing_status(document, session.width))
+    session.print_result(
+        FencingDocument, document, render_fencing_status(document, session.width)
+    )
     is_bad = any(each["problem"] for each in document["targets"])
-    return int(Exit.NO if is_bad and document["devices"] else Exit.DONE)
+    return Exit.NO if is_bad and document["devices"] else Exit.DONE
 
 
 @fencing.command()
@@ -83,23 +82,21 @@ def test(session: Session, node: str, dry_run: bool) -> int:  # noqa: FBT001  # 
       clusterctl fencing test node1
       clusterctl fencing test node1 --dry-run
     """
-    limit = session.timeout or TEST_TIMEOUT
     args: dict[str, Json] = {"node": node, "dry_run": dry_run}
-    response = session.client().request("fencing-test", args, limit)
+    response = session.query("fencing-test", args, TEST_TIMEOUT)
     document = cast("FencingTestDocument", response)
-    if session.is_data_output:
-        session.print_document(FencingTestDocument, document)
-    else:
-        session.print_lines(render_fencing_test(document, session.width))
+    session.print_result(
+        FencingTestDocument, document, render_fencing_test(document, session.width)
+    )
     has_failed = not all(each["passed"] for each in document["trials"])
     is_bad = has_failed or bool(document["target"]["problem"])
-    return int(Exit.NO if is_bad else Exit.DONE)
+    return Exit.NO if is_bad else Exit.DONE
 
 
 @fencing.command()
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @session_options(*FORMATS)
-def history(session: Session, node: str | None) -> int:
+def history(session: Session, node: str | None) -> None:
     """List past fencing actions with their reasons, newest last.
 
     Examples:
@@ -115,8 +112,7 @@ def history(session: Session, node: str | None) -> int:
             render_fencing_history(found, document["now_wall"], session.width)
         )
     else:
-        session.print_lines((line("no fencing actions recorded"),))
-    return int(Exit.DONE)
+        session.write("no fencing actions recorded")
 
 
 @fencing.group(cls=Group)
@@ -134,7 +130,7 @@ def device() -> None:
 
 @device.command("list")
 @session_options(*FORMATS)
-def list_devices(session: Session) -> int:
+def list_devices(session: Session) -> None:
     """List the fence devices.
 
     Examples:
@@ -146,14 +142,13 @@ def list_devices(session: Session) -> int:
     elif devices:
         session.print_lines(render_devices(devices, session.width))
     else:
-        session.print_lines((line("no fence devices are configured"),))
-    return int(Exit.DONE)
+        session.write("no fence devices are configured")
 
 
 @device.command()
 @click.argument("name")
 @session_options(*FORMATS)
-def show(session: Session, name: str) -> int:
+def show(session: Session, name: str) -> None:
     """Show one device and the nodes it can fence.
 
     Examples:
@@ -174,7 +169,6 @@ def show(session: Session, name: str) -> int:
     else:
         fences = line(f"fences {', '.join(targets) or 'no nodes'}")
         session.print_lines((*render_devices(devices, session.width), fences))
-    return int(Exit.DONE)
 
 
 def _fetch_fencing(session: Session) -> FencingDocument:

@@ -5,11 +5,10 @@ from typing import TypedDict, Unpack
 
 import click
 
-from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Group
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
-    config_edit_options,
+    config_command,
     declare_nodes,
     edit_config,
 )
@@ -76,7 +75,7 @@ def _levels(text: str) -> list[LevelDocument]:
 
 @level.command("list")
 @session_options(*FORMATS)
-def list_levels(session: Session) -> int:
+def list_levels(session: Session) -> None:
     """List the fencing levels of all nodes.
 
     Examples:
@@ -84,16 +83,9 @@ def list_levels(session: Session) -> int:
     """
     found = _levels(working_text(session))
     found.sort(key=lambda each: (each["target"], each["level"]))
-    if session.is_data_output:
-        session.print_list(LevelDocument, found)
-    elif found:
-        rows = [(e["target"], str(e["level"]), ", ".join(e["devices"])) for e in found]
-        session.print_table(("NODE", "LEVEL", "DEVICES"), rows)
-    else:
-        session.inform(
-            "no fencing levels: each node is fenced by any device that can fence it"
-        )
-    return int(Exit.DONE)
+    rows = ((e["target"], str(e["level"]), ", ".join(e["devices"])) for e in found)
+    empty = "no fencing levels: each node is fenced by any device that can fence it"
+    session.print_rows(LevelDocument, found, ("NODE", "LEVEL", "DEVICES"), rows, empty)
 
 
 @level.command()
@@ -102,8 +94,7 @@ def list_levels(session: Session) -> int:
 @click.option(
     "--level", "number", type=_LEVEL, help="Level number.  [default: the next one]"
 )
-@config_edit_options
-@session_options()
+@config_command
 def add(
     session: Session,
     node: str,
@@ -146,8 +137,7 @@ def add(
 @level.command()
 @click.argument("node", shell_complete=complete_nodes)
 @click.argument("number", metavar="[LEVEL]", type=_LEVEL, required=False)
-@config_edit_options
-@session_options()
+@config_command
 def delete(
     session: Session,
     node: str,

@@ -5,23 +5,22 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
-    config_edit_options,
+    UpdateOptions,
+    config_command,
     edit_config,
+    update_object,
 )
-from clusterd.cli.config_listing import list_section
+from clusterd.cli.config_listing import list_section, listed_names
 from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.session import Session
-from clusterd.config.editing.assignments import Add, Drop, Edit, Put, field_edits
-from clusterd.config.editing.document import YamlDocument
+from clusterd.config.editing.assignments import Add, Drop, Edit, Put
 from clusterd.config.editing.edits import plain_of
 from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
 from clusterd.config.emitter import Block, Items, quoted
-from clusterd.config.schema import SHAPES
 
 _MEMBERS = click.argument(
     "members", nargs=-1, required=True, shell_complete=complete_resources
@@ -43,20 +42,19 @@ group.add_command(show)
 
 @group.command("list")
 @session_options(*FORMATS)
-def list_groups(session: Session) -> int:
+def list_groups(session: Session) -> None:
     """List the groups.
 
     Examples:
       clusterctl group list
     """
-    return list_section(session, ("groups",), "group")
+    list_section(session, ("groups",), "group")
 
 
 @group.command()
 @click.argument("name")
 @_MEMBERS
-@config_edit_options
-@session_options()
+@config_command
 def create(
     session: Session,
     name: str,
@@ -81,8 +79,7 @@ def create(
 @click.argument("name", shell_complete=complete_resources)
 @_MEMBERS
 @click.option("--before", metavar="MEMBER", help="Insert before this member.")
-@config_edit_options
-@session_options()
+@config_command
 def add(
     session: Session,
     name: str,
@@ -99,7 +96,7 @@ def add(
 
     def edit(text: str) -> Iterator[Edit]:
         path = (*path_of(text, name, "groups"), "members")
-        known = _members(text, name)
+        known = listed_names(text, "groups", name, "members")
         fresh = [each for each in members if each not in known]
         if before is None:
             yield from (Add(path, quoted(each)) for each in fresh)
@@ -111,16 +108,10 @@ def add(
     return edit_config(session, edit, options)
 
 
-def _members(text: str, name: str) -> list[str]:
-    node = YamlDocument.of(text).find(("groups", name, "members"))
-    return [each.value.text for each in node.entries] if node is not None else []
-
-
 @group.command()
 @click.argument("name", shell_complete=complete_resources)
 @_MEMBERS
-@config_edit_options
-@session_options()
+@config_command
 def remove(
     session: Session,
     name: str,
@@ -135,7 +126,11 @@ def remove(
 
     def edit(text: str) -> Iterator[Edit]:
         path = (*path_of(text, name, "groups"), "members")
-        matches = [n for n, each in enumerate(_members(text, name)) if each in members]
+        matches = [
+            n
+            for n, each in enumerate(listed_names(text, "groups", name, "members"))
+            if each in members
+        ]
         yield from (Drop((*path, index)) for index in reversed(matches))
 
     return edit_config(session, edit, options)
@@ -150,34 +145,20 @@ def remove(
     metavar="FIELD=VALUE",
     help="Meta attribute for all members.",
 )
-@config_edit_options
-@session_options()
-def update(
-    session: Session,
-    name: str,
-    fields: tuple[str, ...],
-    meta: tuple[str, ...],
-    **options: Unpack[ConfigEditOptions],
-) -> int:
+@config_command
+def update(session: Session, name: str, **options: Unpack[UpdateOptions]) -> int:
     """Change the settings of group NAME; an empty value removes a setting.
 
     Examples:
       clusterctl group update office ordered=false
       clusterctl group update office --meta priority=10
     """
-
-    def edit(text: str) -> Iterator[Edit]:
-        path = path_of(text, name, "groups")
-        yield from field_edits(SHAPES["group"], path, parse_assignments(fields))
-        yield from field_edits(SHAPES["meta"], (*path, "meta"), parse_assignments(meta))
-
-    return edit_config(session, edit, options)
+    return update_object(session, "group", name, options)
 
 
 @group.command()
 @click.argument("name", shell_complete=complete_resources)
-@config_edit_options
-@session_options()
+@config_command
 def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete group NAME; its members remain as separate resources.
 

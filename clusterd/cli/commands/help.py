@@ -2,17 +2,16 @@
 
 import click
 
-from clusterd.api.client import ApiError
 from clusterd.api.error_codes import ERROR_CODES
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command, equivalent_command
-from clusterd.cli.errors import EXIT_MEANINGS
+from clusterd.cli.errors import EXIT_MEANINGS, api_error
 
 
 @click.command("help", cls=Command)
 @click.argument("words", nargs=-1)
 @click.pass_context
-def help_(ctx: click.Context, words: tuple[str, ...]) -> int:
+def help_(ctx: click.Context, words: tuple[str, ...]) -> None:
     """Explain a command, an error code or an exit code.
 
     Examples:
@@ -28,7 +27,6 @@ def help_(ctx: click.Context, words: tuple[str, ...]) -> int:
         click.echo(f"exit {first}: {EXIT_MEANINGS[Exit(int(first))]}")
     else:
         click.echo(_command_help(ctx.find_root(), words))
-    return int(Exit.DONE)
 
 
 def _command_help(context: click.Context, words: tuple[str, ...]) -> str:
@@ -43,12 +41,8 @@ def _command_help(context: click.Context, words: tuple[str, ...]) -> str:
         if subcommand is None:
             text = f'unknown help topic "{word}"'
             equivalent = equivalent_command(" ".join(words))
-            hint = (
-                f"clusterctl {equivalent}"
-                if equivalent
-                else f"{context.command_path} --help"
-            )
-            error = Fault(code="E-USAGE", text=text, hint=hint, exit=Exit.USAGE)
-            raise ApiError(error)
+            hint = equivalent and f"clusterctl {equivalent}"
+            hint = hint or f"{context.command_path} --help"
+            raise api_error("E-USAGE", text, hint, Exit.USAGE)
         context = click.Context(subcommand, info_name=word, parent=context)
     return context.get_help()

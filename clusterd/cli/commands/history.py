@@ -5,12 +5,11 @@ from typing import TypedDict, cast
 
 import click
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import TIMEOUT, Exit, Fault, Json
+from clusterd.api.protocol import TIMEOUT, Exit, Json
 from clusterd.cli.click_types import Command, DefaultGroup
 from clusterd.cli.commands.status import all_names, filter_status
 from clusterd.cli.durations import parse_past
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import (
     FORMATS,
     complete_names,
@@ -20,7 +19,7 @@ from clusterd.cli.options import (
 )
 from clusterd.cli.render.history import render_entry, render_incident, render_incidents
 from clusterd.cli.session import Session, now_wall
-from clusterd.state.documents import HistoryDocument, IncidentDocument, StatusDocument
+from clusterd.state.documents import HistoryDocument, IncidentDocument
 from clusterd.state.views.incidents import incident_concerns, incidents
 
 HISTORY_MAX = 500
@@ -66,7 +65,7 @@ def history() -> None:
 @session_options(*FORMATS)
 def list_incidents(
     session: Session, names: tuple[str, ...], since: str | None, limit: int
-) -> int:
+) -> None:
     """List all incidents, or those of the named nodes and resources.
 
     Examples:
@@ -88,7 +87,6 @@ def list_incidents(
         )
     else:
         session.inform("no incidents found")
-    return int(Exit.DONE)
 
 
 def _parse_since(since: str | None) -> float:
@@ -104,21 +102,19 @@ def _expand_names(session: Session, names: tuple[str, ...]) -> frozenset[str]:
     """Return the names and those of their members. Raises ApiError."""
     if not names:
         return frozenset()
-    document = cast("StatusDocument", session.query("status"))
+    document = session.status()
     inner = all_names(filter_status(document, names))
     return frozenset((*inner, *(each.partition(":")[0] for each in inner)))
 
 
 def _incidents(session: Session) -> list[IncidentDocument]:
-    response = session.query("history", {"limit": HISTORY_MAX})
-    entries = response.get("entries") if isinstance(response, dict) else []
-    return incidents(cast("list[HistoryDocument]", entries))
+    return incidents(session.query_list("history", "entries", {"limit": HISTORY_MAX}))
 
 
 @history.command()
 @click.argument("name", metavar="ID")
 @session_options(*FORMATS)
-def show(session: Session, name: str) -> int:
+def show(session: Session, name: str) -> None:
     """Show one incident in full. ID is an incident ID or a transition ID.
 
     Examples:
@@ -128,31 +124,19 @@ def show(session: Session, name: str) -> int:
     known = _incidents(session)
     found = next((each for each in known if _has_id(each, name)), None)
     if found is None:
-        raise ApiError(_unknown_incident_error(name, known))
-    if session.is_data_output:
-        session.print_document(IncidentDocument, found)
-    else:
-        session.print_lines(render_incident(found, time.localtime, session.width))
-    return int(Exit.DONE)
+        kept = "the history is empty"
+        if known:
+            kept = f"available: {known[0]['id']} to {known[-1]['id']}"
+        text, hint = f"no incident {name}; {kept}", "clusterctl history"
+        raise api_error("E-UNKNOWN-INCIDENT", text, hint, Exit.NOT_FOUND)
+    session.print_result(
+        IncidentDocument, found, render_incident(found, time.localtime, session.width)
+    )
 
 
 def _has_id(incident: IncidentDocument, name: str) -> bool:
     return name in incident["transitions"] or any(
         str(each["index"]) == name for each in incident["entries"]
-    )
-
-
-def _unknown_incident_error(name: str, known: list[IncidentDocument]) -> Fault:
-    kept = (
-        f"available: {known[0]['id']} to {known[-1]['id']}"
-        if known
-        else "the history is empty"
-    )
-    return Fault(
-        code="E-UNKNOWN-INCIDENT",
-        text=f"no incident {name}; {kept}",
-        hint="clusterctl history",
-        exit=Exit.NOT_FOUND,
     )
 
 
@@ -176,12 +160,10 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
 
     states = [load_saved_input(each, saved).state for each in (old, new)]
     found = differences(*states)
-    if session.is_data_output:
-        data = TransitionDifferenceDocument(old=old, new=new, differences=found)
-        session.print_document(TransitionDifferenceDocument, data)
-    else:
-        session.write("\n".join(found) or "no differences")
-    return int(Exit.DIFFERS if found else Exit.DONE)
+    document = TransitionDifferenceDocument(old=old, new=new, differences=found)
+    text = "\n".join(found) or "no differences"
+    session.print_result(TransitionDifferenceDocument, document, text)
+    return Exit.DIFFERS if found else Exit.DONE
 
 
 @click.command(cls=Command)
@@ -207,7 +189,7 @@ def events(
     node: str | None,
     *,
     follow: bool,
-) -> int:
+) -> None:
     """Print or follow cluster events. With -o json, one object per line.
 
     Examples:
@@ -231,4 +213,3 @@ def events(
                 session.print_json_line(EventDocument, {"event": entry})
             else:
                 session.print_lines(render_entry(entry, time.localtime, width))
-    return int(Exit.DONE)

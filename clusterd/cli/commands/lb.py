@@ -34,13 +34,12 @@ def lb() -> None:
 
 
 def _fetch_balancers(session: Session, resource: str | None) -> list[BalancerDocument]:
-    response = session.query("balancers", {"resource": resource})
-    return cast("dict[str, list[BalancerDocument]]", response)["balancers"]
+    return session.query_list("balancers", "balancers", {"resource": resource})
 
 
 @lb.command("list")
 @session_options(*FORMATS)
-def list_balancers(session: Session) -> int:
+def list_balancers(session: Session) -> None:
     """List the load balancers and how many of their servers are up.
 
     Examples:
@@ -53,7 +52,6 @@ def list_balancers(session: Session) -> int:
         session.print_lines(render_balancers(found, session.width))
     else:
         session.inform("no clusterd:HAProxy resource is running")
-    return int(Exit.DONE)
 
 
 @lb.command()
@@ -79,7 +77,7 @@ def show(session: Session, resource: str) -> int:
         )
     lines = [line for each in found for line in each["servers"] if not line["name"]]
     is_down = any(line["status"].startswith("DOWN") for line in lines)
-    return int(Exit.NO if is_down else Exit.DONE)
+    return Exit.NO if is_down else Exit.DONE
 
 
 @lb.command()
@@ -114,14 +112,9 @@ def enable(session: Session, resource: str, server: str) -> int:
 def _set_server_state(session: Session, resource: str, server: str, state: str) -> int:
     args = {"resource": resource, "server": server, "state": state}
     response = cast("ServerStateDocument", session.change("server-state", args))
-    if session.is_data_output:
-        session.print_document(ServerStateDocument, response)
-    else:
-        nodes = ", ".join(response["nodes"])
-        effect = (
-            "receives connections again"
-            if state == "ready"
-            else "receives no new connections"
-        )
-        session.write(f"{server} {effect} from {resource} on {nodes}")
-    return int(Exit.DONE)
+    effect = "connections again" if state == "ready" else "no new connections"
+    text = (
+        f"{server} receives {effect} from {resource} on {', '.join(response['nodes'])}"
+    )
+    session.print_result(ServerStateDocument, response, text)
+    return Exit.DONE

@@ -6,9 +6,8 @@ from typing import TypedDict, cast
 
 import click
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.click_types import Command
+from clusterd.cli.errors import api_error
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
 
@@ -23,7 +22,7 @@ class MetricsDocument(TypedDict):
 
 @click.command(cls=Command)
 @session_options("table", "json")
-def metrics(session: Session) -> int:
+def metrics(session: Session) -> None:
     """Print this node's metrics in the Prometheus text format.
 
     To serve them for scraping, start the daemon with `--metrics HOST:PORT`.
@@ -32,11 +31,7 @@ def metrics(session: Session) -> int:
       clusterctl metrics | grep resource_state
     """
     response = cast("MetricsDocument", session.query("metrics"))
-    if session.is_data_output:
-        session.print_document(MetricsDocument, response)
-    else:
-        session.write(response["text"].rstrip("\n"))
-    return int(Exit.DONE)
+    session.print_result(MetricsDocument, response, response["text"].rstrip("\n"))
 
 
 @click.command(cls=Command)
@@ -61,13 +56,8 @@ def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> 
     """
     program = shutil.which("journalctl")
     if program is None:
-        raise ApiError(
-            Fault(
-                code="E-NO-JOURNAL",
-                text="this machine has no systemd journal",
-                hint="the daemon logs to stderr; check where that is redirected",
-            )
-        )
+        hint = "the daemon logs to stderr; check where that is redirected"
+        raise api_error("E-NO-JOURNAL", "this machine has no systemd journal", hint)
     command = [program, "--unit", UNIT, "--output", "short-iso", "--lines", str(lines)]
     command += ["--follow"] if follow else ["--no-pager"]
     command += [f"--since={since}"] if since else []

@@ -5,16 +5,15 @@ from typing import Unpack
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.options import (
-    change_options,
+    change_command,
     complete_nodes,
     complete_resources,
     expiry_options,
     expiry_time,
     message_option,
-    session_options,
 )
 from clusterd.cli.session import Session
 
@@ -27,8 +26,7 @@ from clusterd.cli.session import Session
 )
 @expiry_options
 @message_option
-@change_options
-@session_options()
+@change_command
 def maintenance(
     session: Session,
     state: str,
@@ -50,12 +48,12 @@ def maintenance(
     """
     where = {"node": node, "resource": resource}
     flags = "".join(f" --{key} {value}" for key, value in where.items() if value)
+    end = expiry_time(duration, until)
     args: dict[str, Json] = {
         "on": state == "on",
-        "node": node,
-        "resource": resource,
+        **where,
         "message": message,
-        "until_wall": expiry_time(duration, until),
+        "until_wall": end,
     }
     undo = f"clusterctl maintenance off{flags}" if state == "on" else ""
-    return run_change(session, "maintenance", args, ChangeMode(**options), undo=undo)
+    return run_change(session, "maintenance", args, options, undo=undo)

@@ -4,14 +4,13 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.options import (
-    change_options,
+    change_command,
     complete_nodes,
     complete_resources,
     message_option,
-    session_options,
 )
 from clusterd.cli.session import Session
 
@@ -20,8 +19,7 @@ from clusterd.cli.session import Session
 @click.argument("resource", shell_complete=complete_resources)
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @message_option
-@change_options
-@session_options()
+@change_command
 def move(
     session: Session,
     resource: str,
@@ -41,4 +39,4 @@ def move(
       clusterctl move db-clone node2       promote the instance on node2
     """
     args = {"resource": resource, "node": node, "message": message}
-    return run_change(session, "move", args, ChangeMode(**options))
+    return run_change(session, "move", args, options)

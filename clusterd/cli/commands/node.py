@@ -1,22 +1,22 @@
 """`clusterctl node list`, `show`, `confirm-off`, `fence`, `remove`, and the group."""
 
 import time
-from typing import Unpack, cast
+from typing import Unpack
 
 import click
 
-from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.api.protocol import Json
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.node_attr import attr
 from clusterd.cli.commands.node_link import link
 from clusterd.cli.commands.standby import online, standby
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.layout import BLANK_LINE, Lines, line
+from clusterd.cli.layout import BLANK_LINE, line
 from clusterd.cli.options import (
     FORMATS,
-    change_options,
+    change_command,
     complete_nodes,
     message_option,
     session_options,
@@ -24,7 +24,7 @@ from clusterd.cli.options import (
 from clusterd.cli.render.history import render_history
 from clusterd.cli.render.inventory import leaf_resources, render_nodes, render_resources
 from clusterd.cli.session import Session
-from clusterd.state.documents import HistoryDocument, NodeDocument, StatusDocument
+from clusterd.state.documents import NodeDocument
 
 
 @click.group(cls=Group)
@@ -40,38 +40,38 @@ def node() -> None:
 
 node.add_command(attr)
 node.add_command(link)
-node.add_lazy_commands("clusterd.cli.commands.node_settings", "label", "utilization")
+node.add_lazy_commands("node_settings", "label", "utilization")
 node.add_command(standby)
 node.add_command(online)
 
 
 @node.command("list")
 @session_options(*FORMATS)
-def list_nodes(session: Session) -> int:
+def list_nodes(session: Session) -> None:
     """List the nodes and their states.
 
     Examples:
       clusterctl node list
       clusterctl node list -o name
     """
-    document = cast("StatusDocument", session.query("status"))
+    document = session.status()
     if session.is_data_output:
         session.print_list(NodeDocument, document["nodes"])
     else:
-        _print_nodes(session, document)
-    return int(Exit.DONE)
+        now = document["now_wall"]
+        session.print_lines(render_nodes(document["nodes"], now, session.width))
 
 
 @node.command()
 @click.argument("name", shell_complete=complete_nodes)
 @session_options(*FORMATS)
-def show(session: Session, name: str) -> int:
+def show(session: Session, name: str) -> None:
     """Show a node's state, resources and recent history.
 
     Examples:
       clusterctl node show node1
     """
-    document = cast("StatusDocument", session.query("status"))
+    document = session.status()
     selected = filter_status(document, [name])
     if not selected["nodes"]:
         raise CommandLineError(
@@ -79,38 +79,23 @@ def show(session: Session, name: str) -> int:
         )
     if session.is_data_output:
         session.print_document(NodeDocument, selected["nodes"][0])
-        return int(Exit.DONE)
-    _print_nodes(session, selected)
+        return
+    now = document["now_wall"]
+    session.print_lines(render_nodes(selected["nodes"], now, session.width))
     here = [
         each for each in leaf_resources(document["resources"]) if name in each["nodes"]
     ]
     if here:
         shown = render_resources({**document, "resources": here}, session.width)
         session.print_lines((BLANK_LINE, *shown))
-    session.print_lines(_recent_history(session, name))
-    return int(Exit.DONE)
-
-
-def _print_nodes(session: Session, document: StatusDocument) -> None:
-    now = document["now_wall"]
-    session.print_lines(render_nodes(document["nodes"], now, session.width))
-
-
-def _recent_history(session: Session, name: str) -> Lines:
-    response = session.query("history", {"node": name, "limit": 10})
-    entries = response.get("entries") if isinstance(response, dict) else []
-    found = cast("list[HistoryDocument]", entries)
-    return (
-        BLANK_LINE,
-        line("Recent history"),
-        *render_history(found, time.localtime, session.width),
-    )
+    entries = session.query_list("history", "entries", {"node": name, "limit": 10})
+    history = render_history(entries, time.localtime, session.width)
+    session.print_lines((BLANK_LINE, line("Recent history"), *history))
 
 
 @node.command("confirm-off")
 @click.argument("name", shell_complete=complete_nodes)
-@change_options
-@session_options()
+@change_command
 def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Confirm that a lost node is powered off, so that others can take over.
 
@@ -120,16 +105,13 @@ def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -
     Examples:
       clusterctl node confirm-off node1
     """
-    mode = ChangeMode(**options)
-    if not mode.yes and not mode.dry_run:
-        if not session.is_interactive:
-            raise CommandLineError(f"pass --yes if you are certain that {name} is off")
-        question = (
-            f"If {name} is still running, data may be lost. Type its name to confirm"
+    if not options["yes"] and not options["dry_run"]:
+        session.confirm(
+            f"If {name} is still running, data may be lost. Type its name to confirm",
+            f"pass --yes if you are certain that {name} is off",
+            expected=name,
         )
-        if click.prompt(question, err=True) != name:
-            raise click.Abort
-    return run_change(session, "confirm-off", {"node": name}, mode)
+    return run_change(session, "confirm-off", {"node": name}, options)
 
 
 @node.command()
@@ -144,8 +126,7 @@ def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -
     help="Fence the node even if that loses quorum.",
 )  # fmt: skip
 @message_option
-@change_options
-@session_options()
+@change_command
 def fence(
     session: Session,
     name: str,
@@ -163,28 +144,24 @@ def fence(
       clusterctl node fence node1
       clusterctl node fence node1 --off -m "smoke in rack 3"
     """
-    mode = ChangeMode(**options)
-    if not mode.yes and not mode.dry_run:
-        if not session.is_interactive:
-            raise CommandLineError(
-                f"{name} would be powered off or reset; pass --yes to confirm"
-            )
-        question = f"{name} will be powered off or reset. Type its name to confirm"
-        if click.prompt(question, err=True) != name:
-            raise click.Abort
+    if not options["yes"] and not options["dry_run"]:
+        session.confirm(
+            f"{name} will be powered off or reset. Type its name to confirm",
+            f"{name} would be powered off or reset; pass --yes to confirm",
+            expected=name,
+        )
     args: dict[str, Json] = {
         "node": name,
         "off": off,
         "override": list(override),
         "message": message,
     }
-    return run_change(session, "fence", args, mode)
+    return run_change(session, "fence", args, options)
 
 
 @node.command()
 @click.argument("name", shell_complete=complete_nodes)
-@change_options
-@session_options()
+@change_command
 def remove(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Remove a permanently failed node from the cluster.
 
@@ -194,11 +171,7 @@ def remove(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int
     Examples:
       clusterctl node remove node1
     """
-    mode = ChangeMode(**options)
-    if not mode.yes and not mode.dry_run:
-        if not session.is_interactive:
-            raise CommandLineError(
-                f"{name} would be removed permanently; pass --yes to confirm"
-            )
-        click.confirm(f"Remove {name} permanently?", err=True, abort=True)
-    return run_change(session, "node-remove", {"node": name}, mode)
+    if not options["yes"] and not options["dry_run"]:
+        refusal = f"{name} would be removed permanently; pass --yes to confirm"
+        session.confirm(f"Remove {name} permanently?", refusal)
+    return run_change(session, "node-remove", {"node": name}, options)

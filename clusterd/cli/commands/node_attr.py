@@ -1,16 +1,15 @@
 """`clusterctl node attr`: list, set and delete node attributes."""
 
-from typing import Unpack, cast
+from typing import Unpack
 
 import click
 
-from clusterd.api.protocol import Exit
-from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.layout import Cell, Span, Style
 from clusterd.cli.options import (
     FORMATS,
-    change_options,
+    change_command,
     complete_nodes,
     session_options,
 )
@@ -40,25 +39,17 @@ def attr() -> None:
 @click.argument("name", required=False, shell_complete=complete_nodes)
 @click.option("--kind", type=_KINDS, help="Only attributes of this kind.")
 @session_options(*FORMATS)
-def list_attributes(session: Session, name: str | None, kind: str | None) -> int:
+def list_attributes(session: Session, name: str | None, kind: str | None) -> None:
     """List the attributes of node NAME, or of all nodes.
 
     Examples:
       clusterctl node attr list
       clusterctl node attr list node1 --kind transient
     """
-    response = session.query("attributes", {"node": name, "kind": kind})
-    data = response["attributes"] if isinstance(response, dict) else []
-    known = cast("list[AttributeDocument]", data)
+    known = session.query_list("attributes", "attributes", {"node": name, "kind": kind})
     found = [each for each in known if each["kind"] != "cluster" or kind]
-    if session.is_data_output:
-        session.print_list(AttributeDocument, found)
-    elif found:
-        header = ("NODE", "ATTRIBUTE", "VALUE", "KIND", "BY")
-        session.print_table(header, [_row(each) for each in found])
-    else:
-        session.inform("No attributes are set.")
-    return int(Exit.DONE)
+    header, rows = ("NODE", "ATTRIBUTE", "VALUE", "KIND", "BY"), map(_row, found)
+    session.print_rows(AttributeDocument, found, header, rows, "No attributes are set.")
 
 
 def _row(attribute: AttributeDocument) -> tuple[Cell, ...]:
@@ -81,8 +72,7 @@ def _row(attribute: AttributeDocument) -> tuple[Cell, ...]:
     default="permanent",
     help="Kind of attribute, which determines its lifetime.",
 )
-@change_options
-@session_options()
+@change_command
 def set_attribute(
     session: Session,
     name: str,
@@ -99,7 +89,7 @@ def set_attribute(
     """
     args = {"node": name, "name": attribute, "value": value, "kind": kind}
     undo = f"clusterctl node attr unset {name} {attribute} --kind {kind}"
-    return run_change(session, "attribute-set", args, ChangeMode(**options), undo=undo)
+    return run_change(session, "attribute-set", args, options, undo=undo)
 
 
 @attr.command("unset")
@@ -108,8 +98,7 @@ def set_attribute(
 @click.option(
     "--kind", type=_KINDS, default="permanent", help="Kind of attribute to delete."
 )
-@change_options
-@session_options()
+@change_command
 def unset_attribute(
     session: Session,
     name: str,
@@ -123,4 +112,4 @@ def unset_attribute(
       clusterctl node attr unset node1 rack
     """
     args = {"node": name, "name": attribute, "value": None, "kind": kind}
-    return run_change(session, "attribute-set", args, ChangeMode(**options))
+    return run_change(session, "attribute-set", args, options)

@@ -1,16 +1,16 @@
 """`clusterctl node link`: list, add and remove network links between nodes."""
 
-from typing import TypedDict, Unpack, cast
+from typing import TypedDict, Unpack
 
 import click
 
-from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.api.protocol import Json
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.layout import Cell, Span, Style
 from clusterd.cli.options import (
     FORMATS,
-    change_options,
+    change_command,
     complete_nodes,
     session_options,
 )
@@ -43,25 +43,17 @@ def link() -> None:
 @link.command("list")
 @click.argument("name", required=False, shell_complete=complete_nodes)
 @session_options(*FORMATS)
-def list_links(session: Session, name: str | None) -> int:
+def list_links(session: Session, name: str | None) -> None:
     """List the links from this node to the others, with latency and loss.
 
     Examples:
       clusterctl node link list
       clusterctl node link list node2 -o json
     """
-    response = session.query("links")
-    data = response["links"] if isinstance(response, dict) else []
-    known = cast("list[LinkDocument]", data)
+    known = session.query_list("links", "links")
     found = [each for each in known if name in (None, each["peer"])]
-    if session.is_data_output:
-        session.print_list(LinkDocument, found)
-    elif found:
-        header = ("TO", "ADDRESS", "STATE", "LATENCY", "LOSS", "PROBLEM")
-        session.print_table(header, [_row(each) for each in found])
-    else:
-        session.inform("No links found.")
-    return int(Exit.DONE)
+    header = ("TO", "ADDRESS", "STATE", "LATENCY", "LOSS", "PROBLEM")
+    session.print_rows(LinkDocument, found, header, map(_row, found), "No links found.")
 
 
 def _row(each: LinkDocument) -> tuple[Cell, ...]:
@@ -80,8 +72,7 @@ def _row(each: LinkDocument) -> tuple[Cell, ...]:
 @link.command()
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("address", metavar="HOST[:PORT]")
-@change_options
-@session_options()
+@change_command
 def add(
     session: Session, name: str, address: str, **options: Unpack[ChangeOptions]
 ) -> int:
@@ -91,14 +82,13 @@ def add(
       clusterctl node link add node1 10.1.0.1
     """
     args: dict[str, Json] = {"node": name, "add": [address]}
-    return run_change(session, "node-link", args, ChangeMode(**options))
+    return run_change(session, "node-link", args, options)
 
 
 @link.command()
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("address", metavar="HOST[:PORT]")
-@change_options
-@session_options()
+@change_command
 def remove(
     session: Session, name: str, address: str, **options: Unpack[ChangeOptions]
 ) -> int:
@@ -108,4 +98,4 @@ def remove(
       clusterctl node link remove node1 10.1.0.1
     """
     args: dict[str, Json] = {"node": name, "remove": [address]}
-    return run_change(session, "node-link", args, ChangeMode(**options))
+    return run_change(session, "node-link", args, options)

@@ -1,17 +1,13 @@
 """`clusterctl node label` and `node utilization`."""
 
-from typing import Unpack, cast
+from typing import Unpack
 
 import click
 
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_edit_options,
-    edit_config,
-)
-from clusterd.cli.options import complete_nodes, session_options
+from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.options import complete_nodes
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Edit, text_edits
 from clusterd.config.editing.objects import UnknownObjectError, names_in
@@ -21,8 +17,7 @@ def _node_setting_command(name: str, field: str, help_text: str) -> click.Comman
     @click.command(cls=Command, name=name, help=help_text)
     @click.argument("node", shell_complete=complete_nodes)
     @click.argument("assignments", nargs=-1, required=True, metavar="NAME=VALUE...")
-    @config_edit_options
-    @session_options()
+    @config_command
     def command(
         session: Session,
         node: str,
@@ -30,7 +25,7 @@ def _node_setting_command(name: str, field: str, help_text: str) -> click.Comman
         **options: Unpack[ConfigEditOptions],
     ) -> int:
         edits = list(text_edits(("nodes", node, field), parse_assignments(assignments)))
-        members = cast("dict[str, list[str]]", session.query("names"))["nodes"]
+        members = session.query_list("names", "nodes")
 
         def edit(text: str) -> list[Edit]:
             known = dict.fromkeys((*members, *names_in(text, "nodes")))

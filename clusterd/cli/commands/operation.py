@@ -16,12 +16,7 @@ from clusterd.cli.options import (
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.state.documents import (
-    HistoryDocument,
-    OperationDocument,
-    StatusDocument,
-    UsageDocument,
-)
+from clusterd.state.documents import HistoryDocument, OperationDocument, UsageDocument
 from clusterd.state.views.incidents import entry_concerns
 
 
@@ -51,14 +46,14 @@ def operation() -> None:
 
 @operation.command("list")
 @session_options(*FORMATS)
-def list_operations(session: Session) -> int:
+def list_operations(session: Session) -> None:
     """List the operations that were sent to nodes and have not finished.
 
     Examples:
       clusterctl operation list
       clusterctl operation list -o json
     """
-    document = cast("StatusDocument", session.query("status"))
+    document = session.status()
     found = document["operations"]
     if session.is_data_output:
         session.print_list(OperationDocument, found)
@@ -78,7 +73,6 @@ def list_operations(session: Session) -> int:
         ]
         header = ("OPERATION", "ON", "ELAPSED", "TIMEOUT", "TRANSITION")
         session.print_lines(table(header, rows, session.width))
-    return int(Exit.DONE)
 
 
 @operation.command()
@@ -92,7 +86,7 @@ def show(session: Session, resource: str) -> int:
     Examples:
       clusterctl operation show db
     """
-    document = cast("StatusDocument", session.query("status"))
+    document = session.status()
     known = {each["id"] for each in document["operations"]}
     names = {resource}
     if resource not in known:  # An operation ID is also accepted.
@@ -111,16 +105,14 @@ def show(session: Session, resource: str) -> int:
         session.inform(f"no operations are running for {resource}")
     for each in details if not session.is_data_output else ():
         session.print_lines(_render_detail(each, document["now_wall"], session.width))
-    return int(Exit.DONE if details else Exit.NO)
+    return Exit.DONE if details else Exit.NO
 
 
 def _details(
     session: Session, operations: list[OperationDocument]
 ) -> list[OperationDetailDocument]:
-    entries = cast("dict[str, list[HistoryDocument]]", session.query("history"))[
-        "entries"
-    ]
-    usages = cast("dict[str, list[UsageDocument]]", session.query("usage"))["usage"]
+    entries: list[HistoryDocument] = session.query_list("history", "entries")
+    usages: list[UsageDocument] = session.query_list("usage", "usage")
     return [
         {
             **each,
@@ -163,7 +155,7 @@ def _render_detail(detail: OperationDetailDocument, now: float, width: int) -> L
 @click.argument("resource", shell_complete=complete_resources)
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @session_options()
-def cancel(session: Session, resource: str, node: str | None) -> int:
+def cancel(session: Session, resource: str, node: str | None) -> None:
     """Kill the agents running an operation of RESOURCE; the operation fails.
 
     Normal failure handling follows: after a start, another node is tried; after a stop,
@@ -174,8 +166,5 @@ def cancel(session: Session, resource: str, node: str | None) -> int:
     """
     args = {"resource": resource, "node": node}
     response = cast("CancelDocument", session.change("operation-cancel", args))
-    if session.is_data_output:
-        session.print_document(CancelDocument, response)
-    else:
-        session.write("\n".join(f"cancelled: {each}" for each in response["cancelled"]))
-    return int(Exit.DONE)
+    text = "\n".join(f"cancelled: {each}" for each in response["cancelled"])
+    session.print_result(CancelDocument, response, text)

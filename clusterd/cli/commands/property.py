@@ -6,18 +6,14 @@ from typing import TypedDict, Unpack
 import click
 from click.shell_completion import CompletionItem
 
-from clusterd.api.client import ApiError
 from clusterd.api.close_match import closest_match
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_edit_options,
-    edit_config,
-)
+from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
 from clusterd.cli.config_listing import working_text
-from clusterd.cli.options import FORMATS, session_options
+from clusterd.cli.errors import api_error
+from clusterd.cli.options import FORMATS, completer, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, field_edits, field_of
 from clusterd.config.editing.document import Path, YamlDocument
@@ -56,14 +52,7 @@ def _complete(
     ]
 
 
-def _complete_pairs(
-    _: click.Context, __: click.Parameter, prefix: str
-) -> list[CompletionItem]:
-    return [
-        CompletionItem(f"{each.key}=")
-        for each in PROPERTIES.fields
-        if each.key.startswith(prefix)
-    ]
+_complete_pairs = completer(lambda _: (f"{each.key}=" for each in PROPERTIES.fields))
 
 
 def _values(session: Session) -> dict[str, str]:
@@ -89,7 +78,7 @@ def _default_value(field: Field) -> str:
     "--all", "everything", is_flag=True, help="Include properties that are not set."
 )
 @session_options(*FORMATS)
-def list_properties(session: Session, *, everything: bool) -> int:
+def list_properties(session: Session, *, everything: bool) -> None:
     """List the properties that are set, or all with --all.
 
     Examples:
@@ -101,23 +90,16 @@ def list_properties(session: Session, *, everything: bool) -> int:
     rows = [
         (e.key, values.get(e.key, ""), _default_value(e), e.description) for e in fields
     ]
-    if session.is_data_output:
-        session.print_list(
-            PropertyDocument, [_document(each, values) for each in fields]
-        )
-    elif rows:
-        session.print_table(("PROPERTY", "VALUE", "DEFAULT", "DESCRIPTION"), rows)
-    else:
-        session.inform(
-            "no properties are set; to list all: clusterctl property list --all"
-        )
-    return int(Exit.DONE)
+    documents = [_document(each, values) for each in fields]
+    header = ("PROPERTY", "VALUE", "DEFAULT", "DESCRIPTION")
+    empty = "no properties are set; to list all: clusterctl property list --all"
+    session.print_rows(PropertyDocument, documents, header, rows, empty)
 
 
 @property_.command()
 @click.argument("name", shell_complete=_complete)
 @session_options("text", "json", "yaml")
-def show(session: Session, name: str) -> int:
+def show(session: Session, name: str) -> None:
     """Print the value of property NAME.
 
     Examples:
@@ -127,21 +109,11 @@ def show(session: Session, name: str) -> int:
     if field is None:
         near = closest_match(name, PROPERTIES.allowed)
         tail = f" Did you mean {near}?" if near else ""
-        raise ApiError(
-            Fault(
-                code="E-UNKNOWN",
-                text=f'no property "{name}".{tail}',
-                hint="clusterctl property list --all",
-                exit=Exit.NOT_FOUND,
-            )
-        )
+        text, hint = f'no property "{name}".{tail}', "clusterctl property list --all"
+        raise api_error("E-UNKNOWN", text, hint, Exit.NOT_FOUND)
     values = _values(session)
-    value = values.get(name)
-    if session.is_data_output:
-        session.print_document(PropertyDocument, _document(field, values))
-    else:
-        session.write(_default_value(field) if value is None else value)
-    return int(Exit.DONE)
+    value = values.get(name, _default_value(field))
+    session.print_result(PropertyDocument, _document(field, values), value)
 
 
 @property_.command("set")
@@ -149,8 +121,7 @@ def show(session: Session, name: str) -> int:
     "assignments", nargs=-1, required=True, metavar="NAME=VALUE...",
     shell_complete=_complete_pairs,
 )  # fmt: skip
-@config_edit_options
-@session_options()
+@config_command
 def set_properties(
     session: Session, assignments: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
@@ -165,8 +136,7 @@ def set_properties(
 
 @property_.command()
 @click.argument("names", nargs=-1, required=True, shell_complete=_complete)
-@config_edit_options
-@session_options()
+@config_command
 def unset(
     session: Session, names: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:

@@ -1,21 +1,21 @@
 """`clusterctl quorum`: show quorum, and grant or remove a node's vote."""
 
-from typing import Unpack, cast
+from typing import Unpack
 
 import click
 
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import DefaultGroup
 from clusterd.cli.layout import BLANK_LINE, line, table
 from clusterd.cli.options import (
     DOCUMENT_FORMATS,
-    change_options,
+    change_command,
     complete_nodes,
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.state.documents import NodeDocument, QuorumDocument, StatusDocument
+from clusterd.state.documents import NodeDocument, QuorumDocument
 
 
 class QuorumStatusDocument(QuorumDocument):
@@ -46,33 +46,24 @@ def status(session: Session) -> int:
       clusterctl quorum status
       clusterctl quorum status -o json
     """
-    document = cast("StatusDocument", session.query("status"))
+    document = session.status()
     found = document["quorum"]
     needed = found["expected"] // 2 + 1
     spare = found["votes"] - needed
-    if session.is_data_output:
-        votes: QuorumStatusDocument = {
-            **found,
-            "needed": needed,
-            "may_fail": max(spare, 0),
-        }
-        session.print_document(QuorumStatusDocument, votes)
-    else:
-        label = "quorum" if found["has"] else "NO QUORUM"
-        rest = f": {spare} more may fail" if found["has"] else ""
-        head = f"{label} {found['votes']}/{found['expected']}, {needed} needed{rest}"
-        rows = [_row(each, found["reachable"]) for each in document["nodes"]]
-        session.print_lines(
-            (line(head), BLANK_LINE, *table(("NODE", "VOTE", "STATE"), rows))
-        )
-    return int(Exit.DONE if found["has"] else Exit.NO)
+    votes: QuorumStatusDocument = {**found, "needed": needed, "may_fail": max(spare, 0)}
+    label = "quorum" if found["has"] else "NO QUORUM"
+    rest = f": {spare} more may fail" if found["has"] else ""
+    head = f"{label} {found['votes']}/{found['expected']}, {needed} needed{rest}"
+    rows = [_row(each, found["reachable"]) for each in document["nodes"]]
+    lines = (line(head), BLANK_LINE, *table(("NODE", "VOTE", "STATE"), rows))
+    session.print_result(QuorumStatusDocument, votes, lines)
+    return Exit.DONE if found["has"] else Exit.NO
 
 
 @quorum.command()
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("wanted", type=click.Choice(("on", "off")))
-@change_options
-@session_options()
+@change_command
 def vote(
     session: Session, name: str, wanted: str, **options: Unpack[ChangeOptions]
 ) -> int:
@@ -85,7 +76,7 @@ def vote(
       clusterctl quorum vote compute1 off
     """
     args: dict[str, Json] = {"node": name, "on": wanted == "on"}
-    return run_change(session, "vote", args, ChangeMode(**options))
+    return run_change(session, "vote", args, options)
 
 
 def _row(node: NodeDocument, reachable: list[str]) -> tuple[str, str, str]:

@@ -12,7 +12,7 @@ import click
 
 from clusterd import __version__
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Command
 from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.options import session_options
@@ -45,7 +45,7 @@ _REQUESTS: dict[str, dict[str, Json]] = {
     help="Replace node names, user names and addresses with consistent pseudonyms.",
 )  # fmt: skip
 @session_options("table")
-def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
+def report(session: Session, file: Path | None, *, sanitize: bool) -> None:
     """Collect a diagnostic archive (FILE, .tar.gz) from all reachable nodes.
 
     It contains the cluster's state and each node's log, network and disk information.
@@ -58,13 +58,13 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
     """
     stamp = time.strftime("%Y%m%d-%H%M%S")
     target = file or Path(f"clusterd-report-{stamp}.tar.gz")
-    answers, texts = _collect_responses(session)
-    masker = ReportMasker(answers, _agents(session) if answers else None)
-    names = _pseudonyms(answers) if sanitize else None
+    responses, texts = _collect_responses(session)
+    masker = ReportMasker(responses, _agents(session) if responses else None)
+    names = _pseudonyms(responses) if sanitize else None
     texts |= dict(_collect_machine_facts(session))
     texts = {name: masker.mask_text(text) for name, text in texts.items()}
     texts |= {
-        f"{method}.json": masker.mask_answer(each) for method, each in answers.items()
+        f"{method}.json": masker.mask_answer(each) for method, each in responses.items()
     }
     try:
         with (
@@ -81,7 +81,6 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
         raise CommandLineError(f"{target}: {why}") from None
     session.write(str(target))
     session.inform(f"{len(texts)} files, {target.stat().st_size // 1024 + 1} KiB")
-    return int(Exit.DONE)
 
 
 def _open_private(path: str, flags: int) -> int:
@@ -90,16 +89,16 @@ def _open_private(path: str, flags: int) -> int:
 
 def _collect_responses(session: Session) -> tuple[dict[str, Json], dict[str, str]]:
     """Return the API responses by method, and other texts by file name."""
-    answers: dict[str, Json] = {}
+    responses: dict[str, Json] = {}
     texts = {"version.txt": f"clusterctl {__version__}\n"}
     for method, args in _REQUESTS.items():
         try:
-            answers[method] = session.client().request(method, args, REQUEST_TIMEOUT)
+            responses[method] = session.client().request(method, args, REQUEST_TIMEOUT)
         except ApiError as error:
             texts[f"{method}.error"] = f"{error}\n"
             if error.fault.code == "E-UNREACHABLE":
                 break
-    return answers, texts
+    return responses, texts
 
 
 def _agents(session: Session) -> Json:
@@ -122,11 +121,11 @@ def _collect_machine_facts(session: Session) -> Iterator[tuple[str, str]]:
             yield f"machines/{node}/{name}", text
 
 
-def _pseudonyms(answers: dict[str, Json]) -> Pseudonyms:
-    if "status" not in answers:
+def _pseudonyms(responses: dict[str, Json]) -> Pseudonyms:
+    if "status" not in responses:
         return Pseudonyms((), (), "")
-    status = cast("StatusDocument", answers["status"])
-    events = cast("dict[str, list[dict[str, str]]]", answers.get("history", {}))
+    status = cast("StatusDocument", responses["status"])
+    events = cast("dict[str, list[dict[str, str]]]", responses.get("history", {}))
     history = events.get("entries", [])
     people = {each["author"] for each in history}
     people |= {each["author"] for each in status["holds"]}

@@ -1,11 +1,9 @@
 """`clusterctl resource list` and `show`, and the `resource` command group."""
 
 from collections.abc import Sequence
-from typing import cast
 
 import click
 
-from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.errors import CommandLineError
@@ -27,41 +25,35 @@ def resource() -> None:
     """
 
 
-_PACKAGE = "clusterd.cli.commands"
-resource.add_lazy_commands(f"{_PACKAGE}.move", "move")
-resource.add_lazy_commands(f"{_PACKAGE}.cleanup", "cleanup")
-resource.add_lazy_commands(f"{_PACKAGE}.explain", "explain")
-resource.add_lazy_commands(f"{_PACKAGE}.ban", "ban", "unban", "pin", "unpin")
-resource.add_lazy_commands(f"{_PACKAGE}.restart", "restart", "reload")
-resource.add_lazy_commands(
-    f"{_PACKAGE}.resource_edit", "create", "update", "rename", "delete"
-)
-resource.add_lazy_commands(f"{_PACKAGE}.resource_edit", "utilization", "trace")
-resource.add_lazy_commands(
-    f"{_PACKAGE}.resource_role", "start", "stop", "promote", "demote"
-)
-resource.add_lazy_commands(f"{_PACKAGE}.resource_role", "manage", "unmanage")
-resource.add_lazy_commands(f"{_PACKAGE}.resource_check", "check", "debug")
-resource.add_lazy_commands(f"{_PACKAGE}.resource_relations", "relations")
-resource.add_lazy_commands(f"{_PACKAGE}.resource_failcount", "failcount")
+resource.add_lazy_commands("move", "move")
+resource.add_lazy_commands("cleanup", "cleanup")
+resource.add_lazy_commands("explain", "explain")
+resource.add_lazy_commands("ban", "ban", "unban", "pin", "unpin")
+resource.add_lazy_commands("restart", "restart", "reload")
+resource.add_lazy_commands("resource_edit", "create", "update", "rename", "delete")
+resource.add_lazy_commands("resource_edit", "utilization", "trace")
+resource.add_lazy_commands("resource_role", "start", "stop", "promote", "demote")
+resource.add_lazy_commands("resource_role", "manage", "unmanage")
+resource.add_lazy_commands("resource_check", "check", "debug")
+resource.add_lazy_commands("resource_relations", "relations")
+resource.add_lazy_commands("resource_failcount", "failcount")
 
 
 @resource.command("list")
 @session_options(*FORMATS)
-def list_resources(session: Session) -> int:
+def list_resources(session: Session) -> None:
     """List the resources.
 
     Examples:
       clusterctl resource list -o wide     with members, agents, release classes
     """
-    _show(session, cast("StatusDocument", session.query("status")))
-    return int(Exit.DONE)
+    _show(session, session.status())
 
 
 @resource.command()
 @click.argument("name", shell_complete=complete_resources)
 @session_options("wide", "table", "json", "yaml", "tsv", "name")
-def show(session: Session, name: str) -> int:
+def show(session: Session, name: str) -> None:
     """Show a resource, its members and the usage of its processes.
 
     CPU is the total CPU time since the processes started.
@@ -69,7 +61,7 @@ def show(session: Session, name: str) -> int:
     Examples:
       clusterctl resource show haproxy
     """
-    selected = filter_status(cast("StatusDocument", session.query("status")), [name])
+    selected = filter_status(session.status(), [name])
     resources = selected["resources"]
     if not resources:
         raise CommandLineError(
@@ -79,11 +71,10 @@ def show(session: Session, name: str) -> int:
     if session.is_data_output:
         found: list[ResourceDocument] = [{**e, "usage": usage} for e in resources]
         session.print_list(ResourceDocument, found)
-        return int(Exit.DONE)
+        return
     _show(session, selected)
     if usage:
         session.print_lines((BLANK_LINE, *render_usage(usage, session.width)))
-    return int(Exit.DONE)
 
 
 def _fetch_usage(
@@ -91,8 +82,8 @@ def _fetch_usage(
 ) -> list[UsageDocument]:
     """Fetch the usage of these resources; clone instances match by base name."""
     names = {each["name"].partition(":")[0] for each in leaf_resources(resources)}
-    response = cast("dict[str, list[UsageDocument]]", session.query("usage"))
-    return [u for u in response["usage"] if u["instance"].partition(":")[0] in names]
+    usage = session.query_list("usage", "usage")
+    return [u for u in usage if u["instance"].partition(":")[0] in names]
 
 
 def _show(session: Session, document: StatusDocument) -> None:

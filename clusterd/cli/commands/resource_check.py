@@ -1,16 +1,14 @@
 """`clusterctl resource check` and `debug`: run a resource's agent on this node."""
 
-from typing import cast
-
 import click
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.agent_run import run
 from clusterd.cli.commands.status import find_top_level
 from clusterd.cli.config_changes import translate_edit_errors
 from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.errors import api_error
 from clusterd.cli.options import complete_resources, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.objects import UnknownObjectError
@@ -57,7 +55,7 @@ def debug(ctx: click.Context, session: Session, name: str, action: str) -> int:
 
 
 def _run_action(ctx: click.Context, session: Session, name: str, action: str) -> int:
-    status = cast("StatusDocument", session.query("status"))
+    status = session.status()
     primitive = _configured_primitive(session, name)
     if action not in READ_ONLY_ACTIONS and not _is_in_maintenance(status, name):
         text = (
@@ -65,8 +63,7 @@ def _run_action(ctx: click.Context, session: Session, name: str, action: str) ->
             " twice"
         )
         hint = f"clusterctl maintenance on --resource {name}"
-        error = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        raise ApiError(error)
+        raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
     if action in ("start", "promote"):
         _reject_if_running_elsewhere(status, name)
     params = tuple(f"{key}={value}" for key, value in primitive.params.items())
@@ -96,8 +93,7 @@ def _reject_if_running_elsewhere(status: StatusDocument, name: str) -> None:
             " damage"
         )
         hint = f"on {others[0]}: clusterctl resource debug {name} stop"
-        error = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        raise ApiError(error)
+        raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
 
 
 def _configured_primitive(session: Session, name: str) -> Primitive:

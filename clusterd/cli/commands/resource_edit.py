@@ -7,13 +7,9 @@ import click
 
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_edit_options,
-    edit_config,
-)
+from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import complete_agents, complete_resources, session_options
+from clusterd.cli.options import complete_agents, complete_resources
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import (
     Add,
@@ -72,8 +68,7 @@ class CreateOptions(ConfigEditOptions):
     "--clone", is_flag=True, help="Clone the resource, one instance per node."
 )
 @click.option("--promotable", is_flag=True, help="Create a promotable clone.")
-@config_edit_options
-@session_options()
+@config_command
 def create(
     session: Session,
     name: str,
@@ -158,8 +153,7 @@ def _clone_edit(name: str, *, is_promotable: bool) -> Edit:
 @_OPERATIONS
 @_META
 @click.option("--agent", help="Change the agent.")
-@config_edit_options
-@session_options()
+@config_command
 def update(
     session: Session,
     name: str,
@@ -209,8 +203,7 @@ def _operation_path(text: str, path: Path) -> Path:
 
 @click.command(cls=Command)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
-@config_edit_options
-@session_options()
+@config_command
 def delete(
     session: Session, names: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
@@ -238,8 +231,7 @@ def delete(
 @click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("new")
-@config_edit_options
-@session_options()
+@config_command
 def rename(
     session: Session, name: str, new: str, **options: Unpack[ConfigEditOptions]
 ) -> int:
@@ -256,8 +248,7 @@ def rename(
 @click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("assignments", nargs=-1, required=True, metavar="NAME=VALUE...")
-@config_edit_options
-@session_options()
+@config_command
 def utilization(
     session: Session,
     name: str,
@@ -285,8 +276,7 @@ def utilization(
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("state", type=click.Choice(["on", "off"]))
 @click.argument("operations", nargs=-1, metavar="[OPERATION]...")
-@config_edit_options
-@session_options()
+@config_command
 def trace(
     session: Session,
     name: str,
@@ -314,9 +304,7 @@ def trace(
                     (*_operation_path(text, (*path, each)), *_TRACE_PARAMETER), "1"
                 )
         else:
-            yield from (
-                Drop(each) for each in _trace_parameter_paths(text, path, operations)
-            )
+            yield from map(Drop, _trace_parameter_paths(text, path, operations))
 
     code = edit_config(session, edit, options)
     if state == "on" and not options["dry_run"]:

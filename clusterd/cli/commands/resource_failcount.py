@@ -1,10 +1,7 @@
 """`clusterctl resource failcount`: list the fail counts."""
 
-from typing import cast
-
 import click
 
-from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.options import (
@@ -14,14 +11,14 @@ from clusterd.cli.options import (
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.state.documents import FailureDocument, StatusDocument
+from clusterd.state.documents import FailureDocument
 
 
 @click.command(cls=Command)
 @click.argument("name", required=False, shell_complete=complete_resources)
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @session_options(*FORMATS)
-def failcount(session: Session, name: str | None, node: str | None) -> int:
+def failcount(session: Session, name: str | None, node: str | None) -> None:
     """Show the current fail counts.
 
     To reset them, use `clusterctl cleanup`.
@@ -30,26 +27,18 @@ def failcount(session: Session, name: str | None, node: str | None) -> int:
       clusterctl resource failcount
       clusterctl resource failcount db --node node1
     """
-    status = cast("StatusDocument", session.query("status"))
-    filter_status(
-        status, [each for each in (name, node) if each]
-    )  # Rejects unknown names.
+    status = session.status()
+    # This rejects unknown names.
+    filter_status(status, [each for each in (name, node) if each])
     found = [
         each
         for each in status["failures"]
         if name in (None, each["resource"].partition(":")[0])
         and node in (None, each["node"])
     ]
-    if session.is_data_output:
-        session.print_list(FailureDocument, found)
-    elif found:
-        rows = [
-            (e["resource"], e["node"], str(e["count"]), e["operation"], e["reason"])
-            for e in found
-        ]
-        session.print_table(
-            ("RESOURCE", "NODE", "FAILURES", "OPERATION", "REASON"), rows
-        )
-    else:
-        session.inform("no failures recorded")
-    return int(Exit.DONE)
+    rows = (
+        (e["resource"], e["node"], str(e["count"]), e["operation"], e["reason"])
+        for e in found
+    )
+    header = ("RESOURCE", "NODE", "FAILURES", "OPERATION", "REASON")
+    session.print_rows(FailureDocument, found, header, rows, "no failures recorded")

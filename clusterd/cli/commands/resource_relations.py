@@ -5,7 +5,6 @@ from typing import TypedDict
 
 import click
 
-from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_changes import translate_edit_errors
 from clusterd.cli.config_listing import working_text
@@ -36,7 +35,7 @@ _RELATION_LABELS = (
 @click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @session_options(*FORMATS)
-def relations(session: Session, name: str) -> int:
+def relations(session: Session, name: str) -> None:
     """Show what resource NAME depends on, and what depends on it.
 
     Examples:
@@ -53,16 +52,10 @@ def relations(session: Session, name: str) -> int:
         found += [
             ("is part of", e, "") for e in sorted(names) if _contains(text, e, name)
         ]
-    if session.is_data_output:
-        documents = [
-            RelationDocument(how=h, other=o, constraint=c) for h, o, c in found
-        ]
-        session.print_list(RelationDocument, documents)
-    elif found:
-        session.print_table((name.upper(), "OTHER", "CONSTRAINT"), found)
-    else:
-        session.inform(f"{name} has no dependencies or dependents")
-    return int(Exit.DONE)
+    documents = [RelationDocument(how=h, other=o, constraint=c) for h, o, c in found]
+    header = (name.upper(), "OTHER", "CONSTRAINT")
+    empty = f"{name} has no dependencies or dependents"
+    session.print_rows(RelationDocument, documents, header, found, empty)
 
 
 def _contains(text: str, outer: str, name: str) -> bool:

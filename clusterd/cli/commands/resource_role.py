@@ -1,20 +1,15 @@
 """`clusterctl resource` commands that set `target-role` or `managed`."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Unpack
 
 import click
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_edit_options,
-    edit_config,
-)
-from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import complete_resources, session_options
+from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.errors import CommandLineError, api_error
+from clusterd.cli.options import complete_resources
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Edit, Put
@@ -34,15 +29,14 @@ def _meta_command(
 
     @click.command(cls=Command, name=name, help=help_text)
     @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
-    @config_edit_options
-    @session_options()
+    @config_command
     def command(
         session: Session, names: tuple[str, ...], **options: Unpack[ConfigEditOptions]
     ) -> int:
         def edit(text: str) -> Iterator[Edit]:
             if needs_promotable:
                 _require_promotable(text, names)
-            return _meta_edit(names, field, value)(text)
+            return _meta_edits(text, names, field, value)
 
         return edit_config(session, edit, options)
 
@@ -62,15 +56,12 @@ def _require_promotable(text: str, names: tuple[str, ...]) -> None:
             raise CommandLineError(f"{name} is not a promotable clone")
 
 
-def _meta_edit(
-    names: tuple[str, ...], field: str, value: str | None
-) -> Callable[[str], Iterator[Edit]]:
-    def edit(text: str) -> Iterator[Edit]:
-        for name in (found for each in names for found in match_resources(text, each)):
-            path = (*path_of(text, name), "meta", field)
-            yield Drop(path) if value is None else Put(path, value)
-
-    return edit
+def _meta_edits(
+    text: str, names: tuple[str, ...], field: str, value: str | None
+) -> Iterator[Edit]:
+    for name in (found for each in names for found in match_resources(text, each)):
+        path = (*path_of(text, name), "meta", field)
+        yield Drop(path) if value is None else Put(path, value)
 
 
 start = _meta_command(
@@ -90,8 +81,7 @@ start = _meta_command(
 @click.option(
     "--safe", is_flag=True, help="Fail if other resources would be interrupted."
 )
-@config_edit_options
-@session_options()
+@config_command
 def stop(
     session: Session,
     names: tuple[str, ...],
@@ -106,16 +96,13 @@ def stop(
       clusterctl resource stop 'api-*'     quote patterns
       clusterctl resource stop db --safe   fails if others depend on it
     """
-    if not safe:
-        return edit_config(
-            session, _meta_edit(names, "target-role", "stopped"), options
-        )
     targets: set[str] = set()
 
     def edit(text: str) -> Iterator[Edit]:
-        found = [name for each in names for name in match_resources(text, each)]
-        targets.update(*(related_resources(text, each) for each in found))
-        return _meta_edit(names, "target-role", "stopped")(text)
+        if safe:
+            found = [name for each in names for name in match_resources(text, each)]
+            targets.update(*(related_resources(text, each) for each in found))
+        return _meta_edits(text, names, "target-role", "stopped")
 
     def reject_side_effects(comparison: ComparisonDocument) -> None:
         preview = comparison.get("foreseen")  # Absent if nothing changes.
@@ -124,10 +111,9 @@ def stop(
         if others:
             text = f"not stopped: this would also interrupt {', '.join(others)}"
             hint = "to see the full plan, use --dry-run without --safe"
-            error = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-            raise ApiError(error)
+            raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
 
-    return edit_config(session, edit, options, reject_side_effects)
+    return edit_config(session, edit, options, reject_side_effects if safe else None)
 
 
 promote = _meta_command(

@@ -7,23 +7,22 @@ from typing import Unpack, cast
 
 import click
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import ChangeAnswer
-from clusterd.cli.changes import ChangeOptions, change_mode, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.status import find_top_level
+from clusterd.cli.errors import api_error
 from clusterd.cli.options import (
     Duration,
-    change_options,
+    change_command,
     complete_nodes,
     complete_resources,
     message_option,
-    session_options,
 )
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import report_interrupt, wait_settled
-from clusterd.state.documents import ResourceDocument, StatusDocument
+from clusterd.state.documents import ResourceDocument
 
 
 class RestartOptions(ChangeOptions):
@@ -47,8 +46,7 @@ class RestartOptions(ChangeOptions):
     help="With --rolling: observe each node for this long before the next.",
 )  # fmt: skip
 @message_option
-@change_options
-@session_options()
+@change_command
 def restart(
     session: Session, names: tuple[str, ...], **options: Unpack[RestartOptions]
 ) -> int:
@@ -62,7 +60,7 @@ def restart(
       clusterctl resource restart haproxy-clone --rolling --pause 10s
       clusterctl resource restart 'api-*' --rolling
     """
-    code = int(Exit.DONE)
+    code: int = Exit.DONE
     for name in _expand_patterns(session, names):
         code = _restart(session, name, options)
         if code not in (Exit.DONE, Exit.DIFFERS):
@@ -74,8 +72,7 @@ def restart(
 @click.argument("name", shell_complete=complete_resources)
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @message_option
-@change_options
-@session_options()
+@change_command
 def reload(
     session: Session,
     name: str,
@@ -92,12 +89,12 @@ def reload(
       clusterctl resource reload haproxy
     """
     args = {"resource": name, "node": node, "message": message}
-    return run_change(session, "reload", args, change_mode(options))
+    return run_change(session, "reload", args, options)
 
 
 def _expand_patterns(session: Session, names: tuple[str, ...]) -> Iterator[str]:
     """Yield the top-level resources that match each pattern, or else the name."""
-    status = cast("StatusDocument", session.query("status"))
+    status = session.status()
     known = [each["name"] for each in status["resources"]]
     for name in names:
         found = fnmatch.filter(known, name)
@@ -110,12 +107,12 @@ def _restart(session: Session, name: str, options: RestartOptions) -> int:
         "node": options["node"],
         "message": options["message"],
     }
-    mode = change_mode(options)
-    if not options["rolling"] or mode.dry_run:
-        return run_change(session, "restart", args, mode)
+
+    if not options["rolling"] or options["dry_run"]:
+        return run_change(session, "restart", args, options)
     before = _running_resource(session, name)
     nodes = list(_restart_order(before))
-    if session.is_interactive and not mode.yes:
+    if session.is_interactive and not options["yes"]:
         question = f"Restart {name} on {', then '.join(nodes)}?"
         click.confirm(question, abort=True, err=True)
     for number, node in enumerate(nodes):
@@ -128,9 +125,9 @@ def _restart(session: Session, name: str, options: RestartOptions) -> int:
             rest = ", ".join(nodes[number + 1 :]) or "no other node"
             session.inform(f"{problem}. Not restarted: {rest}")
             session.inform(f"  hint: clusterctl explain {name}")
-            return int(Exit.REFUSED)
+            return Exit.REFUSED
     session.write(f"{name} was restarted on {', '.join(nodes)}.")
-    return int(Exit.DONE)
+    return Exit.DONE
 
 
 def _restart_on_node(
@@ -157,13 +154,13 @@ def _restart_on_node(
 
 def _running_resource(session: Session, name: str) -> ResourceDocument:
     """Return the top-level resource. Raises ApiError if it is not running."""
-    document = cast("StatusDocument", session.query("status"))
+    document = session.status()
     found = find_top_level(document, name)
     if found is not None and found["nodes"]:
         return found
     text = f"cannot restart {name}: it is not running"
     hint = f"clusterctl explain {name}"
-    raise ApiError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
+    raise api_error("E-NOT-RUNNING", text, hint)
 
 
 def _restart_order(document: ResourceDocument) -> Iterator[str]:

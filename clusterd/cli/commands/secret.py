@@ -79,4 +79,4 @@ def _set(session: Session, name: str, value: str | None) -> int:
         )
         if missed:
             session.inform("Repeat this command when they are reachable again.")
-    return int(Exit.REFUSED if response["missed"] else Exit.DONE)
+    return Exit.REFUSED if response["missed"] else Exit.DONE

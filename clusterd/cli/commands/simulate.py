@@ -1,7 +1,6 @@
 """`clusterctl simulate`: run the scheduler on the live state or on files."""
 
 import json
-import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -27,15 +26,15 @@ from clusterd.cli.replay import (
     render_saved_inputs,
     replay,
 )
-from clusterd.cli.scenario import Scenario, cib_scenario, live_scenario
+from clusterd.cli.scenario import Scenario, live_scenario, read_cib_scenario
 from clusterd.cli.session import Session, inform, now_wall
 from clusterd.cli.simulation import (
     Simulation,
     SimulationDocument,
+    run_simulation,
     run_with_failures,
     simulation_document,
 )
-from clusterd.cli.simulation import run_simulation as simulated
 from clusterd.cli.simulation_events import (
     EventOptions,
     event_options,
@@ -44,6 +43,7 @@ from clusterd.cli.simulation_events import (
     parse_timestamp,
 )
 from clusterd.config.cib.errors import CibError
+from clusterd.policy.decide import Decision
 from clusterd.policy.events import Event, OperationEvent, UnknownObjectError
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
@@ -178,15 +178,16 @@ class _Simulator:
     def _run(self, scenario: Scenario) -> list[Simulation]:
         if self.failures:
             return [*run_with_failures(scenario, self.events, self.failures)]
-        return [simulated(scenario, self.events, scores=self.output_format == "scores")]
+        return [
+            run_simulation(scenario, self.events, scores=self.output_format == "scores")
+        ]
 
     def run_file(
         self, path: str, at: float | None, clock: float
     ) -> list[Simulation] | None:
         """Simulate one CIB file; on error, print the error and return None."""
         try:
-            scenario = cib_scenario(_bytes(path), path, at, clock)
-            return self._run(scenario)
+            return self._run(read_cib_scenario(path, at, clock))
         except CibError as error:
             inform(str(error))
         except UnknownObjectError as error:
@@ -213,7 +214,7 @@ def _list_saved(session: Session, directory: str | None) -> int:
         session.print_lines(render_saved_inputs(saved, time.localtime))
     for each in errors:
         session.inform(each)
-    return int(Exit.REFUSED if errors else Exit.DONE)
+    return Exit.REFUSED if errors else Exit.DONE
 
 
 def _output_results(
@@ -230,9 +231,9 @@ def _output_results(
     else:
         _write(session, found, output_format, options["out"])
     if None in simulations:
-        return int(Exit.USAGE)
+        return Exit.USAGE
     differs = output_format == "view" and any(map(_has_actions, found))
-    return int(Exit.DIFFERS if differs else Exit.DONE)
+    return Exit.DIFFERS if differs else Exit.DONE
 
 
 def _paths(named: Sequence[str], directory: str | None) -> Iterator[str]:
@@ -244,14 +245,10 @@ def _paths(named: Sequence[str], directory: str | None) -> Iterator[str]:
     yield from (str(each) for each in sorted(Path(directory).glob("*.xml")))
 
 
-def _bytes(path: str) -> bytes:
-    return sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
-
-
 def _has_actions(simulation: Simulation) -> bool:
-    words = simulation.result.imagined.describer
+    describer = simulation.result.hypothetical.describer
     return any(
-        not each.action.pseudo and words.is_carried_out(each.action)
+        not each.action.pseudo and describer.is_carried_out(each.action)
         for each in simulation.decision.graph.synapses
     )
 
@@ -275,23 +272,12 @@ def _show(
         session.print_lines((line(render_replay_result(replayed)),))
 
 
-def _corpus(simulation: Simulation) -> str:
-    return json.dumps(document(simulation.decision), indent=1)
-
-
-def _dot(simulation: Simulation) -> str:
-    return "\n".join(dot_lines(simulation.decision.world))
-
-
-def _scores(simulation: Simulation) -> str:
-    return "\n".join(sorted(simulation.decision.world.score_lines or ()))
-
-
-_FILE_FORMATS: dict[str, tuple[str, Callable[[Simulation], str]]] = {
-    "corpus": ("json", _corpus),
-    "dot": ("dot", _dot),
-    "scores": ("scores", _scores),
+_FILE_FORMATS: dict[str, tuple[str, Callable[[Decision], str]]] = {
+    "corpus": ("json", lambda decision: json.dumps(document(decision), indent=1)),
+    "dot": ("dot", lambda decision: "\n".join(dot_lines(decision.world))),
+    "scores": ("scores", lambda d: "\n".join(sorted(d.world.score_lines or ()))),
 }
+"""The file suffix and the formatter of each `--format` other than `view`."""
 
 
 def _write(
@@ -300,7 +286,7 @@ def _write(
     suffix, text = _FILE_FORMATS[output_format]
     if out is None:
         for each in simulations:
-            session.write(text(each))
+            session.write(text(each.decision))
         return
     directory = Path(out)
     try:
@@ -308,6 +294,6 @@ def _write(
         for each in simulations:
             file = each.scenario.title
             name = "stdin" if file == "-" else Path(file).stem
-            (directory / f"{name}.{suffix}").write_text(text(each) + "\n")
+            (directory / f"{name}.{suffix}").write_text(text(each.decision) + "\n")
     except OSError as error:
         raise CommandLineError(f"{out}: {os_error_text(error)}") from None

@@ -1,25 +1,23 @@
 """`clusterctl standby` and `online`: drain nodes and return them to service."""
 
 from collections.abc import Sequence
-from typing import Unpack, cast
+from typing import Unpack
 
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.cli.changes import ChangeMode, ChangeOptions, change_mode, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (
-    change_options,
+    change_command,
     complete_nodes,
     expiry_options,
     expiry_time,
     message_option,
-    session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.state.documents import StatusDocument
 
 
 class StandbyOptions(ChangeOptions):
@@ -46,8 +44,7 @@ class StandbyOptions(ChangeOptions):
 )  # fmt: skip
 @expiry_options
 @message_option
-@change_options
-@session_options()
+@change_command
 def standby(
     session: Session, nodes: tuple[str, ...], **options: Unpack[StandbyOptions]
 ) -> int:
@@ -72,7 +69,7 @@ def standby(
         session,
         "standby",
         args,
-        change_mode(options),
+        options,
         undo=f"clusterctl online {' '.join(targets)}",
         summarize=lambda: _drain_summary(session, targets),
     )
@@ -86,7 +83,7 @@ def _target_nodes(
         raise CommandLineError("specify at least one node")
     if nodes and not options["all_but"]:
         return list(nodes)
-    status = cast("StatusDocument", session.query("status"))
+    status = session.status()
     if not nodes:
         return [status["node"]]
     filter_status(status, nodes)  # A typo would drain the node that should stay online.
@@ -95,7 +92,7 @@ def _target_nodes(
 
 def _drain_summary(session: Session, nodes: Sequence[str]) -> str:
     """Return a message that says whether these nodes still run resources."""
-    status = cast("StatusDocument", session.query("status"))
+    status = session.status()
     busy = [e for e in status["nodes"] if e["name"] in nodes and e["resources"]]
     if not busy:
         verb = "is" if len(nodes) == 1 else "are"
@@ -106,8 +103,7 @@ def _drain_summary(session: Session, nodes: Sequence[str]) -> str:
 
 @click.command(cls=Command)
 @click.argument("nodes", nargs=-1, required=True, shell_complete=complete_nodes)
-@change_options
-@session_options()
+@change_command
 def online(
     session: Session, nodes: tuple[str, ...], **options: Unpack[ChangeOptions]
 ) -> int:
@@ -117,4 +113,4 @@ def online(
       clusterctl online node1
       clusterctl online node1 node2 --wait
     """
-    return run_change(session, "online", {"nodes": list(nodes)}, ChangeMode(**options))
+    return run_change(session, "online", {"nodes": list(nodes)}, options)

@@ -4,14 +4,13 @@ import fnmatch
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import cast
 
 import click
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command, OptionalValueOption
-from clusterd.cli.errors import format_error
+from clusterd.cli.errors import api_error, format_error
 from clusterd.cli.layout import Lines, line
 from clusterd.cli.options import FORMATS, Duration, complete_names, session_options
 from clusterd.cli.render.inventory import GROUPINGS, Grouping
@@ -76,13 +75,9 @@ def status(
     )
     if watch_every is not None:
         return _watch(session, names, watch_every, layout)
-    document = filter_status(_fetch_status(session), names)
+    document = filter_status(session.status(), names)
     _show(session, document, layout)
-    return int(Exit.NO if problems and document["problems"] else Exit.DONE)
-
-
-def _fetch_status(session: Session) -> StatusDocument:
-    return cast("StatusDocument", session.query("status"))
+    return Exit.NO if problems and document["problems"] else Exit.DONE
 
 
 def _show(session: Session, document: StatusDocument, layout: StatusLayout) -> None:
@@ -101,7 +96,7 @@ def _show(session: Session, document: StatusDocument, layout: StatusLayout) -> N
 
 def _check(session: Session) -> int:
     try:
-        document = _fetch_status(session)
+        document = session.status()
     except ApiError as error:
         session.write(f"CLUSTER UNKNOWN: {error.fault.text}")
         return UNKNOWN
@@ -115,19 +110,19 @@ def _watch(
 ) -> int:
     def render() -> Lines:
         try:
-            document = filter_status(_fetch_status(session), names)
+            document = filter_status(session.status(), names)
         except ApiError as error:
             return tuple(line(each) for each in format_error(error.fault).splitlines())
         return render_status(document, replace(layout, width=session.width))
 
     if not session.is_interactive:
         while True:  # In a pipe, print each refresh after the previous one.
-            _show(session, filter_status(_fetch_status(session), names), layout)
+            _show(session, filter_status(session.status(), names), layout)
             time.sleep(seconds)
     from clusterd.cli.live_screen import watch  # noqa: PLC0415  # Only for -w.
 
     watch(render, seconds, is_colored=session.is_colored)
-    return int(Exit.DONE)
+    return Exit.DONE
 
 
 def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
@@ -139,7 +134,7 @@ def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocum
         return document
     for name in names:
         if not any(_matches(each, name) for each in all_names(document)):
-            raise ApiError(_unknown_name_error(name, document))
+            raise _unknown_name_error(name, document)
 
     def is_selected(name: str) -> bool:
         return any(_matches(name, pattern) for pattern in names)
@@ -212,17 +207,14 @@ def _flatten(resources: Sequence[ResourceDocument]) -> list[ResourceDocument]:
     return found
 
 
-def _unknown_name_error(name: str, document: StatusDocument) -> Fault:
+def _unknown_name_error(name: str, document: StatusDocument) -> ApiError:
     from clusterd.api.close_match import closest_match  # noqa: PLC0415  # Only on errors.
 
     near = closest_match(name, all_names(document))
     tail = f" Did you mean {near}?" if near else ""
-    return Fault(
-        code="E-UNKNOWN",
-        text=f'no node or resource "{name}".{tail}',
-        hint="to list all names: clusterctl status -o name",
-        exit=Exit.NOT_FOUND,
-    )
+    text = f'no node or resource "{name}".{tail}'
+    hint = "to list all names: clusterctl status -o name"
+    return api_error("E-UNKNOWN", text, hint, Exit.NOT_FOUND)
 
 
 def find_top_level(status: StatusDocument, name: str) -> ResourceDocument | None:

@@ -6,16 +6,11 @@ from typing import Unpack
 import click
 
 from clusterd.cli.click_types import Group
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_edit_options,
-    edit_config,
-)
-from clusterd.cli.config_listing import list_section
+from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.config_listing import list_section, listed_names
 from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Add, Drop, Edit
-from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.objects import path_of, remove_object
 from clusterd.config.emitter import quoted
 
@@ -36,20 +31,19 @@ def tag() -> None:
 
 @tag.command("list")
 @session_options(*FORMATS)
-def list_tags(session: Session) -> int:
+def list_tags(session: Session) -> None:
     """List the tags.
 
     Examples:
       clusterctl tag list
     """
-    return list_section(session, ("tags",), "tag")
+    list_section(session, ("tags",), "tag")
 
 
 @tag.command()
 @click.argument("name")
 @_RESOURCES
-@config_edit_options
-@session_options()
+@config_command
 def add(
     session: Session,
     name: str,
@@ -63,7 +57,7 @@ def add(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        known = _members(text, name)
+        known = listed_names(text, "tags", name)
         for each in resources:
             path_of(text, each)
             if each not in known:
@@ -72,16 +66,10 @@ def add(
     return edit_config(session, edit, options)
 
 
-def _members(text: str, name: str) -> list[str]:
-    node = YamlDocument.of(text).find(("tags", name))
-    return [each.value.text for each in node.entries] if node is not None else []
-
-
 @tag.command()
 @click.argument("name")
 @_RESOURCES
-@config_edit_options
-@session_options()
+@config_command
 def remove(
     session: Session,
     name: str,
@@ -97,7 +85,9 @@ def remove(
     def edit(text: str) -> Iterator[Edit]:
         path = path_of(text, name, "tags")
         matches = [
-            n for n, each in enumerate(_members(text, name)) if each in resources
+            n
+            for n, each in enumerate(listed_names(text, "tags", name))
+            if each in resources
         ]
         yield from (Drop((*path, index)) for index in reversed(matches))
 
@@ -106,8 +96,7 @@ def remove(
 
 @tag.command()
 @click.argument("name")
-@config_edit_options
-@session_options()
+@config_command
 def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete tag NAME and the constraints that refer to it; its resources remain.
 

@@ -1,25 +1,22 @@
 """`clusterctl ticket`: grant and revoke multi-site tickets."""
 
-from typing import TypedDict, Unpack, cast
+from typing import TypedDict, Unpack
 
 import click
-from click.shell_completion import CompletionItem
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit
-from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.options import (
     FORMATS,
-    change_options,
+    change_command,
+    completer,
     completion_session,
     session_options,
 )
 from clusterd.cli.session import Session
 from clusterd.config.editing.constraints import list_constraints
 from clusterd.config.editing.document import EditError
-from clusterd.state.documents import AttributeDocument
 
 
 class TicketDocument(TypedDict):
@@ -47,8 +44,7 @@ def ticket() -> None:
 
 def _fetch_tickets(session: Session) -> list[TicketDocument]:
     """Return every ticket that has a state or is used by a constraint."""
-    response = session.query("attributes", {"kind": "ticket"})
-    attributes = cast("dict[str, list[AttributeDocument]]", response)["attributes"]
+    attributes = session.query_list("attributes", "attributes", {"kind": "ticket"})
     states = {each["name"]: str(each["value"]) for each in attributes}
     needed: dict[str, list[str]] = {name: [] for name in states}
     for each in list_constraints(fetch_config(session)["text"]):
@@ -60,39 +56,31 @@ def _fetch_tickets(session: Session) -> list[TicketDocument]:
     ]
 
 
-def _complete(
-    ctx: click.Context, _: click.Parameter, prefix: str
-) -> list[CompletionItem]:
+@completer
+def _complete(ctx: click.Context) -> list[str]:
     try:
-        names = [each["name"] for each in _fetch_tickets(completion_session(ctx))]
-    except (ApiError, EditError):
+        return [each["name"] for each in _fetch_tickets(completion_session(ctx))]
+    except EditError:
         return []
-    return [CompletionItem(name) for name in names if name.startswith(prefix)]
 
 
 @ticket.command("list")
 @session_options(*FORMATS)
-def list_tickets(session: Session) -> int:
+def list_tickets(session: Session) -> None:
     """List the tickets with their state at this site.
 
     Examples:
       clusterctl ticket list
     """
     found = _fetch_tickets(session)
-    if session.is_data_output:
-        session.print_list(TicketDocument, found)
-    elif found:
-        rows = [(e["name"], e["state"], ", ".join(e["constraints"])) for e in found]
-        session.print_table(("TICKET", "STATE", "NEEDED BY"), rows)
-    else:
-        session.inform("no constraint needs a ticket")
-    return int(Exit.DONE)
+    rows = ((e["name"], e["state"], ", ".join(e["constraints"])) for e in found)
+    header, empty = ("TICKET", "STATE", "NEEDED BY"), "no constraint needs a ticket"
+    session.print_rows(TicketDocument, found, header, rows, empty)
 
 
 @ticket.command()
 @click.argument("name", shell_complete=_complete)
-@change_options
-@session_options()
+@change_command
 def grant(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Grant ticket NAME to this site. No other site may hold it.
 
@@ -108,8 +96,7 @@ def grant(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
 
 @ticket.command()
 @click.argument("name", shell_complete=_complete)
-@change_options
-@session_options()
+@change_command
 def standby(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Gracefully stop the resources that need ticket NAME, before revoking it.
 
@@ -121,8 +108,7 @@ def standby(session: Session, name: str, **options: Unpack[ChangeOptions]) -> in
 
 @ticket.command()
 @click.argument("name", shell_complete=_complete)
-@change_options
-@session_options()
+@change_command
 def revoke(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Revoke ticket NAME from this site; each constraint's loss policy applies.
 
@@ -134,4 +120,4 @@ def revoke(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int
 
 def _set(session: Session, name: str, value: str | None, mode: ChangeOptions) -> int:
     args = {"name": name, "kind": "ticket", "value": value}
-    return run_change(session, "attribute-set", args, ChangeMode(**mode))
+    return run_change(session, "attribute-set", args, mode)

@@ -5,10 +5,9 @@ from typing import TypedDict, cast
 
 import click
 
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.durations import format_clock
-from clusterd.cli.layout import line
 from clusterd.cli.options import FORMATS, Duration, session_options
 from clusterd.cli.session import Session, now_wall
 
@@ -70,7 +69,7 @@ def user() -> None:
     help="Lifetime of the access file.  [default: one year]",
 )
 @session_options("table", "json", "yaml")
-def create(session: Session, name: str, role: str, valid_for: float | None) -> int:
+def create(session: Session, name: str, role: str, valid_for: float | None) -> None:
     """Create user NAME and print their access file.
 
     For an existing user, the role and the access file are replaced.
@@ -89,19 +88,17 @@ def create(session: Session, name: str, role: str, valid_for: float | None) -> i
             f"User {name} has role {role}. On the client, run: clusterctl context add"
             " FILE"
         )
-    return int(Exit.DONE)
 
 
 @user.command("list")
 @session_options(*FORMATS)
-def list_users(session: Session) -> int:
+def list_users(session: Session) -> None:
     """List the users with remote access.
 
     Examples:
       clusterctl user list
     """
-    response = cast("dict[str, list[UserDocument]]", session.query("users"))
-    users = response["users"]
+    users: list[UserDocument] = session.query_list("users", "users")
     if session.is_data_output:
         session.print_list(UserDocument, users)
     elif users:
@@ -116,30 +113,25 @@ def list_users(session: Session) -> int:
         ]
         session.print_table(["NAME", "ROLE", "EXPIRES"], rows)
     else:
-        session.print_lines((line("no remote users"),))
-    return int(Exit.DONE)
+        session.write("no remote users")
 
 
 @user.command()
 @click.argument("name")
 @session_options()
-def remove(session: Session, name: str) -> int:
+def remove(session: Session, name: str) -> None:
     """Remove a user and revoke their access immediately.
 
     Examples:
       clusterctl user remove alice
     """
-    response = session.change("user-remove", {"name": name})
-    if session.is_data_output:
-        session.print_document(RemovalDocument, cast("RemovalDocument", response))
-    else:
-        session.write(f"user {name} removed")
-    return int(Exit.DONE)
+    response = cast("RemovalDocument", session.change("user-remove", {"name": name}))
+    session.print_result(RemovalDocument, response, f"user {name} removed")
 
 
 @user.command()
 @session_options(*FORMATS)
-def whoami(session: Session) -> int:
+def whoami(session: Session) -> None:
     """Show your user name and role.
 
     Examples:
@@ -147,10 +139,5 @@ def whoami(session: Session) -> int:
       clusterctl --context prod user whoami
     """
     response = cast("CallerDocument", session.query("whoami"))
-    if session.is_data_output:
-        session.print_document(CallerDocument, response)
-    else:
-        session.write(
-            f"{response['name']}, role {response['role']} ({response['origin']})"
-        )
-    return int(Exit.DONE)
+    text = f"{response['name']}, role {response['role']} ({response['origin']})"
+    session.print_result(CallerDocument, response, text)

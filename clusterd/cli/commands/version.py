@@ -7,7 +7,7 @@ import click
 
 from clusterd import __version__
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import PROTOCOL, Exit, Json
+from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.cli.click_types import Command
 from clusterd.cli.options import DOCUMENT_FORMATS, session_options
 from clusterd.cli.session import Session
@@ -36,7 +36,7 @@ class VersionsDocument(TypedDict):
 
 @click.command(cls=Command)
 @session_options(*DOCUMENT_FORMATS)
-def version(session: Session) -> int:
+def version(session: Session) -> None:
     """Print the versions of clusterctl and of the local daemon.
 
     Examples:
@@ -52,11 +52,10 @@ def version(session: Session) -> int:
         own = ProgramDocument(version=__version__, protocol=PROTOCOL)
         remote = cast("DaemonDocument | None", daemon)
         session.print_document(VersionsDocument, {"clusterctl": own, "daemon": remote})
-        return int(Exit.DONE)
+        return
     session.write(f"clusterctl {__version__} (Python {platform.python_version()})")
     if isinstance(daemon, dict):
         where = f" on {daemon['node']}" if daemon.get("node") else ""
         session.write(f"clusterd   {daemon['version']}{where}")
     else:
         session.write("clusterd   not reachable")
-    return int(Exit.DONE)

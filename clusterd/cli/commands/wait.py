@@ -56,19 +56,13 @@ def wait(
         waited = wait_goal(session, _goal(session, name, state, stable=stable), limit)
     except KeyboardInterrupt:
         return report_interrupt()
-    if session.is_data_output:
-        document: ReachedDocument = {
-            **waited.answer,
-            "seconds": round(waited.seconds, 3),
-        }
-        session.print_document(ReachedDocument, document)
-    else:
-        reached = f"{name} is {state}" if name else "settled"
-        health = waited.answer["health"]
-        session.write(
-            f"{reached} after {format_seconds(waited.seconds)}; health {health}"
-        )
-    return int(Exit.DONE)
+    document: ReachedDocument = {**waited.response, "seconds": round(waited.seconds, 3)}
+    reached = f"{name} is {state}" if name else "settled"
+    took, health = format_seconds(waited.seconds), waited.response["health"]
+    session.print_result(
+        ReachedDocument, document, f"{reached} after {took}; health {health}"
+    )
+    return Exit.DONE
 
 
 def _goal(
@@ -82,7 +76,5 @@ def _goal(
         raise CommandLineError(
             f"specify a state, for example: clusterctl wait {name} --for started"
         )
-    known = session.query("names")
-    nodes = known.get("nodes") if isinstance(known, dict) else None
-    kind = "node" if isinstance(nodes, list) and name in nodes else "resource"
+    kind = "node" if name in session.query_list("names", "nodes") else "resource"
     return {kind: name, "state": state}

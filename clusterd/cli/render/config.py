@@ -12,9 +12,10 @@ from clusterd.cli.layout import (
     Lines,
     Span,
     Style,
+    count_noun,
     line,
     table,
-    wrap_line,
+    wrap_lines,
 )
 from clusterd.cli.preview_documents import ComparisonDocument, OutlookDocument
 from clusterd.cli.render.interruptions import render_interruptions
@@ -34,9 +35,7 @@ def format_diagnostics(diagnostics: list[DiagnosticDocument]) -> str:
 
 
 def _count(number: int, noun: str) -> str:
-    if not number:
-        return ""
-    return f"{number} {noun}{'' if number == 1 else 's'}"
+    return count_noun(number, noun) if number else ""
 
 
 def render_comparison(
@@ -47,18 +46,14 @@ def render_comparison(
     With `is_plan` false, past versions are compared and no plan is shown. With `width`
     None, lines do not wrap.
     """
-    lines = _comparison(document, is_plan=is_plan)
-    if width is None:
-        return lines
-    return tuple(part for each in lines for part in wrap_line(each, width))
+    return wrap_lines(_comparison(document, is_plan=is_plan), width)
 
 
 def _comparison(document: ComparisonDocument, *, is_plan: bool) -> Lines:
     changes = document["changes"]
     lines: list[Line] = [_change(each) for each in changes]
     if not changes:
-        lines.append(line("no differences"))
-        return tuple(lines)
+        return (line("no differences"),)
     if not is_plan:
         return tuple(lines)
     plan = document["summary"]

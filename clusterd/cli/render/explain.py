@@ -14,6 +14,7 @@ from clusterd.cli.layout import (
     line,
     table,
     wrap_line,
+    wrap_lines,
 )
 from clusterd.model.reason import Reason, ScorePart
 from clusterd.model.score import INFINITY, score_text
@@ -50,7 +51,7 @@ def render_explanation(
         stamp = format_timestamp(entry.at_wall, calendar)
         because = f": {entry.cause}" if entry.cause else ""
         lines += [line(f"Last change: {stamp}, {entry.text}{because}"), BLANK_LINE]
-    return tuple(part for each in lines[:-1] for part in wrap_line(each, width))
+    return wrap_lines(lines[:-1], width)
 
 
 def _instance(finding: InstanceFinding, only: str | None, width: int) -> Iterator[Line]:
@@ -93,12 +94,12 @@ def _score_table(
     )
     rows = [_row(each, finding.node) for each in shown]
     lines = table(("", "node", "score", "reason"), rows)
-    column = _last_column(lines[0]) + 2
+    column = sum(len(span.text) for span in lines[0][:-1]) + 2  # Start of `reason`.
     indent = " " * column
     yield line("  ", *lines[0])
     for each, row in zip(shown, lines[1:], strict=True):
         yield from wrap_line(line("  ", *row), width, column)
-        waits = _pending_check(each, finding.node)
+        waits = each.blocking if each.node == finding.node else None
         if waits is not None:
             yield line(indent, "└ waiting: ", waits.text, _source(waits))
             continue
@@ -106,16 +107,6 @@ def _score_table(
         while behind is not None:
             yield line(indent, "└ ", behind.text)
             behind = behind.behind
-
-
-def _pending_check(finding: NodeFinding, chosen: str | None) -> Check | None:
-    """Return the check that still blocks the start on the assigned node."""
-    return finding.blocking if finding.node == chosen else None
-
-
-def _last_column(head: Line) -> int:
-    """Return the offset of a table's last column."""
-    return sum(len(span.text) for span in head[:-1])
 
 
 def _sort_score(finding: NodeFinding) -> int:

@@ -86,9 +86,7 @@ def render_devices(devices: list[FenceDeviceDocument], width: int) -> Lines:
 def _render_target(target: TargetDocument, width: int) -> Lines:
     """Render one node's fencing steps with their timeouts, then the total."""
     lines = [line(Span(target["node"], Style.BOLD), f": {target['action']}")]
-    lines += [
-        line("  ", text) for each in target["links"] for text in _format_step(each)
-    ]
+    lines += [line("  ", _format_step(each)) for each in target["links"]]
     if target["links"]:
         total, limit = target["total"], target["limit"]
         lines.append(line(f"  at most {total:g} s; each level at most {limit:g} s"))
@@ -101,11 +99,11 @@ def _render_target(target: TargetDocument, width: int) -> Lines:
     return tuple(lines)
 
 
-def _format_step(step: FenceStepDocument) -> Iterator[str]:
+def _format_step(step: FenceStepDocument) -> str:
     level = f"level {step['level']} " if step["level"] else ""
     later = "" if step["counts"] else ", not waited for"
     seconds = f"{step['seconds']:g} s{later} [{step['source']}]"
-    yield f"{level}{step['device'] or '-'}: {step['what']}: {seconds}"
+    return f"{level}{step['device'] or '-'}: {step['what']}: {seconds}"
 
 
 def render_fencing_history(

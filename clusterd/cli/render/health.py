@@ -1,6 +1,6 @@
 """Render the output of `clusterctl cluster health`."""
 
-from clusterd.cli.layout import Line, Lines, Span, Style, line, wrap_text
+from clusterd.cli.layout import Line, Lines, Span, Style, count_noun, line, wrap_text
 from clusterd.state.documents import HealthDocument
 
 _SIGNS = {
@@ -30,7 +30,7 @@ def render_health(document: HealthDocument, width: int) -> Lines:
 def _summary(document: HealthDocument) -> Line:
     verdicts = [each["verdict"] for each in document["checks"]]
     counts = [
-        f"{number} {word}{'' if number == 1 else 's'}"
+        count_noun(number, word)
         for word in ("error", "warning")
         if (number := verdicts.count(word))
     ]

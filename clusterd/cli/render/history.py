@@ -135,14 +135,9 @@ def render_entry(
 
 def _kind(entry: HistoryDocument) -> Span:
     kind = entry["kind"]
-    style = (
-        Style.BAD
-        if kind in _FAILURE_KINDS
-        else Style.GOOD
-        if kind in _SUCCESS_KINDS
-        else Style.PLAIN
-    )
-    return Span(kind, style)
+    if kind in _FAILURE_KINDS:
+        return Span(kind, Style.BAD)
+    return Span(kind, Style.GOOD if kind in _SUCCESS_KINDS else Style.PLAIN)
 
 
 def _entry_parts(entry: HistoryDocument) -> tuple[str, ...]:

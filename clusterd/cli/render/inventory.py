@@ -45,25 +45,26 @@ def _node_row(node: NodeDocument, now: float, is_mixed: bool) -> tuple[Cell, ...
     roles = ["coordinator"] if node["coordinator"] else []
     if not node["voter"]:
         roles.append("no vote")
-    lease = node["lease"]
-    heard = node["heard_age"]
+    age = node["heard_age"]
     return (
         node["name"],
         state_span(node["state"]),
         str(node["resources"]),
         node["address"],
-        "never" if heard is None else f"{heard:.1f}s",
+        "never" if age is None else f"{age:.1f}s",
         format_span(now - node["since_wall"]),
         ", ".join(roles),
-        _lease(lease["valid"], lease["enforcement"]) if lease else "",
+        _lease(node),
         node["version"] if is_mixed else "",
         node["reason"],
     )
 
 
-def _lease(valid: bool, enforcement: str) -> str:  # noqa: FBT001  # Data, not a flag.
-    how = f" ({enforcement})" if enforcement else ""
-    return f"{'valid' if valid else 'EXPIRED'}{how}"
+def _lease(node: NodeDocument) -> str:
+    if not (lease := node["lease"]):
+        return ""
+    how = f" ({lease['enforcement']})" if lease["enforcement"] else ""
+    return f"{'valid' if lease['valid'] else 'EXPIRED'}{how}"
 
 
 def render_resources(

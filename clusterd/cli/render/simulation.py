@@ -13,7 +13,7 @@ from clusterd.cli.layout import (
     Style,
     line,
     table,
-    wrap_line,
+    wrap_lines,
 )
 from clusterd.cli.preview_documents import BreakDocument
 from clusterd.cli.simulation import NodeStateDocument, PlaceDocument, SimulationDocument
@@ -48,9 +48,7 @@ def render_simulation(document: SimulationDocument, width: int | None) -> Lines:
         rows = map(_placement_row, document["resources"])
         lines += [BLANK_LINE, *table(("RESOURCE", "NOW", "AFTER", "NOTE"), rows, width)]
     lines += [BLANK_LINE, *_final_state(document), _footer(document)]
-    if width is None:
-        return tuple(lines)
-    return tuple(part for each in lines for part in wrap_line(each, width))
+    return wrap_lines(lines, width)
 
 
 def _header(found: SimulationDocument) -> Line:
@@ -79,7 +77,8 @@ def _steps(steps: list[StepDocument], width: int | None) -> Lines:
         previous = step["wave"]
         why = Span(step["reason"], Style.DIM)
         where = step["node"] or ""
-        rows.append((Span(number.rjust(2)), _when(step), _what(step), where, why))
+        when = format_seconds(step["begins"]) if step["begins"] else ""
+        rows.append((Span(number.rjust(2)), when, _what(step), where, why))
     return table((" #", "WHEN", "STEP", "ON", "REASON"), rows, width)
 
 
@@ -89,29 +88,19 @@ def _what(step: StepDocument) -> Cell:
     return Span(f"{step['what']} FAILS ({step['fails']})", Style.BAD)
 
 
-def _when(step: StepDocument) -> Cell:
-    """Return the step's start time, or "" if it is zero or unknown."""
-    if not step["begins"]:
-        return ""
-    return format_seconds(step["begins"])
-
-
 def _interruption(interruption: BreakDocument) -> tuple[Cell, ...]:
-    if interruption["copies"]:
-        share = (
-            f"{interruption['staying']} of {interruption['copies']} instances keep"
-            " running"
-        )
+    name, seconds = interruption["resource"], interruption["seconds"]
+    staying, total = interruption["staying"], interruption["copies"]
+    if total:
+        share = f"{staying} of {total} instances keep running"
         complete = Span(f"completely: {share}", Style.BAD)
-        cell = complete if not interruption["staying"] else Span(f"partly: {share}")
-        return interruption["resource"], cell
-    if interruption["seconds"] is None:
-        return interruption["resource"], Span("not restarted", Style.BAD)
+        return name, f"partly: {share}" if staying else complete
+    if seconds is None:
+        return name, Span("not restarted", Style.BAD)
     if not interruption["measured"]:
-        least = f"at least {format_seconds(interruption['seconds'])}"
-        text = least if interruption["seconds"] else "unknown duration"
-        return interruption["resource"], text
-    return interruption["resource"], format_seconds(interruption["seconds"])
+        least = f"at least {format_seconds(seconds)}"
+        return name, least if seconds else "unknown duration"
+    return name, format_seconds(seconds)
 
 
 def _final_state(document: SimulationDocument) -> Lines:

@@ -10,7 +10,7 @@ from clusterd.cli.layout import (
     Style,
     flow_parts,
     line,
-    wrap_line,
+    wrap_lines,
 )
 from clusterd.policy.explain.findings import Check, Subject, WhyNot
 
@@ -25,9 +25,7 @@ def render_why_not(results: tuple[WhyNot, ...], width: int, *, is_live: bool) ->
     lines: list[Line] = []
     for each in results:
         lines += [*_render_instance(each, width, is_live=is_live), BLANK_LINE]
-    return tuple(
-        part for each in lines[:-1] for part in wrap_line(each, width, _TEXT_COLUMN)
-    )
+    return wrap_lines(lines[:-1], width, _TEXT_COLUMN)
 
 
 def _render_instance(result: WhyNot, width: int, *, is_live: bool) -> Iterator[Line]:

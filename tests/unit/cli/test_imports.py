@@ -19,15 +19,13 @@ def _named_modules(file: Path) -> Iterator[str]:
             case ast.ImportFrom(module=str(module), names=names):
                 yield module
                 yield from (f"{module}.{each.name}" for each in names)
-            case ast.JoinedStr(
-                values=[
-                    ast.FormattedValue(value=ast.Name(id="_PACKAGE")),
-                    ast.Constant(value=str(rest)),
-                ]
+            case ast.Call(
+                func=ast.Attribute(attr="add_lazy_commands"),
+                args=[ast.Constant(value=str(module)), *_],
             ):
-                yield f"{PREFIX}commands{rest.partition(':')[0]}"
-            case ast.Constant(value=str(text)) if text.startswith(f"{PREFIX}commands."):
-                yield text
+                yield f"{PREFIX}commands.{module}"
+            case ast.Constant(value=str(text)) if file.stem == "catalog":
+                yield f"{PREFIX}commands.{text.partition(':')[0]}"
 
 
 def _import_graph() -> dict[str, set[str]]:
@@ -42,6 +40,7 @@ def test_modules_have_no_import_cycle() -> None:
     graph = _import_graph()
 
     assert f"{PREFIX}commands.help" in graph[f"{PREFIX}catalog"]
+    assert f"{PREFIX}commands.ban" in graph[f"{PREFIX}commands.resource"]
     TopologicalSorter(graph).prepare()
 
 

@@ -11,6 +11,7 @@ from clusterd.model.cib import Cib
 from clusterd.model.cluster import ClusterState
 from clusterd.model.fencing import FencingState
 from clusterd.model.history import HistoryEntry
+from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.policy.decide import Decision, decide, execution_date
 from clusterd.policy.events import Event
@@ -75,6 +76,7 @@ class LiveScenario:
     warnings: tuple[str, ...] = ()
     waits: Mapping[tuple[str, str], float | None] = field(default_factory=dict)
     """See `lease_waits`."""
+    witnesses: tuple[Member, ...] = ()
 
     @property
     def durations(self) -> Durations:
@@ -85,11 +87,11 @@ class LiveScenario:
         self, events: Sequence[Event], *, scores: bool = False
     ) -> ScenarioResult:
         """Inject `events` and run the scheduler. Raises UnknownObjectError."""
-        state, cib = apply_events(self.state, events)
+        state, cib = apply_events(self.state, events, self.witnesses)
         decision = decide(cib, self.state.now_wall, scores=scores)
         describer = LiveDescriber(state, decision)
         found = HypotheticalDecision(decision=decision, describer=describer)
-        return ScenarioResult(hypothetical=found, votes=votes_of(state))
+        return ScenarioResult(hypothetical=found, votes=votes_of(state, self.witnesses))
 
     def decide_unchanged(self) -> Decision:
         """Run the scheduler on the unmodified state, as the coordinator does."""
@@ -126,6 +128,7 @@ def live_scenario(session: Session, at: float | None = None) -> LiveScenario:
         title=f"{cluster}, live state (config v{version})",
         state=state,
         history=replicated.history,
+        witnesses=tuple(each for each in replicated.members if each.is_witness),
         # An older daemon does not report its timing profile.
         waits=lease_waits(replicated, status.get("timing", "")),
     )

@@ -10,7 +10,7 @@ from clusterd.config.writer import write
 from clusterd.model.cib import Block, Cib
 from clusterd.model.configuration import Configuration, Properties
 from clusterd.model.property_table import PROPERTY_TABLE, PropertySpec, PropertyType
-from clusterd.policy.to_cib.options import options
+from tests.unit.policy.configuration_cib import options
 
 
 def changed(spec: PropertySpec) -> Properties:

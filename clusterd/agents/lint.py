@@ -46,7 +46,7 @@ _OLD_ROLES = {"master": "Promoted", "slave": "Unpromoted"}
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _ALLOWED_CHILDREN = {
     "resource-agent": {
-        *("version", "longdesc", "shortdesc", "parameters", "actions", "special"),
+        *("version", "longdesc", "shortdesc", "parameters", "actions", "special")
     },
     "parameters": {"parameter"},
     "parameter": {

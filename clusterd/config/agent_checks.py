@@ -7,11 +7,7 @@ from difflib import get_close_matches
 
 from clusterd.config.diagnostic import Code
 from clusterd.config.report import Report, list_choices
-from clusterd.model.agent import (
-    AgentMetadata,
-    AgentName,
-    Parameter,
-)
+from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import ResourceName
 from clusterd.model.replicas import addresses_of

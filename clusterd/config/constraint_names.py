@@ -25,9 +25,7 @@ def derived_name(constraint: Constraint) -> ConstraintName:
     return ConstraintName("-".join(_parts(constraint)))
 
 
-def _parts(
-    constraint: Constraint,
-) -> list[str]:
+def _parts(constraint: Constraint) -> list[str]:
     match constraint:
         case Location(resource=resource, node=node):
             return ["location", resource, node]

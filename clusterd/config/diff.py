@@ -115,10 +115,7 @@ def _compare(old: _Object | None, new: _Object | None) -> Iterator[Change]:
     if old is None:
         assert new is not None
         yield Change(
-            kind=ChangeKind.ADDED,
-            subject=new.subject,
-            name=new.name,
-            after=new.summary,
+            kind=ChangeKind.ADDED, subject=new.subject, name=new.name, after=new.summary
         )
     elif new is None:
         yield Change(

@@ -118,9 +118,7 @@ def extra_params(operation: OperationSpec) -> Pairs:
     ]
 
 
-def constraint_text(
-    constraint: Constraint,
-) -> Pairs:
+def constraint_text(constraint: Constraint) -> Pairs:
     """Return the scalar fields of a constraint, without its name."""
     match constraint:
         case Location():

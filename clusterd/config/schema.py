@@ -34,10 +34,7 @@ ROOT = Shape(
     description="One file holds the whole configuration. Every section is optional.",
     fields=(
         Field(
-            "cluster",
-            Kind.TABLE,
-            "The cluster name and properties.",
-            shape="cluster",
+            "cluster", Kind.TABLE, "The cluster name and properties.", shape="cluster"
         ),
         Field(
             "nodes",
@@ -112,12 +109,7 @@ CLUSTER = Shape(
             "The cluster name, shown in `status` and in metrics.",
             default="cluster",
         ),
-        Field(
-            "properties",
-            Kind.TABLE,
-            "Cluster-wide options.",
-            shape="properties",
-        ),
+        Field("properties", Kind.TABLE, "Cluster-wide options.", shape="properties"),
     ),
 )
 
@@ -157,10 +149,7 @@ NODE = Shape(
             "The node's capacity, such as `cpu: 8` or `memory: 64`.",
         ),
         Field(
-            "number",
-            Kind.TEXT,
-            "The node's ID in an imported CIB.",
-            unset="its name",
+            "number", Kind.TEXT, "The node's ID in an imported CIB.", unset="its name"
         ),
         rules_field(NODE_RULE),
     ),

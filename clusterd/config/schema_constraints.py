@@ -50,12 +50,7 @@ LOCATION = Shape(
     " `avoids`, `requires`, `node`, `when`.",
     fields=(
         _NAME,
-        Field(
-            "resource",
-            Kind.RESOURCE,
-            "The resource or tag to place.",
-            unset="none",
-        ),
+        Field("resource", Kind.RESOURCE, "The resource or tag to place.", unset="none"),
         Field(
             "pattern",
             Kind.TEXT,

@@ -149,10 +149,7 @@ def _ruled(name: str, place: str, *keys: str) -> Shape:
         title=f"{place}.rules[]",
         description="Values that apply under a condition. For each name, the first"
         " matching rule wins; values set outside rules come last.",
-        fields=(
-            _WHEN,
-            *(Field(key, Kind.TEXTS, _VALUES[key]) for key in keys),
-        ),
+        fields=(_WHEN, *(Field(key, Kind.TEXTS, _VALUES[key]) for key in keys)),
     )
 
 

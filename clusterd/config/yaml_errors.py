@@ -41,11 +41,7 @@ _MESSAGES = (
         "unterminated quoted string",
         "add the closing quote",
     ),
-    (
-        "found duplicate anchor",
-        "duplicate anchor",
-        None,
-    ),
+    ("found duplicate anchor", "duplicate anchor", None),
     (
         "found unknown escape character",
         "unknown escape sequence",
@@ -84,10 +80,7 @@ def _marked(
     at = Span(mark.line + 1, mark.column + 1)
     if _has_tab(text, mark):
         report.error(
-            Code.TAB,
-            "tabs are not allowed here",
-            at,
-            "indent with spaces only",
+            Code.TAB, "tabs are not allowed here", at, "indent with spaces only"
         )
         return
     for sign, message, hint in _MESSAGES:

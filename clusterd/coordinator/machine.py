@@ -178,11 +178,7 @@ class CoordinatorMachine:
             )
         self._progress = progress
         note = self._log_transition(transition)
-        return [
-            note,
-            *self._verify(context),
-            *self._dispatch_ready(progress, context),
-        ]
+        return [note, *self._verify(context), *self._dispatch_ready(progress, context)]
 
     def _verify(self, context: Context) -> list[Effect]:
         """Dispatch probes for resources whose release protection is out of date."""

@@ -109,10 +109,7 @@ class TransitionProgress:
         assert operation is not None, "only actions with an operation are ordered"
         del self._waiting[action.number]
         operation = replace(
-            operation,
-            operation_id=operation_id,
-            session=session,
-            transition=self.name,
+            operation, operation_id=operation_id, session=session, transition=self.name
         )
         if operation.interval:
             self._done.add(action.number)  # Nothing waits for a recurring operation.

@@ -17,11 +17,7 @@ _SURELY_STOPPED = (
     ExitCode.BAD_ARGUMENTS,  # As Pacemaker reads a probe (HIS-43).
 )
 
-_PROMOTED = (
-    ExitCode.PROMOTED,
-    ExitCode.PROMOTED_FAILED,
-    ExitCode.PROMOTED_DEGRADED,
-)
+_PROMOTED = (ExitCode.PROMOTED, ExitCode.PROMOTED_FAILED, ExitCode.PROMOTED_DEGRADED)
 
 
 def may_be_active(history: NodeHistory) -> bool:

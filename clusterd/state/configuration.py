@@ -8,13 +8,7 @@ from clusterd.model.resource import Clone
 from clusterd.model.status import Hold, HoldKind, Move, Status
 from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.attributes import drop_unconfigured_needs
-from clusterd.state.command import (
-    ClearHold,
-    Configure,
-    EndMove,
-    SetHold,
-    StartMove,
-)
+from clusterd.state.command import ClearHold, Configure, EndMove, SetHold, StartMove
 from clusterd.state.formats import FORMAT_2, uses_release_stop
 from clusterd.state.history import append_history, entry
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance

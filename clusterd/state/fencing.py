@@ -83,10 +83,7 @@ def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Rep
     ):
         return changed, accepted
     freed = Release(
-        node=member.name,
-        session=member.session,
-        proof=Proof.FENCED,
-        wall=command.wall,
+        node=member.name, session=member.session, proof=Proof.FENCED, wall=command.wall
     )
     return release(changed, freed)
 

@@ -322,10 +322,7 @@ def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
         text = f"{command.node} is not lost"
         return state, Refused(why=Refusal.NOT_SAFE, text=text)
     offline = replace(
-        member,
-        state=MemberState.OFFLINE,
-        since_wall=command.wall,
-        proof=command.proof,
+        member, state=MemberState.OFFLINE, since_wall=command.wall, proof=command.proof
     )
     changed = _drop_released_history(
         _with_member(state, offline), member, command.proof

@@ -23,12 +23,7 @@ from clusterd.model.status import Hold, HoldKind, NodeHistory
 from clusterd.state.replicated import Replicated
 
 _ACTIVE_CODES = frozenset(
-    {
-        ExitCode.SUCCESS,
-        ExitCode.PROMOTED,
-        ExitCode.DEGRADED,
-        ExitCode.PROMOTED_DEGRADED,
-    }
+    {ExitCode.SUCCESS, ExitCode.PROMOTED, ExitCode.DEGRADED, ExitCode.PROMOTED_DEGRADED}
 )
 _ACTIVATING = frozenset({"start", "migrate_from"})
 _DEACTIVATING = frozenset({"stop", "migrate_to"})

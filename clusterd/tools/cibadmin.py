@@ -159,11 +159,7 @@ def _state(member: Member, known: "list[dict[str, Json]]") -> Element:
 
 
 def _add_set(
-    parent: Element,
-    tag: str,
-    identity: str,
-    known: "list[dict[str, Json]]",
-    node: str,
+    parent: Element, tag: str, identity: str, known: "list[dict[str, Json]]", node: str
 ) -> None:
     found = parent.add(Element(tag, id=identity))
     for each in known:

@@ -99,9 +99,7 @@ def to_configuration(cib: Cib) -> ImportResult:
     properties = replace(configuration.properties, tolerant=True)
     configuration = replace(configuration, properties=properties)
     return ImportResult(
-        configuration=configuration,
-        report=notes,
-        errors=_load_errors(configuration),
+        configuration=configuration, report=notes, errors=_load_errors(configuration)
     )
 
 

@@ -1,12 +1,6 @@
 """Collect errors and warnings while reading a CIB."""
 
-from clusterd.config.diagnostic import (
-    Code,
-    Diagnostic,
-    Severity,
-    Span,
-    render_all,
-)
+from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span, render_all
 
 MESSAGE_MAX = 400
 """Characters; messages quote input of arbitrary length."""

@@ -3,12 +3,7 @@
 from clusterd.config.cib.blocks import read_blocks
 from clusterd.config.cib.document import Document, Element, all_attributes, line_of
 from clusterd.config.diagnostic import Code
-from clusterd.model.cib import (
-    Block,
-    HistoryResource,
-    NodeState,
-    TicketState,
-)
+from clusterd.model.cib import Block, HistoryResource, NodeState, TicketState
 
 
 def read_node_states(

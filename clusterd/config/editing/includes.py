@@ -26,10 +26,7 @@ _LISTS = ("constraints", "fencing-levels")
 
 
 def expand_includes(
-    text: str,
-    read: Callable[[str], str],
-    given: Mapping[str, str],
-    depth: int = 0,
+    text: str, read: Callable[[str], str], given: Mapping[str, str], depth: int = 0
 ) -> str:
     """Return the text with includes merged and variables substituted.
 

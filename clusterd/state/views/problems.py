@@ -8,11 +8,7 @@ from clusterd.model.fencing import FencingState
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, Group, Release, Resource, primitives_of
-from clusterd.state.documents import (
-    ProblemDocument,
-    ResourceDocument,
-    Severity,
-)
+from clusterd.state.documents import ProblemDocument, ResourceDocument, Severity
 from clusterd.state.held_resources import (
     leased_resources,
     release_bound,

@@ -58,7 +58,7 @@ def parse_metadata(xml: bytes | str, agent: AgentName) -> AgentMetadata:
     root = metadata_root(xml, agent)
     parameters = [_parameter(each, agent) for each in root.iterfind(".//parameter")]
     if not any(each.private for each in parameters):
-        parameters = [_guess_private(each) for each in parameters]
+        parameters = [replace(e, private=e.name in _PRIVATE) for e in parameters]
     return AgentMetadata(
         name=agent,
         version=root.get("version", ""),
@@ -90,7 +90,7 @@ def metadata_root(xml: bytes | str, agent: AgentName) -> etree._Element:
         raise MetadataError(agent, message, error.lineno or 1) from None
     if root.tag != "resource-agent":
         message = f"the root element is `<{root.tag}>`, not `<resource-agent>`"
-        raise MetadataError(agent, message, _line(root))
+        raise MetadataError(agent, message, line_of(root))
     if sum(1 for _ in root.iter()) > ELEMENTS_MAX:
         raise MetadataError(agent, f"more than {ELEMENTS_MAX} elements", 1)
     return root
@@ -119,14 +119,14 @@ def _release(root: etree._Element, agent: AgentName) -> str:
         return ""
     if len(declarations) > 1:
         message = f"`{RELEASE_TAG}` is declared more than once"
-        raise MetadataError(agent, message, _line(declarations[1]))
+        raise MetadataError(agent, message, line_of(declarations[1]))
     value = (declarations[0].text or "").strip()
     if value not in _RELEASE_CLASSES:
         message = (
             f"unknown release class `{value[:40]}` in `{RELEASE_TAG}`; "
             f"use one of: {', '.join(_RELEASE_CLASSES)}"
         )
-        raise MetadataError(agent, message, _line(declarations[0]))
+        raise MetadataError(agent, message, line_of(declarations[0]))
     return value
 
 
@@ -155,10 +155,6 @@ def _unique_group(element: etree._Element, name: str) -> str | None:
     return name if _flag(element, "unique") else None
 
 
-def _guess_private(parameter: Parameter) -> Parameter:
-    return replace(parameter, private=parameter.name in _PRIVATE)
-
-
 def _advice(element: etree._Element, agent: AgentName) -> OperationAdvice:
     role = element.get("role")
     return OperationAdvice(
@@ -182,7 +178,7 @@ def _seconds(element: etree._Element, key: str, agent: AgentName) -> float:
         message = (
             f"`{key}` of action `{element.get('name')}`: `{text}` is not a duration"
         )
-        raise MetadataError(agent, message, _line(element))
+        raise MetadataError(agent, message, line_of(element))
     unit = _UNITS[found[2]]
     number = float(found[1])
     # Division keeps 200 ms the float nearest to 0.2.
@@ -195,7 +191,7 @@ def _depth(element: etree._Element, agent: AgentName) -> int:
         message = (
             f"`depth` of action `{element.get('name')}`: `{text}` is not an integer"
         )
-        raise MetadataError(agent, message, _line(element))
+        raise MetadataError(agent, message, line_of(element))
     return int(text)
 
 
@@ -203,7 +199,7 @@ def _required(element: etree._Element, key: str, agent: AgentName) -> str:
     value = (element.get(key) or "").strip()
     if not value:
         message = f"`<{element.tag}>` has no `{key}` attribute"
-        raise MetadataError(agent, message, _line(element))
+        raise MetadataError(agent, message, line_of(element))
     return value
 
 
@@ -218,6 +214,7 @@ def _text(element: etree._Element, tag: str) -> str:
     return "".join(str(part) for part in found.itertext()).strip()
 
 
-def _line(element: etree._Element) -> int:
+def line_of(element: etree._Element) -> int:
+    """Return an element's line number, from 1."""
     line: object = element.sourceline
     return line if isinstance(line, int) else 1

@@ -5,6 +5,7 @@ state alone, and plans take pending operations into account instead of waiting f
 previous transition to finish.
 """
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.coordinator.attribute_changes import AttributeDebouncer
@@ -136,7 +137,8 @@ class CoordinatorMachine:
         if isinstance(command, Record):
             self._post_notifications.record_results(command.results)
             self._pre_notifications.record_results(command.results)
-            effects = self._send_post_notifications(context)
+            due = self._post_notifications.pop_due()
+            effects = self._dispatch_unplanned(due, context)
         if self._needs_new_plan(command, context):
             self._dirty = True
         return [*effects, *self._advance(context)]
@@ -167,27 +169,24 @@ class CoordinatorMachine:
         progress = TransitionProgress(f"{self._term}-{correlation_id}", transition)
         for action in self._pre_notifications.already_delivered(transition):
             progress.finish(action)
+        probes = self._dispatch_unplanned(verifications(context.state), context)
         if progress.is_finished:
             self._progress = None
-            if probes := self._verify(context):
+            if probes or _has_pending_operations(context.state):
                 return probes
-            return (
-                []
-                if _has_pending_operations(context.state)
-                else self._end_moves_and_holds(context)
-            )
+            return self._end_moves_and_holds(context)
         self._progress = progress
         note = self._log_transition(transition)
-        return [note, *self._verify(context), *self._dispatch_ready(progress, context)]
+        return [note, *probes, *self._dispatch_ready(progress, context)]
 
-    def _verify(self, context: Context) -> list[Effect]:
-        """Dispatch probes for resources whose release protection is out of date."""
-        probes = tuple(
-            self._assign_id(each, context) for each in verifications(context.state)
-        )
-        if not probes:
+    def _dispatch_unplanned(
+        self, operations: Iterable[Operation], context: Context
+    ) -> list[Effect]:
+        """Dispatch operations that are not part of the current transition."""
+        assigned = tuple(self._assign_id(each, context) for each in operations)
+        if not assigned:
             return []
-        return [Propose(command=Intend(operations=probes, wall=context.wall))]
+        return [Propose(command=Intend(operations=assigned, wall=context.wall))]
 
     def plan_failed(self, correlation_id: int, error: str) -> list[Effect]:
         """Log a planner failure; the next tick requests a new plan."""
@@ -259,9 +258,8 @@ class CoordinatorMachine:
         progress = self._progress
         if progress is None:
             return any(each.is_failure or not each.interval for each in results)
-        taken = [
-            progress.record_result(each) for each in results
-        ]  # No short circuit: record them all.
+        # A list, so that every result is recorded.
+        taken = [progress.record_result(each) for each in results]
         return not all(taken)
 
     def _advance(self, context: Context) -> list[Effect]:
@@ -272,7 +270,10 @@ class CoordinatorMachine:
                 return []
             if self._progress is not None and self._progress.awaits_commit(context.now):
                 return []  # Otherwise slow commits would cause duplicate dispatches.
-            effects = self._carry_over_notifications(context)
+            if self._progress is not None:
+                self._post_notifications.adopt(self._progress)
+            due = self._post_notifications.pop_due()
+            effects = self._dispatch_unplanned(due, context)
             self._progress = None
             self._dirty = False
             return [*effects, self._plan(context)]
@@ -284,19 +285,6 @@ class CoordinatorMachine:
             self._progress = None
             effects.append(self._plan(context))
         return effects
-
-    def _carry_over_notifications(self, context: Context) -> list[Effect]:
-        """Keep the post-notifications of the aborted transition, and send due ones."""
-        if self._progress is not None:
-            self._post_notifications.adopt(self._progress)
-        return self._send_post_notifications(context)
-
-    def _send_post_notifications(self, context: Context) -> list[Effect]:
-        due = self._post_notifications.pop_due()
-        if not due:
-            return []
-        operations = tuple(self._assign_id(each, context) for each in due)
-        return [Propose(command=Intend(operations=operations, wall=context.wall))]
 
     def _assign_id(self, operation: Operation, context: Context) -> Operation:
         self._serial += 1
@@ -336,7 +324,11 @@ class CoordinatorMachine:
                     effects += [Propose(command=fencing)] if fencing else []
                 case ActionKind.FORGET:
                     progress.finish(action)
-                    effects.append(self._expire_fail_count(action, context))
+                    assert action.instance is not None
+                    forget = Forget(
+                        node=action.node, instance=action.instance, wall=context.wall
+                    )
+                    effects.append(Propose(command=forget))
                 case ActionKind.CANCEL:
                     cancels.append(progress.cancel(action))
                 case _:
@@ -363,11 +355,6 @@ class CoordinatorMachine:
         operation = progress.dispatch(action, f"{self._term}.{self._serial}", session)
         self._pre_notifications.record_dispatch(operation)
         return operation
-
-    def _expire_fail_count(self, action: Action, context: Context) -> Propose:
-        assert action.instance is not None
-        gone = Forget(node=action.node, instance=action.instance, wall=context.wall)
-        return Propose(command=gone)
 
     def _end_moves_and_holds(self, context: Context) -> list[Effect]:
         """After an empty plan, abandon the remaining moves and clear expired holds."""

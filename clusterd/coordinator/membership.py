@@ -38,24 +38,24 @@ class Context:
     """Nodes that cannot be admitted until they have been unfenced."""
 
 
-def due_commands(situation: Context) -> Iterator[Command]:
+def due_commands(context: Context) -> Iterator[Command]:
     """Yield the membership commands that should be proposed now."""
-    for member in situation.state.members:
-        command = _due_command(situation, member)
+    for member in context.state.members:
+        command = _due_command(context, member)
         if command is not None:
             yield command
 
 
-def _due_command(situation: Context, member: Member) -> Command | None:
+def _due_command(context: Context, member: Member) -> Command | None:
     match member.state:
         case MemberState.ONLINE:
-            return check_eviction(situation, member) or check_runner_restart(
-                situation, member
+            return check_eviction(context, member) or check_runner_restart(
+                context, member
             )
         case MemberState.LOST:
-            return check_release(situation, member)
+            return check_release(context, member)
         case MemberState.PENDING | MemberState.OFFLINE:
-            return check_admission(situation, member)
+            return check_admission(context, member)
 
 
 def check_eviction(context: Context, member: Member) -> Evict | None:

@@ -214,13 +214,13 @@ def summary_lines(transition: Transition) -> Iterable[str]:
 
     Changes that are waiting, for example for a probe, appear in a later transition.
     """
-    looked_at = {
+    probed = {
         each.instance for each in transition.actions if each.kind is ActionKind.PROBE
     }
     acting = {
         each.instance or each.node
         for each in transition.actions
-        if each.instance not in looked_at or each.instance is None
+        if each.instance not in probed or each.instance is None
     }
     for each in transition.summary:
         if each.subject not in acting:

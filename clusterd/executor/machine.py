@@ -415,7 +415,6 @@ class BoundedSet:
         self._names: dict[str, None] = {}
 
     def __contains__(self, name: str) -> bool:
-        """Tell whether the name is in the set."""
         return name in self._names
 
     def add(self, name: str) -> None:

@@ -1,10 +1,9 @@
 """Per-resource job queues, their timers, and the node's concurrency limit."""
 
 import heapq
-import itertools
 from collections import deque
 from collections.abc import Callable
-from itertools import islice
+from itertools import count, islice
 
 from clusterd.executor.job import CHANGES, DEACTIVATING, Job, RunningJob
 from clusterd.executor.recurring import EVENT_SPACING, Recurrence
@@ -46,10 +45,6 @@ class ResourceQueue:
     def add_recurring(self, recurrence: Recurrence) -> None:
         """Add a recurring operation; any with the same key must have been ended."""
         self._recurrences[recurrence.key] = recurrence
-
-    def recurrence(self, key: str) -> Recurrence | None:
-        """Return the recurring operation of that key, if there is one."""
-        return self._recurrences.get(key)
 
     def recurring_keys(self) -> tuple[str, ...]:
         """Return the keys of all recurring operations."""
@@ -185,7 +180,7 @@ class QueueTimers:
     def __init__(self) -> None:
         self._due_at: dict[ResourceQueue, float] = {}
         self._heap: list[tuple[float, int, ResourceQueue]] = []
-        self._order = itertools.count()
+        self._order = count()
 
     def set(self, queue: ResourceQueue, at: float | None) -> None:
         """Replace the timer of `queue`; None cancels it."""

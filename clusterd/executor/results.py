@@ -27,23 +27,14 @@ def result_of(
     exited = _mask_output(operation, exited)
     found = _verdict(operation, exited)
     is_expected = found.code == operation.expected
-    return OperationResult(
-        operation_id=operation.operation_id,
-        node=node,
-        instance=operation.instance,
-        operation=operation.operation,
-        interval=operation.interval,
-        outcome=found.outcome,
+    reason = exited.error or found.reason
+    return replace(
+        result_without_exit(operation, node, found.outcome, reason, exited.wall),
         code=found.code,
-        expected=exit_code(operation.expected),
-        reason=exited.error or found.reason,
         output="" if is_expected else _output_tail(exited),
-        finished_wall=exited.wall,
         duration=exited.duration,
         evidence=exited.evidence,
         evidence_detail=exited.evidence_detail,
-        digest=operation.digest,
-        peer=operation.peer,
     )
 
 

@@ -8,7 +8,7 @@ RELOAD = "reload-agent"
 
 
 class Standard(Enum):
-    """The agent's standard (resource class); see `agents/standard.py`."""
+    """The agent's standard (resource class)."""
 
     OCF = "ocf"
     SYSTEMD = "systemd"
@@ -30,7 +30,6 @@ class AgentName:
     type: str
 
     def __str__(self) -> str:
-        """Return the name as users write it."""
         parts = [self.standard, self.provider, self.type]
         return ":".join(part for part in parts if part)
 

@@ -9,14 +9,12 @@ from clusterd.model.constraint import Constraint
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
-    Bundle,
-    Clone,
-    Group,
     Meta,
     Primitive,
     Resource,
     Role,
     Ruled,
+    names_within,
     primitives_of,
 )
 
@@ -205,19 +203,4 @@ class Configuration:
     @cached_property
     def _tops(self) -> Mapping[ResourceName, Resource]:
         """Index for `top_of`, which is called for every resource on every change."""
-        return {name: each for each in self.resources for name in _names_in(each)}
-
-
-def _names_in(resource: Resource) -> Iterator[ResourceName]:
-    """Yield the names of a resource and of everything in it."""
-    yield resource.name
-    match resource:
-        case Group(members=members):
-            yield from (each.name for each in members)
-        case Clone(child=child, copies=copies):
-            yield from _names_in(child)
-            yield from (each.name for each in copies)
-        case Bundle(child=child) if child is not None:
-            yield child.name
-        case _:
-            pass
+        return {name: each for each in self.resources for name in names_within(each)}

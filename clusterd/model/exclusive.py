@@ -10,9 +10,7 @@ from clusterd.model.names import ResourceName
 from clusterd.model.protection import Suspension
 from clusterd.model.release_class import configured_release
 from clusterd.model.resource import (
-    Bundle,
     Clone,
-    Group,
     Meta,
     OnDoubt,
     Primitive,
@@ -101,7 +99,7 @@ def _lease_loss_policy(
         return None
     if isinstance(top, Primitive) and top.agent.is_fence:
         return None  # Any node may use a device; running it only monitors it.
-    metas = _meta_chain(top, name, configuration.resource_defaults)
+    metas = [primitive.meta, top.meta, configuration.resource_defaults]
     on_doubt = next((each.on_doubt for each in metas if each.on_doubt), None)
     release, _ = _setting(configuration, primitive, metas)
     policy = configuration.properties.no_quorum_policy
@@ -118,7 +116,7 @@ def release_setting(
     primitive = _primitive(top, name)
     if top is None or primitive is None:
         return None, False
-    metas = _meta_chain(top, name, configuration.resource_defaults)
+    metas = [primitive.meta, top.meta, configuration.resource_defaults]
     return _setting(configuration, primitive, metas)
 
 
@@ -182,13 +180,3 @@ def activating_operation(history: NodeHistory | None) -> Operation | None:
         return None
     coming = (each for each in history.pending if each.operation in _ACTIVATING)
     return next(coming, history.started)
-
-
-def _meta_chain(top: Resource, name: ResourceName, defaults: Meta) -> list[Meta]:
-    """Return the meta-attribute sets that apply to `name`, most specific first."""
-    own = [each.meta for each in primitives_of(top) if each.name == name]
-    match top:
-        case Primitive():
-            return [*own, defaults]
-        case Group() | Clone() | Bundle():
-            return [*own, top.meta, defaults]

@@ -21,7 +21,6 @@ class PackedMapping(Mapping[str, str]):
         self._values = texts
 
     def __getitem__(self, name: str) -> str:
-        """Return the value of a key. Raises KeyError."""
         return self._values[self._indexes[name]]
 
     @overload
@@ -36,13 +35,10 @@ class PackedMapping(Mapping[str, str]):
         return default if place is None else self._values[place]
 
     def __iter__(self) -> Iterator[str]:
-        """Iterate over the keys in their original order."""
         return iter(self._indexes)
 
     def __len__(self) -> int:
-        """Return the number of keys."""
         return len(self._values)
 
     def __repr__(self) -> str:
-        """Format the mapping like a dict."""
         return repr(dict(self))

@@ -280,3 +280,11 @@ def primitives_of(resource: Resource) -> Iterator[Primitive]:
         case Bundle(child=child):
             if child is not None:
                 yield child
+
+
+def names_within(resource: Resource) -> frozenset[ResourceName]:
+    """Return the resource's name and those of everything inside it."""
+    names = {resource.name, *(each.name for each in primitives_of(resource))}
+    if isinstance(resource, Clone):
+        names |= names_within(resource.child)
+    return frozenset(names)

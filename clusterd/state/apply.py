@@ -7,64 +7,14 @@ so this code may depend on nothing but its arguments.
 from dataclasses import replace
 from typing import assert_never
 
+from clusterd.state import command as commands
+from clusterd.state import configuration, membership
 from clusterd.state.attributes import set_attributes
-from clusterd.state.command import (
-    AddMember,
-    Admit,
-    Audit,
-    CleanUp,
-    Clear,
-    ClearHold,
-    Command,
-    Configure,
-    Destroy,
-    EndFencing,
-    EndMove,
-    Evict,
-    Finalize,
-    Forget,
-    Found,
-    Intend,
-    IssueToken,
-    Proposal,
-    Record,
-    Release,
-    RemoveMember,
-    RemoveUser,
-    Restart,
-    SetAddress,
-    SetAttributes,
-    SetHold,
-    SetUser,
-    SetVote,
-    StartFencing,
-    StartMove,
-    TakeOver,
-)
-from clusterd.state.configuration import (
-    clear_hold,
-    configure,
-    end_move,
-    set_hold,
-    start_move,
-)
+from clusterd.state.command import Command, Proposal
 from clusterd.state.deduplication import LATE, cache_reply, cached_reply, is_late
 from clusterd.state.destroy import DESTROYED, audit, destroy
 from clusterd.state.fencing import end_fencing, start_fencing
 from clusterd.state.formats import finalize
-from clusterd.state.membership import (
-    add_member,
-    admit,
-    bootstrap,
-    clear,
-    evict,
-    issue_token,
-    release,
-    remove_member,
-    set_address,
-    set_vote,
-    take_over,
-)
 from clusterd.state.operations import intend
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
@@ -98,63 +48,63 @@ def skip(state: Replicated, index: int) -> Replicated:
 
 def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
     match command:
-        case Intend():
+        case commands.Intend():
             return intend(state, command)
-        case Record():
+        case commands.Record():
             return record(state, command)
-        case Configure():
-            return configure(state, command)
-        case SetHold():
-            return set_hold(state, command)
-        case ClearHold():
-            return clear_hold(state, command)
-        case StartMove():
-            return start_move(state, command)
-        case EndMove():
-            return end_move(state, command)
-        case Restart():
+        case commands.Configure():
+            return configuration.configure(state, command)
+        case commands.SetHold():
+            return configuration.set_hold(state, command)
+        case commands.ClearHold():
+            return configuration.clear_hold(state, command)
+        case commands.StartMove():
+            return configuration.start_move(state, command)
+        case commands.EndMove():
+            return configuration.end_move(state, command)
+        case commands.Restart():
             return restart(state, command)
-        case CleanUp():
+        case commands.CleanUp():
             return clean_up(state, command)
-        case Forget():
+        case commands.Forget():
             return forget(state, command)
-        case SetAttributes():
+        case commands.SetAttributes():
             return set_attributes(state, command)
-        case Found():
-            return bootstrap(state, command)
-        case Finalize():
+        case commands.Found():
+            return membership.bootstrap(state, command)
+        case commands.Finalize():
             return finalize(state, command)
-        case IssueToken():
-            return issue_token(state, command)
-        case SetUser():
+        case commands.IssueToken():
+            return membership.issue_token(state, command)
+        case commands.SetUser():
             return set_user(state, command)
-        case RemoveUser():
+        case commands.RemoveUser():
             return remove_user(state, command)
-        case AddMember():
-            return add_member(state, command)
-        case SetAddress():
-            return set_address(state, command)
-        case SetVote():
-            return set_vote(state, command)
-        case RemoveMember():
-            return remove_member(state, command)
-        case Admit():
-            return admit(state, command)
-        case Evict():
-            return evict(state, command)
-        case Clear():
-            return clear(state, command)
-        case Release():
-            return release(state, command)
-        case StartFencing():
+        case commands.AddMember():
+            return membership.add_member(state, command)
+        case commands.SetAddress():
+            return membership.set_address(state, command)
+        case commands.SetVote():
+            return membership.set_vote(state, command)
+        case commands.RemoveMember():
+            return membership.remove_member(state, command)
+        case commands.Admit():
+            return membership.admit(state, command)
+        case commands.Evict():
+            return membership.evict(state, command)
+        case commands.Clear():
+            return membership.clear(state, command)
+        case commands.Release():
+            return membership.release(state, command)
+        case commands.StartFencing():
             return start_fencing(state, command)
-        case EndFencing():
+        case commands.EndFencing():
             return end_fencing(state, command)
-        case TakeOver():
-            return take_over(state, command)
-        case Destroy():
+        case commands.TakeOver():
+            return membership.take_over(state, command)
+        case commands.Destroy():
             return destroy(state, command)
-        case Audit():
+        case commands.Audit():
             return audit(state, command)
         case _:
             assert_never(command)

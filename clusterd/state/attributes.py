@@ -7,9 +7,9 @@ from clusterd.model.names import NodeName
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Status
 from clusterd.state.command import SetAttributes
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.reply import Accepted, Refusal, Refused, Reply, unknown_node
 
 ATTRIBUTES_MAX = 10_000
 """Cluster-wide limit, so that a runaway agent cannot fill the log."""
@@ -21,9 +21,11 @@ def set_attributes(
     state: Replicated, command: SetAttributes
 ) -> tuple[Replicated, Reply]:
     """Change attributes; the reply's `detail` is the number that changed."""
-    unknown = _unknown_node(state, command)
-    if unknown is not None:
-        return state, unknown
+    nodes = {each.name for each in state.members}
+    nodes |= {each.name for each in state.configuration.nodes}
+    for change in command.changes:
+        if change.kind.is_per_node and change.node not in nodes:
+            return state, unknown_node(change.node)
     known = {_key(each): each for each in state.status.attributes}
     changed = [each for each in command.changes if _apply_change(known, each, command)]
     if len(known) > ATTRIBUTES_MAX:
@@ -32,9 +34,20 @@ def set_attributes(
     if not changed:
         return state, Accepted(index=state.index)
     new = with_attributes(state, tuple(known[key] for key in sorted(known)))
-    return _record_history(new, command, changed), Accepted(
-        index=state.index, detail=len(changed)
-    )
+    events = [
+        entry(
+            "attribute",
+            _describe_change(change),
+            command.wall,
+            node=change.node,
+            resource=command.agent,
+            author=command.author,
+        )
+        for change in changed
+        # Transient attributes set by agents stay out of the history.
+        if not (command.agent and change.kind.ends_with_session)
+    ]
+    return accept(new, *events, detail=len(changed))
 
 
 def attributes_of(
@@ -145,35 +158,6 @@ def _number(text: str | None) -> int:
         return int(text or "0")
     except ValueError:
         return 0
-
-
-def _unknown_node(state: Replicated, command: SetAttributes) -> Refused | None:
-    names = {each.name for each in state.members}
-    names |= {each.name for each in state.configuration.nodes}
-    for change in command.changes:
-        if change.kind.is_per_node and change.node not in names:
-            text = f'no node "{change.node}"'
-            return Refused(why=Refusal.UNKNOWN_NODE, text=text)
-    return None
-
-
-def _record_history(
-    state: Replicated, command: SetAttributes, changed: list[AttributeChange]
-) -> Replicated:
-    """Add history entries, except for transient attributes set by agents."""
-    event = [
-        entry(
-            "attribute",
-            _describe_change(change),
-            command.wall,
-            node=change.node,
-            resource=command.agent,
-            author=command.author,
-        )
-        for change in changed
-        if not (command.agent and change.kind.ends_with_session)
-    ]
-    return append_history(state, *event) if event else state
 
 
 def _describe_change(change: AttributeChange) -> str:

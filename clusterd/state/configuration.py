@@ -5,15 +5,22 @@ from dataclasses import replace
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone
-from clusterd.model.status import Hold, HoldKind, Move, Status
+from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.attributes import drop_unconfigured_needs
 from clusterd.state.command import ClearHold, Configure, EndMove, SetHold, StartMove
 from clusterd.state.formats import FORMAT_2, uses_release_stop
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, entry
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
 from clusterd.state.replicated import ConfigVersion, Replicated
-from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.reply import (
+    Accepted,
+    Refusal,
+    Refused,
+    Reply,
+    not_safe,
+    unknown_node,
+)
 from clusterd.state.resource_state import in_standby, parts_of
 
 VERSIONS_KEPT = 20
@@ -29,9 +36,8 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
             hint=f"clusterctl config diff --version {command.base}",
         )
     if state.format < FORMAT_2 and uses_release_stop(command.configuration):
-        return state, Refused(
-            why=Refusal.NOT_SAFE,
-            text="`release: stop` is not available until the upgrade is finalized",
+        return state, not_safe(
+            "`release: stop` is not available until the upgrade is finalized",
             hint="clusterctl cluster upgrade finalize",
         )
     version = ConfigVersion(
@@ -58,16 +64,17 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         author=command.author,
         cause=command.message,
     )
-    accepted = Accepted(index=state.index, detail=version.version)
-    return append_history(changed, event), accepted
+    return accept(changed, event, detail=version.version)
 
 
 def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
     """Set a hold, replacing one with the same kind, node and resource."""
     hold = command.hold
-    refused = _check_hold_target(state, hold)
-    if refused is not None:
-        return state, refused
+    if hold.node is not None and state.member(hold.node) is None:
+        return state, unknown_node(hold.node)
+    if hold.resource is not None and not state.configuration.top_of(hold.resource):
+        text = f'no resource "{hold.resource}"'
+        return state, Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
     kept = tuple(h for h in state.status.holds if _target(h) != _target(hold))
     event = entry(
         hold.kind.value,
@@ -78,10 +85,10 @@ def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
         author=hold.author,
         cause=hold.message,
     )
-    changed = _with_status(state, replace(state.status, holds=(*kept, hold)))
+    changed = replace(state, status=replace(state.status, holds=(*kept, hold)))
     if hold.kind is HoldKind.MAINTENANCE:
         changed = suspend_for_maintenance(changed)
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def clear_hold(state: Replicated, command: ClearHold) -> tuple[Replicated, Reply]:
@@ -90,7 +97,7 @@ def clear_hold(state: Replicated, command: ClearHold) -> tuple[Replicated, Reply
     if not gone:
         return state, Accepted(index=state.index)
     kept = tuple(h for h in state.status.holds if h not in gone)
-    event = [
+    events = [
         entry(
             f"{hold.kind.value}-ended",
             f"{hold.kind.value} of {_describe_target(hold)} ended",
@@ -101,10 +108,8 @@ def clear_hold(state: Replicated, command: ClearHold) -> tuple[Replicated, Reply
         )
         for hold in gone
     ]
-    changed = _with_status(state, replace(state.status, holds=kept))
-    return append_history(changed, *event), Accepted(
-        index=state.index, detail=len(gone)
-    )
+    changed = replace(state, status=replace(state.status, holds=kept))
+    return accept(changed, *events, detail=len(gone))
 
 
 def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply]:
@@ -125,8 +130,8 @@ def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply
         author=move.author,
         cause=move.message,
     )
-    changed = _with_status(state, replace(state.status, moves=(*kept, move)))
-    return append_history(changed, event), Accepted(index=state.index)
+    changed = replace(state, status=replace(state.status, moves=(*kept, move)))
+    return accept(changed, event)
 
 
 def end_move(state: Replicated, command: EndMove) -> tuple[Replicated, Reply]:
@@ -141,8 +146,8 @@ def end_move(state: Replicated, command: EndMove) -> tuple[Replicated, Reply]:
         resource=command.resource,
         cause=command.cause,
     )
-    changed = _with_status(state, replace(state.status, moves=kept))
-    return append_history(changed, event), Accepted(index=state.index)
+    changed = replace(state, status=replace(state.status, moves=kept))
+    return accept(changed, event)
 
 
 def finish_moves(state: Replicated) -> Replicated:
@@ -154,7 +159,7 @@ def finish_moves(state: Replicated) -> Replicated:
     holds = tuple(h for h in state.status.holds if not _is_wait_over(state, h))
     if (len(moves), len(holds)) == (len(state.status.moves), len(state.status.holds)):
         return state
-    return _with_status(state, replace(state.status, moves=moves, holds=holds))
+    return replace(state, status=replace(state.status, moves=moves, holds=holds))
 
 
 def _is_wait_over(state: Replicated, hold: Hold) -> bool:
@@ -204,15 +209,6 @@ def _moved_primitives(state: Replicated, move: Move) -> frozenset[ResourceName]:
     return parts_of(move.resource, state)
 
 
-def _check_hold_target(state: Replicated, hold: Hold) -> Refused | None:
-    if hold.node is not None and state.member(hold.node) is None:
-        return Refused(why=Refusal.UNKNOWN_NODE, text=f'no node "{hold.node}"')
-    if hold.resource is not None and not state.configuration.top_of(hold.resource):
-        text = f'no resource "{hold.resource}"'
-        return Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
-    return None
-
-
 def _matches(hold: Hold, command: ClearHold) -> bool:
     return (
         command.kind in (None, hold.kind)
@@ -231,7 +227,3 @@ def _target(hold: Hold) -> tuple[str, str | None, str | None]:
 def _describe_target(hold: Hold) -> str:
     parts = [part for part in (hold.resource, hold.node) if part]
     return " on ".join(parts) or "the whole cluster"
-
-
-def _with_status(state: Replicated, status: Status) -> Replicated:
-    return replace(state, status=status)

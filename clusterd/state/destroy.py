@@ -5,9 +5,9 @@ from dataclasses import replace
 from clusterd.model.names import history_name
 from clusterd.state.activity import is_active
 from clusterd.state.command import Audit, Destroy
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.reply import Refusal, Refused, Reply, not_safe
 
 DESTROYED = Refused(why=Refusal.STOPPING, text="the cluster has been destroyed")
 """The reply to every command that follows a `Destroy` in the log."""
@@ -22,9 +22,8 @@ def destroy_refusal(state: Replicated) -> Refused | None:
     }
     if not running:
         return None
-    return Refused(
-        why=Refusal.NOT_SAFE,
-        text=f"{', '.join(sorted(running))} would be left running unmanaged",
+    return not_safe(
+        f"{', '.join(sorted(running))} would be left running unmanaged",
         hint="clusterctl cluster stop --wait",
     )
 
@@ -37,15 +36,14 @@ def destroy(state: Replicated, command: Destroy) -> tuple[Replicated, Reply]:
     origin = requester(command.author, command.node)
     text = f"cluster {state.cluster} destroyed by {origin}"
     event = entry("destroyed", text, command.wall, author=command.author)
-    changed = append_history(replace(state, destroyed_by=origin), event)
-    return changed, Accepted(index=state.index)
+    return accept(replace(state, destroyed_by=origin), event)
 
 
 def audit(state: Replicated, command: Audit) -> tuple[Replicated, Reply]:
     """Record in the history an operation whose data stays out of the log."""
     text = f"{command.action} requested by {requester(command.author, command.node)}"
     event = entry("audit", text, command.wall, node=command.node, author=command.author)
-    return append_history(state, event), Accepted(index=state.index)
+    return accept(state, event)
 
 
 def requester(author: str, node: str) -> str:

@@ -6,10 +6,10 @@ from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import MemberState, Proof
 from clusterd.state.command import EndFencing, Release, StartFencing
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, append_history, entry
 from clusterd.state.membership import release
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.reply import Accepted, Reply, unknown_node
 
 FENCINGS_KEPT = 100
 """Completed operations to keep; pending ones are always kept."""
@@ -24,8 +24,7 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
     """Record a fencing request; the reply's `detail` is its number."""
     member = state.member(command.target)
     if member is None:
-        text = f'no node "{command.target}"'
-        return state, Refused(why=Refusal.UNKNOWN_NODE, text=text)
+        return state, unknown_node(command.target)
     for known in state.fencings:
         wanted = (known.target, known.action) == (command.target, command.action)
         if wanted and known.is_pending:
@@ -53,9 +52,7 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
         cause=command.reason,
     )
     changed = replace(state, fencings=(*state.fencings, fencing))
-    return append_history(changed, event), Accepted(
-        index=state.index, detail=fencing.number
-    )
+    return accept(changed, event, detail=fencing.number)
 
 
 def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Reply]:

@@ -10,9 +10,9 @@ from dataclasses import replace
 from clusterd.model.configuration import Configuration
 from clusterd.model.resource import Bundle, Clone, Group, Primitive, Release, Resource
 from clusterd.state.command import Finalize
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Accepted, Reply
+from clusterd.state.reply import Reply
 
 FORMAT_1 = 1
 """Adds `Primitive.unique`, `HoldKind.WAIT`, `Proposal.since`, `SetVote`,
@@ -29,7 +29,7 @@ def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
     changed = replace(state, format=max(state.format, command.format))
     text = f"upgrade to {command.version} finalized"
     event = entry("finalized", text, command.wall, author=command.author)
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def readable(configuration: Configuration, number: int) -> Configuration:

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from clusterd.model.history import HistoryEntry
 from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Reply
 
 HISTORY_KEPT = 500
 
@@ -19,3 +20,10 @@ def entry(kind: str, text: str, wall: float, **fields: str) -> HistoryEntry:
     return HistoryEntry(
         index=0, at_wall=wall, kind=kind, text=text, duration=0.0, **fields
     )
+
+
+def accept(
+    state: Replicated, *entries: HistoryEntry, detail: int = 0
+) -> tuple[Replicated, Reply]:
+    """Finish a command: append its history entries and reply with `Accepted`."""
+    return append_history(state, *entries), Accepted(index=state.index, detail=detail)

@@ -24,12 +24,26 @@ from clusterd.state.command import (
 )
 from clusterd.state.formats import FORMAT_2, LAST_FORMAT_1_VERSION
 from clusterd.state.held_resources import held_resources
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, append_history, entry
 from clusterd.state.replicated import JoinToken, Replicated, voting
-from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.reply import (
+    Accepted,
+    Refusal,
+    Refused,
+    Reply,
+    not_safe,
+    unknown_node,
+)
 
 _MAY_STILL_BE_UP = (Proof.LEASE, Proof.RELEASED)
 """After these proofs the node may still be up and running unleased resources."""
+
+_PROOF_TEXT = {
+    Proof.LEASE: "its lease expired",
+    Proof.RELEASED: "reported by the node",
+    Proof.FENCED: "it was fenced",
+    Proof.CONFIRMED: "confirmed by the operator",
+}
 
 TOKENS_KEPT = 50
 
@@ -55,9 +69,7 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
         command.wall,
         node=command.node,
     )
-    return append_history(created, event), Accepted(
-        index=state.index, detail=command.raft_id
-    )
+    return accept(created, event, detail=command.raft_id)
 
 
 def issue_token(state: Replicated, command: IssueToken) -> tuple[Replicated, Reply]:
@@ -73,8 +85,7 @@ def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply
     token = next((t for t in state.tokens if t.digest == command.token_digest), None)
     known = state.member(command.node)
     if token is None or token.expires_wall < command.wall:
-        text = "the join token is unknown or has expired"
-        return state, _bad_token(text)
+        return state, _bad_token("the join token is unknown or has expired")
     if token.used_by and token.used_by != command.node:
         return state, _bad_token(f"the join token was already used by {token.used_by}")
     if known is not None:
@@ -86,18 +97,12 @@ def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply
             hint=f"choose another name, or clusterctl node remove {command.node}",
         )
     if state.format >= FORMAT_2 and command.version == LAST_FORMAT_1_VERSION:
-        return state, Refused(
-            why=Refusal.NOT_SAFE,
-            text=f"{command.node} runs clusterd {command.version},"
+        return state, not_safe(
+            f"{command.node} runs clusterd {command.version},"
             " which cannot read the log of this cluster",
             hint=f"upgrade clusterd on {command.node}; the token stays valid",
         )
-    return _add_new_member(state, command, token)
 
-
-def _add_new_member(
-    state: Replicated, command: AddMember, token: JoinToken
-) -> tuple[Replicated, Reply]:
     member = Member(
         name=command.node,
         raft_id=state.next_raft_id,
@@ -120,17 +125,14 @@ def _add_new_member(
         command.wall,
         node=command.node,
     )
-    return append_history(changed, event), Accepted(
-        index=state.index, detail=member.raft_id
-    )
+    return accept(changed, event, detail=member.raft_id)
 
 
 def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Reply]:
     """Change a member's address; the member listens there once it applies this."""
     member = state.member(command.node)
     if member is None:
-        text = f'no node "{command.node}"'
-        return state, Refused(why=Refusal.UNKNOWN_NODE, text=text)
+        return state, unknown_node(command.node)
     changed = _with_member(state, replace(member, address=command.address))
     event = entry(
         "address",
@@ -139,19 +141,17 @@ def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Rep
         node=command.node,
         author=command.author,
     )
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated, Reply]:
     """Remove a member with its history, holds, moves and attributes."""
     member = state.member(command.node)
     if member is None:
-        text = f'no node "{command.node}"'
-        return state, Refused(why=Refusal.UNKNOWN_NODE, text=text)
+        return state, unknown_node(command.node)
     if member.state is MemberState.LOST:
-        return state, Refused(
-            why=Refusal.NOT_SAFE,
-            text=f"{member.name} is lost and may still run resources",
+        return state, not_safe(
+            f"{member.name} is lost and may still run resources",
             hint=f"clusterctl node confirm-off {member.name}",
         )
     kept = tuple(m for m in state.members if m.name != command.node)
@@ -174,7 +174,7 @@ def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated,
         node=command.node,
         author=command.author,
     )
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def _check_removable(
@@ -183,9 +183,8 @@ def _check_removable(
     """Refuse to remove a node that may run resources or is needed for quorum."""
     held = sorted(held_resources(state, member.name))
     if held:
-        return Refused(
-            why=Refusal.NOT_SAFE,
-            text=f"{member.name} may still be running {', '.join(held)}",
+        return not_safe(
+            f"{member.name} may still be running {', '.join(held)}",
             hint=f"on {member.name}: clusterctl cluster leave",
         )
     return _check_remaining_voters(f"without {member.name}", kept)
@@ -195,9 +194,7 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
     """Open a new session; the node's resources must be probed again."""
     member = state.member(command.node)
     if member is None or (member.state is MemberState.LOST and not command.resumes):
-        return state, Refused(
-            why=Refusal.NOT_SAFE, text=f"{command.node} cannot be admitted now"
-        )
+        return state, not_safe(f"{command.node} cannot be admitted now")
     if member.state is MemberState.ONLINE:
         return _readmit_online(state, member, command)
     rebooted = member.boot != command.boot
@@ -223,9 +220,7 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
     event = entry(
         "node-online", f"{member.name} is online", command.wall, node=member.name
     )
-    return append_history(changed, event), Accepted(
-        index=state.index, detail=admitted.session
-    )
+    return accept(changed, event, detail=admitted.session)
 
 
 def _readmit_online(
@@ -273,8 +268,9 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
     """Close a session: the node is lost, and unclean until it is released."""
     member = _in_session(state, command, MemberState.ONLINE)
     if member is None:
-        text = f"session {command.session} of {command.node} is not open"
-        return state, Refused(why=Refusal.NOT_SAFE, text=text)
+        return state, not_safe(
+            f"session {command.session} of {command.node} is not open"
+        )
     lost = replace(
         member,
         state=MemberState.LOST,
@@ -291,15 +287,14 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
         cause=command.reason,
     )
     changed = drop_node_attributes(_with_member(state, lost), member.name)
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
     """Record that a lost node has released the resources of one class."""
     member = _in_session(state, command, MemberState.LOST)
     if member is None:
-        text = f"{command.node} is not lost"
-        return state, Refused(why=Refusal.NOT_SAFE, text=text)
+        return state, not_safe(f"{command.node} is not lost")
     if command.release in member.cleared:
         return state, Accepted(index=state.index)
     cleared = replace(member, cleared=(*member.cleared, command.release))
@@ -310,17 +305,14 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
         node=member.name,
         cause="its lease ran out",
     )
-    return append_history(_with_member(state, cleared), event), Accepted(
-        index=state.index
-    )
+    return accept(_with_member(state, cleared), event)
 
 
 def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
     """Record that a lost node has released all exclusive resources: it is offline."""
     member = _in_session(state, command, MemberState.LOST)
     if member is None:
-        text = f"{command.node} is not lost"
-        return state, Refused(why=Refusal.NOT_SAFE, text=text)
+        return state, not_safe(f"{command.node} is not lost")
     offline = replace(
         member, state=MemberState.OFFLINE, since_wall=command.wall, proof=command.proof
     )
@@ -331,13 +323,13 @@ def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
         changed = _confirm_pending_fencings(changed, command)
     event = entry(
         "node-released",
-        f"{member.name} has released its resources ({_describe_proof(command.proof)})",
+        f"{member.name} has released its resources ({_PROOF_TEXT[command.proof]})",
         command.wall,
         node=member.name,
         author=command.author,
         cause=command.proof.value,
     )
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def _confirm_pending_fencings(state: Replicated, command: Release) -> Replicated:
@@ -365,19 +357,7 @@ def take_over(state: Replicated, command: TakeOver) -> tuple[Replicated, Reply]:
         command.wall,
         node=command.node,
     )
-    return append_history(changed, event), Accepted(index=state.index)
-
-
-def _describe_proof(proof: Proof) -> str:
-    match proof:
-        case Proof.LEASE:
-            return "its lease expired"
-        case Proof.RELEASED:
-            return "reported by the node"
-        case Proof.FENCED:
-            return "it was fenced"
-        case Proof.CONFIRMED:
-            return "confirmed by the operator"
+    return accept(changed, event)
 
 
 def _bad_token(text: str) -> Refused:
@@ -452,11 +432,11 @@ def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
     """Grant or revoke a member's vote; the leader then changes the Raft voters."""
     member = state.member(command.node)
     if member is None:
-        text = f'no node "{command.node}"'
-        return state, Refused(why=Refusal.UNKNOWN_NODE, text=text)
+        return state, unknown_node(command.node)
     if member.is_witness and not command.has_vote:
-        text = f"{member.name} is a witness, so its vote cannot be removed"
-        return state, Refused(why=Refusal.NOT_SAFE, text=text)
+        return state, not_safe(
+            f"{member.name} is a witness, so its vote cannot be removed"
+        )
     changed = replace(member, has_vote=command.has_vote)
     members = tuple(changed if each is member else each for each in state.members)
     if member.has_vote and not command.has_vote:
@@ -471,8 +451,7 @@ def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
         node=member.name,
         author=command.author,
     )
-    after = append_history(replace(state, members=members), event)
-    return after, Accepted(index=state.index)
+    return accept(replace(state, members=members), event)
 
 
 def _check_remaining_voters(without: str, members: Iterable[Member]) -> Refused | None:
@@ -482,13 +461,11 @@ def _check_remaining_voters(without: str, members: Iterable[Member]) -> Refused 
     if 2 * len(online) > len(voters):
         if any(not each.is_witness for each in online):
             return None
-        return Refused(
-            why=Refusal.NOT_SAFE,
-            text=f"{without}, only witnesses would vote, and they cannot coordinate",
+        return not_safe(
+            f"{without}, only witnesses would vote, and they cannot coordinate",
             hint="to delete the whole cluster: clusterctl cluster destroy",
         )
-    return Refused(
-        why=Refusal.NOT_SAFE,
-        text=f"{without}, {len(online)} of {len(voters)} voters are online: no quorum",
+    return not_safe(
+        f"{without}, {len(online)} of {len(voters)} voters are online: no quorum",
         hint="bring the other voters back first, or remove permanently lost nodes",
     )

@@ -52,3 +52,13 @@ class Answered:
 
     request: str
     reply: Reply
+
+
+def unknown_node(name: str) -> Refused:
+    """Refuse a command that names a node that does not exist."""
+    return Refused(why=Refusal.UNKNOWN_NODE, text=f'no node "{name}"')
+
+
+def not_safe(text: str, hint: str = "") -> Refused:
+    """Refuse a command that is unsafe in the current state."""
+    return Refused(why=Refusal.NOT_SAFE, text=text, hint=hint)

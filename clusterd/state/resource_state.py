@@ -1,24 +1,15 @@
 """The observed state of a primitive on a node, and the desired state of a resource."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 from enum import Enum
 
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.constraint import Ticket
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import (
-    Bundle,
-    Clone,
-    Group,
-    Meta,
-    Primitive,
-    Resource,
-    Role,
-    primitives_of,
-)
-from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.resource import Meta, Resource, Role, primitives_of
+from clusterd.model.resource import names_within as names_within  # noqa: PLC0414
+from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, NodeHistory
 from clusterd.state.replicated import Replicated
 
@@ -71,32 +62,10 @@ def _settled(history: NodeHistory) -> Presence:
     return Presence.ACTIVE if last.code in _ACTIVE_CODES else Presence.INACTIVE
 
 
-def active_since(history: NodeHistory | None) -> float | None:
-    """Return the Unix time at which the primitive was started or found running."""
-    result: OperationResult | None = history.last_start if history else None
-    return result.finished_wall if result else None
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class DesiredState:
-    """The effective target role and management state of a top-level resource."""
-
-    why_stopped: str
-    """Why it should be stopped; empty if it should run."""
-    is_managed: bool
-    why_unmanaged: str
-
-
-def desired_state(resource: Resource, replicated: Replicated) -> DesiredState:
-    """Return the desired state of a top-level resource."""
-    configuration = replicated.configuration
-    chain = [resource.meta, configuration.resource_defaults]
-    why = _why_unmanaged(names_within(resource), chain, replicated)
-    return DesiredState(
-        why_stopped=_why_stopped(resource, chain, replicated),
-        is_managed=not why,
-        why_unmanaged=why,
-    )
+def why_unmanaged(top: Resource, replicated: Replicated) -> str:
+    """Return why the cluster leaves a top-level resource alone; empty if managed."""
+    chain = [top.meta, replicated.configuration.resource_defaults]
+    return _why_unmanaged(names_within(top), chain, replicated)
 
 
 def is_managed(top: Resource, name: ResourceName, replicated: Replicated) -> bool:
@@ -107,13 +76,15 @@ def is_managed(top: Resource, name: ResourceName, replicated: Replicated) -> boo
     return not _why_unmanaged(names_within(top) - siblings, chain, replicated)
 
 
-def _why_stopped(resource: Resource, chain: list[Meta], replicated: Replicated) -> str:
-    if replicated.configuration.properties.stop_all:
+def why_stopped(top: Resource, replicated: Replicated) -> str:
+    """Return why a top-level resource should be stopped; empty if it should run."""
+    configuration = replicated.configuration
+    if configuration.properties.stop_all:
         return "the cluster is stopped: clusterctl cluster start"
-    role = next((each.target_role for each in chain if each.target_role), None)
+    role = top.meta.target_role or configuration.resource_defaults.target_role
     if role is Role.STOPPED:
         return "disabled (target role stopped)"
-    ticket = _missing_ticket(names_within(resource), replicated)
+    ticket = _missing_ticket(names_within(top), replicated)
     return f"ticket {ticket} is not granted" if ticket else ""
 
 
@@ -142,21 +113,6 @@ def attribution(hold: Hold) -> str:
     author = f" by {hold.author}" if hold.author else ""
     message = f' "{hold.message}"' if hold.message else ""
     return f"{author}{message}"
-
-
-def names_within(resource: Resource) -> frozenset[ResourceName]:
-    """Return the resource's name and those of everything inside it."""
-    match resource:
-        case Primitive():
-            return frozenset({resource.name})
-        case Group(members=members):
-            return frozenset({resource.name, *(each.name for each in members)})
-        case Clone(child=child, copies=copies):
-            own = (resource.name, *(each.name for each in copies))
-            return names_within(child).union(own)
-        case Bundle(child=child):
-            inside = frozenset() if child is None else names_within(child)
-            return inside | {resource.name}
 
 
 def parts_of(resource: ResourceName, state: Replicated) -> frozenset[ResourceName]:

@@ -12,9 +12,9 @@ from clusterd.model.result import OperationResult
 from clusterd.model.status import RESTART_ASKED, NodeHistory
 from clusterd.state.activity import is_active
 from clusterd.state.command import Restart
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.reply import Refusal, Refused, Reply
 from clusterd.state.resource_state import parts_of
 
 
@@ -44,7 +44,7 @@ def restart(state: Replicated, command: Restart) -> tuple[Replicated, Reply]:
         cause=command.message,
     )
     changed = replace(state, status=replace(state.status, history=history))
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def can_reload(history: NodeHistory) -> bool:

@@ -5,18 +5,18 @@ from dataclasses import replace
 from clusterd.model.agent import RELOAD
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
-from clusterd.model.resource import primitives_of
 from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
-from clusterd.model.status import NodeHistory, Status, monitor_key
+from clusterd.model.status import NodeHistory, Operation, Status, monitor_key
 from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, append_history, entry
 from clusterd.state.operations import with_history
 from clusterd.state.protection import after_result
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
+from clusterd.state.resource_state import parts_of
 
 NOTICED = "noticed"
 """The id suffix of a monitor that the executor ran because of an event."""
@@ -43,7 +43,10 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
 def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
     """Clear failures, and have inactive resources probed again."""
     status = state.status
-    names = _names(state, command.resource)
+    names: frozenset[ResourceName] | None = None
+    if (resource := command.resource) is not None:
+        is_configured = state.configuration.top_of(resource) is not None
+        names = parts_of(resource, state) if is_configured else frozenset({resource})
 
     def concerned(node: NodeName, instance: InstanceName) -> bool:
         name = history_name(instance)
@@ -70,7 +73,7 @@ def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
         node=command.node or "",
         author=command.author,
     )
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
@@ -90,7 +93,7 @@ def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
 
 
 def _is_awaited(history: NodeHistory, result: OperationResult) -> bool:
-    is_ordered = any(p.operation_id == result.operation_id for p in history.pending)
+    is_ordered = _pending(history, result) is not None
     if history.failure is not None and history.failure.operation == "stop":
         # A late monitor result must not replace the failed stop and unblock it.
         return is_ordered
@@ -134,9 +137,7 @@ def _apply_result(
         return replace(state, status=status)
     if _counts_as_failure(result):
         status = _increment_fail_count(status, result, fatal=_is_fatal(state, result))
-    operation = next(
-        (p for p in history.pending if p.operation_id == result.operation_id), None
-    )
+    operation = _pending(history, result)
     transition = operation.transition if operation is not None else ""
     return _record_history(replace(state, status=status), result, transition)
 
@@ -188,25 +189,22 @@ def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory
     new = replace(new, failure=None)
     if not is_active(new):
         return replace(new, started=None)
-    return _record_start(new, result, history)
+    if result.operation not in _SETS_PARAMETERS:
+        return new  # Promotion and demotion keep the parameters of the start.
+    return replace(new, last_start=result, started=_pending(history, result))
+
+
+def _pending(history: NodeHistory, result: OperationResult) -> Operation | None:
+    """Return the pending operation that `result` answers, or None."""
+    return next(
+        (p for p in history.pending if p.operation_id == result.operation_id), None
+    )
 
 
 def _verifies(history: NodeHistory, result: OperationResult) -> bool:
     """Tell whether this answers a probe that only renews the release evidence."""
-    operations = (p for p in history.pending if p.operation_id == result.operation_id)
-    return any(each.verifies for each in operations)
-
-
-def _record_start(
-    new: NodeHistory, result: OperationResult, history: NodeHistory
-) -> NodeHistory:
-    """Record the operation whose parameters the resource now runs with."""
-    if result.operation not in _SETS_PARAMETERS:
-        return new  # Promotion and demotion keep the parameters of the start.
-    operation = next(
-        (p for p in history.pending if p.operation_id == result.operation_id), None
-    )
-    return replace(new, last_start=result, started=operation)
+    operation = _pending(history, result)
+    return operation is not None and operation.verifies
 
 
 def _with_parameters(
@@ -302,16 +300,6 @@ def _record_history(
     return append_history(state, replace(event, duration=result.duration))
 
 
-def _names(state: Replicated, resource: ResourceName | None) -> set[str] | None:
-    if resource is None:
-        return None
-    top = state.configuration.top_of(resource)
-    if top is None:
-        return {resource}
-    parts: set[str] = {each.name for each in primitives_of(top)}
-    return parts & {resource} or parts
-
-
 def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
     """Return the history after a cleanup; None drops it, which triggers a probe.
 
@@ -322,7 +310,6 @@ def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
         return replace(history, failure=None, last_failure=None)
     is_configured = state.configuration.top_of(history_name(history.instance))
     if history.protection is not None and is_configured:
-        return reset_for_probe(
-            history
-        )  # Its release class holds until the probe's result.
+        # Its release class holds until the probe's result.
+        return reset_for_probe(history)
     return None

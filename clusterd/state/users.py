@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 from clusterd.state.command import RemoveUser, SetUser
-from clusterd.state.history import append_history, entry
+from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.reply import Refusal, Refused, Reply
 
 USERS_MAX = 1_000
 
@@ -25,7 +25,7 @@ def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
         author=user.author,
     )
     changed = replace(state, users=tuple(users))
-    return append_history(changed, event), Accepted(index=state.index)
+    return accept(changed, event)
 
 
 def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Reply]:
@@ -44,6 +44,4 @@ def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Rep
         author=command.author,
     )
     users = tuple(each for each in state.users if each.name != command.name)
-    return append_history(replace(state, users=users), event), Accepted(
-        index=state.index
-    )
+    return accept(replace(state, users=users), event)

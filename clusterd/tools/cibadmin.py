@@ -49,8 +49,7 @@ def select(root: Element, path: str) -> "list[Element]":
     `/` is treated like `//`, which is unambiguous for the queries that agents make.
     """
     found = [root]
-    for number, step in enumerate(_steps(path)):
-        tag, tests = step
+    for number, (tag, tests) in enumerate(_steps(path)):
         below = [
             each
             for element in found

@@ -12,7 +12,7 @@ from clusterd.tools.call import VERSION, Call, parse_duration
 from clusterd.tools.crm_node import Member, Partition, partition
 from clusterd.tools.exit_codes import ERROR, USAGE, ToolError
 from clusterd.tools.options import Options
-from clusterd.tools.resource_status import Instance, instances, rows, texts
+from clusterd.tools.resource_status import Instance, instances, rows
 from clusterd.tools.xml import Element, boolean, escaped
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
@@ -222,7 +222,7 @@ def _print_text(call: Call, status: "dict[str, Json]", cluster: Partition) -> No
     call.write_line("Active Resources:")
     for resource in rows(status["resources"]):
         for instance in instances(resource):
-            where = " ".join(texts(list(instance.nodes)))
+            where = " ".join(instance.nodes)
             line = f"  * {instance.name}\t({instance.agent}):\t {instance.role} {where}"
             call.write_line(line.rstrip())
 

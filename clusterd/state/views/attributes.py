@@ -21,88 +21,60 @@ def attribute_documents(
     A committed value overrides a configured one, and a dampened value that this node
     has not yet proposed overrides both. `value` None means deleted.
     """
-    found: dict[tuple[str, str, str], AttributeDocument] = {}
-    for each in (
-        *_configured(state),
-        *_in_standby(state),
-        *_committed(state),
-        *_dampened(dampened),
-    ):
-        found[each["node"], each["name"], each["kind"]] = each
+    found = {
+        (each["node"], each["name"], each["kind"]): each
+        for each in _in_precedence_order(state, dampened)
+    }
     return [found[key] for key in sorted(found)]
 
 
 def option_document(name: str, value: str) -> AttributeDocument:
     """Return a cluster option as a cluster attribute."""
+    return _document("", name, AttributeKind.CLUSTER, value, CONFIGURATION)
+
+
+def _document(
+    node: str,
+    name: str,
+    kind: AttributeKind,
+    value: str | None,
+    author: str = "",
+    since_wall: float | None = None,
+) -> AttributeDocument:
     return {
-        "node": "",
+        "node": node,
         "name": name,
-        "kind": AttributeKind.CLUSTER.value,
+        "kind": kind.value,
         "value": value,
-        "author": CONFIGURATION,
-        "since_wall": None,
+        "author": author,
+        "since_wall": since_wall,
         "pending": False,
     }
 
 
-def _configured(state: Replicated) -> Iterator[AttributeDocument]:
-    version = state.versions[-1] if state.versions else None
-    for settings in state.configuration.nodes:
-        tables = (
-            (AttributeKind.PERMANENT, settings.attributes),
-            (AttributeKind.UTILIZATION, settings.utilization),
-        )
-        for kind, table in tables:
+def _in_precedence_order(
+    state: Replicated, dampened: Iterable[AttributeChange]
+) -> Iterator[AttributeDocument]:
+    wall = state.versions[-1].wall if state.versions else None
+    for node in state.configuration.nodes:
+        for kind, table in (
+            (AttributeKind.PERMANENT, node.attributes),
+            (AttributeKind.UTILIZATION, node.utilization),
+        ):
             for name, value in table.items():
-                yield {
-                    "node": settings.name,
-                    "name": name,
-                    "kind": kind.value,
-                    "value": value,
-                    "author": CONFIGURATION,
-                    "since_wall": version.wall if version is not None else None,
-                    "pending": False,
-                }
-
-
-def _in_standby(state: Replicated) -> Iterator[AttributeDocument]:
+                yield _document(node.name, name, kind, value, CONFIGURATION, wall)
     for hold in state.status.holds:
         if hold.kind is HoldKind.STANDBY and hold.node is not None:
             kind = AttributeKind.PERMANENT
             if hold.until_reboot:
                 kind = AttributeKind.TRANSIENT
-            yield {
-                "node": hold.node,
-                "name": STANDBY,
-                "kind": kind.value,
-                "value": "on",
-                "author": hold.author,
-                "since_wall": hold.since_wall,
-                "pending": False,
-            }
-
-
-def _committed(state: Replicated) -> Iterator[AttributeDocument]:
+            yield _document(
+                hold.node, STANDBY, kind, "on", hold.author, hold.since_wall
+            )
     for each in state.status.attributes:
-        yield {
-            "node": each.node,
-            "name": each.name,
-            "kind": each.kind.value,
-            "value": each.value,
-            "author": each.author,
-            "since_wall": each.since_wall,
-            "pending": False,
-        }
-
-
-def _dampened(dampened: Iterable[AttributeChange]) -> Iterator[AttributeDocument]:
-    for each in dampened:
-        yield {
-            "node": each.node,
-            "name": each.name,
-            "kind": each.kind.value,
-            "value": each.value,
-            "author": "",
-            "since_wall": None,
-            "pending": True,
-        }
+        yield _document(
+            each.node, each.name, each.kind, each.value, each.author, each.since_wall
+        )
+    for change in dampened:
+        document = _document(change.node, change.name, change.kind, change.value)
+        yield {**document, "pending": True}

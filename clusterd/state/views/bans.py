@@ -10,12 +10,11 @@ from collections.abc import Iterator, Mapping
 from clusterd.model.cib import Condition, Expression, Rule
 from clusterd.model.constraint import Location, RuledLocation
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Resource, Role
+from clusterd.model.resource import Resource, Role, names_within
 from clusterd.model.score import INFINITY
 from clusterd.model.status import HoldKind
 from clusterd.state.attributes import attributes_of
 from clusterd.state.replicated import Replicated
-from clusterd.state.resource_state import names_within
 
 
 def is_banned(resource: Resource, node: NodeName, state: Replicated) -> bool:
@@ -73,7 +72,9 @@ def _evaluate(condition: Condition, attributes: Mapping[str, str]) -> bool | Non
         case Rule(conditions=parts, boolean_op=joined):
             found = [_evaluate(each, attributes) for each in parts]
             decisive = joined == "or"
-            return decisive if decisive in found else _all_known(found, not decisive)
+            if decisive in found:
+                return decisive
+            return None if None in found else not decisive
         case Expression(attribute=str(name), operation="defined"):
             return name in attributes
         case Expression(attribute=str(name), operation="not_defined"):
@@ -83,7 +84,3 @@ def _evaluate(condition: Condition, attributes: Mapping[str, str]) -> bool | Non
             return is_equal == (condition.operation == "eq")
         case _:
             return None
-
-
-def _all_known(found: list[bool | None], answer: bool) -> bool | None:  # noqa: FBT001  # Its result.
-    return None if None in found else answer

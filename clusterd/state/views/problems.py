@@ -90,7 +90,7 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
             text = "this status may be stale: no recent contact with the leader"
             yield _problem("warning", "freshness", text)
         return
-    yield _no_coordinator(local) if local.has_majority else _no_quorum(local)
+    yield _no_quorum(local)
     if local.lease_valid:
         return
     if policy in _KEEP_RUNNING:
@@ -117,59 +117,34 @@ def _lease_ended(state: Replicated, local: LocalView) -> str:
     return f"the lease of {local.node} has ended: {done}{rest}"
 
 
-def _no_coordinator(local: LocalView) -> ProblemDocument:
-    seen = local.reachable_voters()
-    text = f"no coordinator: {len(seen)} of {len(local.voters)} voters are electing one"
-    return _problem("warning", "coordinator", text)
-
-
 def _no_quorum(local: LocalView) -> ProblemDocument:
     seen = local.reachable_voters()
+    share = f"{len(seen)} of {len(local.voters)}"
+    if local.has_majority:
+        text = f"no coordinator: {share} voters are electing one"
+        return _problem("warning", "coordinator", text)
     unseen = sorted(set(local.voters) - set(seen))
-    return _problem(
-        "error",
-        "quorum",
-        f"no quorum: this node sees {len(seen)} of {len(local.voters)} votes"
-        f" ({', '.join(seen)})",
-        f"not reachable: {', '.join(unseen)}" if unseen else "",
-        _no_quorum_hint(local, unseen),
-    )
-
-
-def _no_quorum_hint(local: LocalView, unseen: list[NodeName]) -> str:
-    """Return the hint for lost quorum; one of two nodes can continue manually."""
-    if len(local.voters) == 2 and len(unseen) == 1:
+    text = f"no quorum: this node sees {share} votes ({', '.join(seen)})"
+    cause = f"not reachable: {', '.join(unseen)}" if unseen else ""
+    hint = "clusterctl node list"
+    if len(local.voters) == 2 and len(unseen) == 1:  # It can continue manually.
         command = f"clusterctl node confirm-off {unseen[0]}"
-        return f"if you are certain that it is off: {command}"
-    return "clusterctl node list"
+        hint = f"if you are certain that it is off: {command}"
+    return _problem("error", "quorum", text, cause, hint)
 
 
 def _member(member: Member) -> Iterator[ProblemDocument]:
-    name = f"node {member.name}"
-    match member.state:
-        case MemberState.LOST:
-            yield _problem(
-                "error",
-                name,
-                f"{name} is lost",
-                member.reason,
-                f"clusterctl node show {member.name}",
-                member.since_wall,
-            )
-        case MemberState.OFFLINE:
-            released = member.proof is Proof.RELEASED
-            yield _problem(
-                "warning" if released else "error",
-                name,
-                f"{name} is offline",
-                "it shut down cleanly" if released else member.reason,
-                f"clusterctl node show {member.name}",
-                member.since_wall,
-            )
-        case MemberState.PENDING:
-            yield _problem("warning", name, f"{name} has joined, but never came online")
-        case MemberState.ONLINE:
-            pass
+    name, since = f"node {member.name}", member.since_wall
+    text, hint = (
+        f"{name} is {member.state.value}",
+        f"clusterctl node show {member.name}",
+    )
+    if member.state is MemberState.PENDING:
+        yield _problem("warning", name, f"{name} has joined, but never came online")
+    elif member.state is MemberState.OFFLINE and member.proof is Proof.RELEASED:
+        yield _problem("warning", name, text, "it shut down cleanly", hint, since)
+    elif member.state is not MemberState.ONLINE:
+        yield _problem("error", name, text, member.reason, hint, since)
 
 
 def _fencing(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
@@ -184,17 +159,10 @@ def _fencing(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
         return
     last = ended[-1]
     if last.state is FencingState.FAILED:
-        what = (
-            "could not be fenced" if last.stops_resources else "could not be unfenced"
-        )
-        yield _problem(
-            "error",
-            f"node {member.name}",
-            f"{member.name} {what}",
-            last.detail,
-            "clusterctl fencing status",
-            last.ended_wall,
-        )
+        what = "fenced" if last.stops_resources else "unfenced"
+        name, text = f"node {member.name}", f"{member.name} could not be {what}"
+        hint = "clusterctl fencing status"
+        yield _problem("error", name, text, last.detail, hint, last.ended_wall)
 
 
 def _links(member: Member, local: LocalView) -> Iterator[ProblemDocument]:
@@ -240,7 +208,10 @@ def _resources(
             else:
                 yield problem
         elif document["state"] == "blocked":
-            yield _blocked(resource, document, state, failed)
+            name, nodes = resource.name, ", ".join(document["nodes"])
+            text = f"{name} is blocked on {nodes or 'a node'}"
+            cause = _cause(resource, state, failed)
+            yield _problem("error", name, text, cause, f"clusterctl cleanup {name}")
     for absent, alike in short.items():
         yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike, absent)
 
@@ -281,28 +252,10 @@ def _not_running(
         text = f"{resource.name}: {share} running"
     cause = _cause(resource, state, failed)
     # Only failures prevent it from running, so suggest a cleanup.
-    verb = (
-        "cleanup"
-        if cause and cause == _recorded_failures(resource, failed)
-        else "explain"
-    )
-    return _problem(
-        "error" if word not in ("starting", "stopping") else "warning",
-        resource.name,
-        text,
-        cause,
-        f"clusterctl {verb} {resource.name}",
-    )
-
-
-def _blocked(
-    resource: Resource, document: ResourceDocument, state: Replicated, failed: Failed
-) -> ProblemDocument:
-    text = f"{resource.name} is blocked on {', '.join(document['nodes']) or 'a node'}"
-    cause = _cause(resource, state, failed)
-    return _problem(
-        "error", resource.name, text, cause, f"clusterctl cleanup {resource.name}"
-    )
+    only_failures = cause and cause == _recorded_failures(resource, failed)
+    hint = f"clusterctl {'cleanup' if only_failures else 'explain'} {resource.name}"
+    severity: Severity = "warning" if word in ("starting", "stopping") else "error"
+    return _problem(severity, resource.name, text, cause, hint)
 
 
 def _multiply_active(
@@ -314,13 +267,9 @@ def _multiply_active(
         seen = presence_by_node(part, state)
         nodes = [each.node for each in seen if each.presence is Presence.ACTIVE]
         if len(nodes) > 1:
-            yield _problem(
-                "error",
-                part.name,
-                f"{part.name} is active on {len(nodes)} nodes: {', '.join(nodes)}",
-                "",
-                f"clusterctl explain {resource.name}",
-            )
+            text = f"{part.name} is active on {len(nodes)} nodes: {', '.join(nodes)}"
+            hint = f"clusterctl explain {resource.name}"
+            yield _problem("error", part.name, text, hint=hint)
 
 
 def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
@@ -399,11 +348,5 @@ def _recovered_failures(
         if failure.is_current or sentence in reported:
             continue
         name = history_name(failure.count.instance)
-        yield _problem(
-            "warning",
-            name,
-            f"{name}: {sentence}",
-            "",
-            f"clusterctl cleanup {name}",
-            failure.count.last_wall,
-        )
+        text, hint = f"{name}: {sentence}", f"clusterctl cleanup {name}"
+        yield _problem("warning", name, text, "", hint, failure.count.last_wall)

@@ -1,6 +1,6 @@
 """Build the status document of a resource: state, nodes, instance counts and note."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import count
 
@@ -14,27 +14,21 @@ from clusterd.model.resource import (
     Primitive,
     Release,
     Resource,
+    names_within,
     primitives_of,
 )
 from clusterd.model.status import HoldKind
 from clusterd.state.activity import is_active, is_promoted
-from clusterd.state.documents import (
-    ReleaseName,
-    ResourceDocument,
-    ResourceStateName,
-    RoleName,
-)
+from clusterd.state.documents import ReleaseName, ResourceDocument, ResourceStateName
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import (
-    DesiredState,
     Presence,
-    active_since,
     attribution,
-    desired_state,
     in_maintenance,
     in_standby,
-    names_within,
     presence,
+    why_stopped,
+    why_unmanaged,
 )
 from clusterd.state.views.bans import is_banned
 
@@ -74,17 +68,26 @@ def _node_presence(
     primitive: Primitive, member: Member, state: Replicated
 ) -> NodePresence:
     history = state.status.of(member.name, primitive.name)
+    start = history.last_start if history else None
+    since = start.finished_wall if start else None
     return NodePresence(
-        node=member.name,
-        presence=presence(history, member),
-        since_wall=active_since(history),
+        node=member.name, presence=presence(history, member), since_wall=since
     )
 
 
 def resource_document(resource: Resource, state: Replicated) -> ResourceDocument:
     """Return the status document of one top-level resource."""
-    wanted = desired_state(resource, state)
-    return _with_desired_state(_observed(resource, state), resource, wanted, state)
+    document = _observed(resource, state)
+    stopped, unmanaged = why_stopped(resource, state), why_unmanaged(resource, state)
+    if stopped:
+        document["expected"] = 0
+        if document["state"] == "partial":
+            document["state"] = "stopping"
+    nodes = document["nodes"]
+    if unmanaged or (nodes and all(in_maintenance(NodeName(n), state) for n in nodes)):
+        document["state"] = "unmanaged"
+    document["note"] = unmanaged or _note(resource, document, stopped, state)
+    return document
 
 
 def _observed(resource: Resource, state: Replicated) -> ResourceDocument:
@@ -97,26 +100,6 @@ def _observed(resource: Resource, state: Replicated) -> ResourceDocument:
             return _clone(resource, state)
         case Bundle():
             return _bundle(resource, state)
-
-
-def _with_desired_state(
-    document: ResourceDocument,
-    resource: Resource,
-    wanted: DesiredState,
-    state: Replicated,
-) -> ResourceDocument:
-    if wanted.why_stopped:
-        document["expected"] = 0
-        if document["state"] == "partial":
-            document["state"] = "stopping"
-    if not wanted.is_managed or _all_in_maintenance(document["nodes"], state):
-        document["state"] = "unmanaged"
-    document["note"] = _note(resource, document, wanted, state)
-    return document
-
-
-def _all_in_maintenance(nodes: Sequence[str], state: Replicated) -> bool:
-    return bool(nodes) and all(in_maintenance(NodeName(n), state) for n in nodes)
 
 
 def _primitive(
@@ -223,8 +206,21 @@ def _clone(clone: Clone, state: Replicated) -> ResourceDocument:
 
 def _anonymous_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
     """Describe the instances of an anonymous clone, one per node."""
-    copy = _instance_describer(clone, state)
-    return [copy(name, node) for node, name in _instance_names(clone, state).items()]
+    child, documents = clone.child, []
+    for node, name in _instance_names(clone, state).items():
+        if isinstance(child, Group):
+            document = _group(child, name, node, state)
+        else:
+            document = _primitive(
+                child, _on(node, presence_by_node(child, state)), state
+            )
+            document["name"] = name
+        if clone.promotable and document["state"] == "started":
+            histories = (state.status.of(node, e.name) for e in primitives_of(clone))
+            promoted = all(map(is_promoted, histories))
+            document["role"] = "promoted" if promoted else "unpromoted"
+        documents.append(document)
+    return documents
 
 
 def _named_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
@@ -250,36 +246,6 @@ def _instance_names(clone: Clone, state: Replicated) -> dict[NodeName, str]:
     taken = {*known.values()}
     free = (name for n in count() if (name := f"{child}:{n}") not in taken)
     return {node: known.get(node) or next(free) for node in hosts}
-
-
-def _instance_describer(
-    clone: Clone, state: Replicated
-) -> Callable[[str, NodeName], ResourceDocument]:
-    def copy(name: str, node: NodeName) -> ResourceDocument:
-        document = plain(name, node)
-        return {**document, "role": _role(clone, node, document, state)}
-
-    def plain(name: str, node: NodeName) -> ResourceDocument:
-        match clone.child:
-            case Primitive() as child:
-                document = _primitive(
-                    child, _on(node, presence_by_node(child, state)), state
-                )
-                return {**document, "name": name}
-            case Group() as child:
-                return _group(child, name, node, state)
-
-    return copy
-
-
-def _role(
-    clone: Clone, node: NodeName, copy: ResourceDocument, state: Replicated
-) -> RoleName:
-    if not clone.promotable or copy["state"] != "started":
-        return ""
-    parts = primitives_of(clone)
-    histories = (state.status.of(node, each.name) for each in parts)
-    return "promoted" if all(map(is_promoted, histories)) else "unpromoted"
 
 
 def _hosts(clone: Clone, state: Replicated) -> list[NodeName]:
@@ -379,19 +345,14 @@ _HOLD_TEXT = {
 
 
 def _note(
-    resource: Resource,
-    document: ResourceDocument,
-    wanted: DesiredState,
-    state: Replicated,
+    resource: Resource, document: ResourceDocument, stopped: str, state: Replicated
 ) -> str:
-    if wanted.why_unmanaged:
-        return wanted.why_unmanaged
     move = next((m for m in state.status.moves if m.resource == resource.name), None)
     if move is not None:
         whom = f" by {move.author}" if move.author else ""
         return f"moving {move.source or '?'} → {move.node or 'another node'}{whom}"
-    if wanted.why_stopped:
-        return wanted.why_stopped
+    if stopped:
+        return stopped
     if document["state"] == "unmanaged":
         return "its node is in maintenance"
     held = [

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from difflib import get_close_matches
 
 from clusterd.config.diagnostic import Code
@@ -31,30 +31,19 @@ _PATTERNS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class AgentInventory:
-    """Agents for which no metadata was loaded.
-
-    `installed` supplies names for suggestions. `unusable` maps an installed agent to
-    the reason why its metadata could not be read.
-    """
-
-    installed: Collection[str]
-    unusable: Mapping[str, str]
-
-
 def check_agents(
     configuration: Configuration,
     metadata: Mapping[str, AgentMetadata],
-    inventory: AgentInventory,
+    installed: Collection[str],
+    unusable: Mapping[str, str],
     report: Report,
 ) -> None:
     """Report unknown agents, invalid parameters and unsupported operations."""
-    known = sorted({*metadata, *inventory.installed})
+    known = sorted({*metadata, *installed})
     for each in _host_primitives(configuration):
         agent_metadata = metadata.get(str(each.agent))
         if agent_metadata is None:
-            _unknown_agent(each, inventory.unusable.get(str(each.agent)), known, report)
+            _unknown_agent(each, unusable.get(str(each.agent)), known, report)
             continue
         _check_params(each, agent_metadata, report)
         _check_operations(each, agent_metadata, report)
@@ -121,8 +110,16 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
                 shown = "this value" if parameter.private else f"`{value[:60]}`"
                 message = f"`{name}`: {shown} is not {problem}"
                 report.error(Code.BAD_PARAMETER, message, at)
-        elif name not in COMMON_PARAMETERS and not _is_for_fencer(primitive, name):
-            _unknown_parameter(primitive, name, agent, report)
+        elif primitive.agent.is_fence and name.startswith("pcmk_"):
+            continue  # The `fencing` package validates these.
+        elif name not in COMMON_PARAMETERS:
+            report.unknown_name(
+                Code.UNKNOWN_PARAMETER,
+                f"`{primitive.agent}` has no parameter `{name}`",
+                report.key_span_of("resources", primitive.name, "params", name),
+                name=name,
+                known=[each.name for each in agent.parameters],
+            )
     for parameter in agent.parameters:
         path = ("resources", primitive.name, "params", parameter.name)
         if _is_missing(parameter, primitive) and not report.is_written(*path):
@@ -130,35 +127,14 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
                 Code.MISSING_PARAMETER,
                 f"`{primitive.agent}` requires the parameter `{parameter.name}`",
                 report.span_of("resources", primitive.name),
-                _parameter_hint(parameter),
+                f"params: {{{parameter.name}: ...}}  {parameter.summary}".rstrip(),
             )
-
-
-def _is_for_fencer(primitive: Primitive, name: str) -> bool:
-    """Return whether this is a `pcmk_*` parameter, which `fencing` validates."""
-    return primitive.agent.is_fence and name.startswith("pcmk_")
-
-
-def _unknown_parameter(
-    primitive: Primitive, name: str, agent: AgentMetadata, report: Report
-) -> None:
-    report.unknown_name(
-        Code.UNKNOWN_PARAMETER,
-        f"`{primitive.agent}` has no parameter `{name}`",
-        report.key_span_of("resources", primitive.name, "params", name),
-        name=name,
-        known=[each.name for each in agent.parameters],
-    )
 
 
 def _is_missing(parameter: Parameter, primitive: Primitive) -> bool:
     # Many agents mark a parameter as required although it has a default.
     needed = parameter.required and parameter.default is None
     return needed and not {parameter.name, parameter.replaces} & {*primitive.params}
-
-
-def _parameter_hint(parameter: Parameter) -> str:
-    return f"params: {{{parameter.name}: ...}}  {parameter.summary}".rstrip()
 
 
 def _expected_type(parameter: Parameter, value: str) -> str | None:

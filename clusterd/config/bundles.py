@@ -1,8 +1,7 @@
 """Read and write one entry of the `bundles` section."""
 
-from collections.abc import Mapping
-
-from clusterd.config.emitter import Flow, Items, quoted
+from clusterd.config.emitter import Flow, Items, flow_of
+from clusterd.config.field import Shape
 from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.resources import read_meta
 from clusterd.config.rules import read_rules
@@ -28,79 +27,30 @@ def read_bundle(
         promoted_maximum=entry.maybe_integer("promoted-max"),
         container=entry.texts("container"),
         network=entry.texts("network") if entry.has("network") else None,
-        ports=tuple(_ports(entry)),
-        storage=tuple(_storage(entry)),
+        ports=tuple(PortMapping(**_texts(e)) for e in entry.mappings("ports", PORT)),
+        storage=tuple(
+            StorageMapping(**_texts(e)) for e in entry.mappings("storage", STORAGE)
+        ),
         meta=read_meta(entry),
         params=entry.texts("params"),
         rules=read_rules(entry, COLLECTIVE_RULE),
     )
 
 
-def _ports(entry: MappingReader) -> list[PortMapping]:
-    found = []
-    for node, path in entry.items("ports"):
-        item = MappingReader(node, PORT, path, entry.report)
-        found.append(
-            PortMapping(
-                port=item.text("port"),
-                internal_port=item.text("internal-port"),
-                range=item.text("range"),
-            )
-        )
-    return found
-
-
-def _storage(entry: MappingReader) -> list[StorageMapping]:
-    found = []
-    for node, path in entry.items("storage"):
-        item = MappingReader(node, STORAGE, path, entry.report)
-        found.append(
-            StorageMapping(
-                source_dir=item.text("source-dir"),
-                source_dir_root=item.text("source-dir-root"),
-                target_dir=item.text("target-dir"),
-                options=item.text("options"),
-            )
-        )
-    return found
+def _texts(item: MappingReader) -> dict[str, str | None]:
+    """Return the values of a port or storage mapping by attribute name."""
+    return {each.name: item.text(each.key) for each in item.shape.fields}
 
 
 def ports_tree(bundle: Bundle) -> Items:
     """Return the YAML tree of the `ports` list."""
-    return Items(
-        tuple(
-            _flow(
-                {
-                    "port": each.port,
-                    "internal-port": each.internal_port,
-                    "range": each.range,
-                }
-            )
-            for each in bundle.ports
-        )
-    )
+    return Items(tuple(_flow(each, PORT) for each in bundle.ports))
 
 
 def storage_tree(bundle: Bundle) -> Items:
     """Return the YAML tree of the `storage` list."""
-    return Items(
-        tuple(
-            _flow(
-                {
-                    "source-dir": each.source_dir,
-                    "source-dir-root": each.source_dir_root,
-                    "target-dir": each.target_dir,
-                    "options": each.options,
-                }
-            )
-            for each in bundle.storage
-        )
-    )
+    return Items(tuple(_flow(each, STORAGE) for each in bundle.storage))
 
 
-def _flow(values: Mapping[str, str | None]) -> Flow:
-    return Flow(
-        tuple(
-            (key, quoted(value)) for key, value in values.items() if value is not None
-        )
-    )
+def _flow(item: PortMapping | StorageMapping, shape: Shape) -> Flow:
+    return flow_of({each.key: getattr(item, each.name) for each in shape.fields})

@@ -75,19 +75,11 @@ class CollectiveReader:
             params=entry.texts("params"),
             rules=read_rules(entry, COLLECTIVE_RULE),
         )
-        if entry.has("members") and not members:
-            self._report_empty_group(entry)
         if members:
             self.groups[name] = group
-
-    def _report_empty_group(self, entry: MappingReader) -> None:
-        # Invalid members have already been reported.
-        if next(entry.items("members"), None) is None:
-            entry.report.error(
-                Code.BAD_VALUE,
-                "a group needs at least one member",
-                entry.key_span("members"),
-            )
+        elif entry.has("members") and next(entry.items("members"), None) is None:
+            text = "a group needs at least one member"
+            entry.report.error(Code.BAD_VALUE, text, entry.key_span("members"))
 
     def _member(self, group: ResourceName, item: Node, path: Path) -> Primitive | None:
         report = self.root.report
@@ -148,59 +140,54 @@ class CollectiveReader:
 
     def _bundle(self, name: ResourceName, node: Node, path: Path) -> None:
         entry = MappingReader(node, BUNDLE, path, self.root.report)
-        child = self._bundle_child(name, entry)
-        self.bundles[name] = read_bundle(name, entry, child)
-
-    def _bundle_child(
-        self, bundle: ResourceName, entry: MappingReader
-    ) -> Primitive | None:
-        text = entry.reference("resource")
-        if text is None:
-            return None
-        name = ResourceName(text)
-        section = self.symbols.sections.get(name)
-        if section is None:
-            self.symbols.unknown_resource(name, entry, "resource")
-            return None
-        if section != "resources":
-            entry.report.error(
-                Code.WRONG_KIND,
-                f"`{name}` is a {section.rstrip('s')}; a bundle can only contain a"
-                " primitive resource",
-                entry.value_span("resource"),
-                "name an entry of `resources`",
-            )
-            return None
-        if not self._claim(name, bundle, (*entry.path, "resource")):
-            return None
-        return self.primitives.get(name)
+        child = self._claim_child(
+            name,
+            entry,
+            ("resources",),
+            "; a bundle can only contain a primitive resource",
+            "name an entry of `resources`",
+        )
+        primitive = self.primitives.get(child) if child else None
+        self.bundles[name] = read_bundle(name, entry, primitive)
 
     def _clone_child(
         self, clone: ResourceName, entry: MappingReader
     ) -> Primitive | Group | None:
-        text = entry.reference("resource")
-        if text is None:
-            return None
-        name = ResourceName(text)
-        section = self.symbols.sections.get(name)
-        if section is None:
-            self.symbols.unknown_resource(name, entry, "resource")
-            return None
-        if section in ("clones", "bundles"):
-            entry.report.error(
-                Code.WRONG_KIND,
-                f"`{name}` is a {section[:-1]} and cannot be cloned",
-                entry.value_span("resource"),
-                "clone the resource or group it contains instead",
-            )
-            return None
-        if not self._claim(name, clone, (*entry.path, "resource")):
+        hint = "clone the resource or group it contains instead"
+        allowed = ("resources", "groups")
+        name = self._claim_child(clone, entry, allowed, " and cannot be cloned", hint)
+        if name is None:
             return None
         self.symbols.clone_of[name] = clone
         group = self.groups.get(name)
         for each in group.members if group else ():
             self.symbols.clone_of[each.name] = clone
         return group or self.primitives.get(name)
+
+    def _claim_child(
+        self,
+        owner: ResourceName,
+        entry: MappingReader,
+        allowed: tuple[str, ...],
+        problem: str,
+        hint: str,
+    ) -> ResourceName | None:
+        """Resolve `resource`; report `problem` if its section is not `allowed`."""
+        text = entry.reference("resource")
+        if text is None:
+            return None
+        name = ResourceName(text)
+        section = self.symbols.sections.get(name)
+        if section is None:
+            self.symbols.unknown_resource(name, entry, "resource")
+        elif section not in allowed:
+            text = f"`{name}` is a {section[:-1]}{problem}"
+            entry.report.error(
+                Code.WRONG_KIND, text, entry.value_span("resource"), hint
+            )
+        elif self._claim(name, owner, (*entry.path, "resource")):
+            return name
+        return None
 
     def _claim(self, name: ResourceName, owner: ResourceName, path: Path) -> bool:
         other = self._owner.get(name)

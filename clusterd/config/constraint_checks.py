@@ -10,7 +10,7 @@ from clusterd.config.report import START, Report
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Colocation, Location, Order, OrderKind
 from clusterd.model.names import ResourceName
-from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
+from clusterd.model.resource import Bundle, Clone, Group, Resource
 from clusterd.model.score import INFINITY
 
 ActionStep: TypeAlias = tuple[ResourceName, str]
@@ -21,7 +21,9 @@ _ACTIONS = ("start", "stop", "promote", "demote")
 
 def check_constraints(configuration: Configuration, report: Report) -> None:
     """Report constraints that cannot be satisfied in any cluster state."""
-    chains = _chains(configuration)
+    chains: Chains = {}
+    for each in configuration.resources:
+        _record_chain(each, chains)
     if configuration.properties.tolerant:
         report = report.lenient()
     _check_order_loops(configuration, chains, report)
@@ -34,29 +36,16 @@ Chains: TypeAlias = dict[ResourceName, list[ResourceName]]
 """The primitives in each resource, with group members in start order."""
 
 
-def _chains(configuration: Configuration) -> Chains:
-    chains: Chains = {}
-    for each in configuration.resources:
-        _record_chain(each, chains)
-    return chains
-
-
 def _record_chain(resource: Resource, chains: Chains) -> list[ResourceName]:
-    names = _primitive_names(resource, chains)
+    match resource:
+        case Group(members=members):
+            names = [name for each in members for name in _record_chain(each, chains)]
+        case Clone(child=child) | Bundle(child=child) if child is not None:
+            names = _record_chain(child, chains)
+        case _:
+            names = [resource.name]
     chains[resource.name] = names
     return names
-
-
-def _primitive_names(resource: Resource, chains: Chains) -> list[ResourceName]:
-    match resource:
-        case Primitive():
-            return [resource.name]
-        case Group(members=members):
-            return [name for each in members for name in _record_chain(each, chains)]
-        case Clone(child=child):
-            return _record_chain(child, chains)
-        case Bundle(child=child):
-            return [resource.name] if child is None else _record_chain(child, chains)
 
 
 def _check_order_loops(

@@ -51,20 +51,21 @@ class ConstraintReader:
 
     def read(self) -> tuple[Constraint, ...]:
         """Return the valid constraints, grouped by type and in file order."""
-        return (
-            *self._locations(),
-            *self._colocations(),
-            *self._orders(),
-            *self._tickets(),
-        )
-
-    def _locations(self) -> Iterator[Location | RuledLocation]:
-        for node, path in self._section.items("location"):
-            entry = MappingReader(node, LOCATION, path, self._report)
-            yield from self._location(entry)
+        found: list[Constraint] = []
+        for entry in self._section.mappings("location", LOCATION):
+            found += self._location(entry)
+        for key, shape, read_pair, read_with_sets in (
+            ("colocation", COLOCATION, self._colocation, self._set_colocation),
+            ("order", ORDER, self._order, self._set_order),
+        ):
+            for entry in self._section.mappings(key, shape):
+                made = read_with_sets(entry) if entry.has("sets") else read_pair(entry)
+                if made is not None:
+                    found.append(self._named(entry, made))
+        return (*found, *self._tickets())
 
     def _location(self, entry: MappingReader) -> Iterator[Location | RuledLocation]:
-        who = _subject_key(entry)
+        subject = _subject_key(entry)
         resource = self._symbols.resource(entry, "resource")
         general = RuledLocation(
             name=UNNAMED,
@@ -77,18 +78,16 @@ class ConstraintReader:
             role=entry.maybe_word("role", Role),
             discovery=entry.maybe_word("discovery", Discovery),
         )
-        word = _exactly_one_key(
-            entry, ("prefers", "avoids", "requires", "node", "when")
-        )
+        word = entry.exactly_one(("prefers", "avoids", "requires", "node", "when"))
         if word == "when":
-            if who != "resource" or resource is not None:
+            if subject != "resource" or resource is not None:
                 yield self._named(entry, general)
             return
         target = None if word is None else self._symbols.node(entry, word)
         score = _location_score(entry, word)
-        if who is None or word is None or target is None:
+        if subject is None or word is None or target is None:
             return
-        if who == "resource" and resource is None:
+        if subject == "resource" and resource is None:
             return
         if word != "requires":
             yield self._named(entry, self._node_location(general, target, score))
@@ -114,18 +113,7 @@ class ConstraintReader:
             discovery=general.discovery,
         )
 
-    def _colocations(self) -> Iterator[Colocation | SetColocation]:
-        for node, path in self._section.items("colocation"):
-            entry = MappingReader(node, COLOCATION, path, self._report)
-            made = (
-                self._set_colocation(entry)
-                if entry.has("sets")
-                else self._colocation(entry)
-            )
-            if made is not None:
-                yield self._named(entry, made)
-
-    def _set_colocation(self, entry: MappingReader) -> SetColocation:
+    def _set_colocation(self, entry: MappingReader) -> Constraint:
         _reject_with_sets(
             entry, ("resource", "with", "apart-from", "role", "with-role")
         )
@@ -137,10 +125,10 @@ class ConstraintReader:
             influence=entry.maybe_flag("influence"),
         )
 
-    def _colocation(self, entry: MappingReader) -> Colocation | None:
+    def _colocation(self, entry: MappingReader) -> Constraint | None:
         _require(entry, "resource")
         resource = self._symbols.resource(entry, "resource")
-        word = _exactly_one_key(entry, ("with", "apart-from"))
+        word = entry.exactly_one(("with", "apart-from"))
         other = None if word is None else self._symbols.resource(entry, word)
         score = entry.score("score")
         if word == "apart-from":
@@ -166,14 +154,7 @@ class ConstraintReader:
             influence=influence,
         )
 
-    def _orders(self) -> Iterator[Order | SetOrder]:
-        for node, path in self._section.items("order"):
-            entry = MappingReader(node, ORDER, path, self._report)
-            made = self._set_order(entry) if entry.has("sets") else self._order(entry)
-            if made is not None:
-                yield self._named(entry, made)
-
-    def _set_order(self, entry: MappingReader) -> SetOrder:
+    def _set_order(self, entry: MappingReader) -> Constraint:
         _reject_with_sets(
             entry, ("first", "then", "first-action", "then-action", "require-all")
         )
@@ -184,7 +165,7 @@ class ConstraintReader:
             symmetrical=entry.flag("symmetrical"),
         )
 
-    def _order(self, entry: MappingReader) -> Order | None:
+    def _order(self, entry: MappingReader) -> Constraint | None:
         for key in ("first", "then"):
             _require(entry, key)
         first = self._symbols.resource(entry, "first")
@@ -212,9 +193,8 @@ class ConstraintReader:
         )
 
     def _tickets(self) -> Iterator[Ticket]:
-        for node, path in self._section.items("ticket"):
-            entry = MappingReader(node, TICKET, path, self._report)
-            _exactly_one_key(entry, ("resource", "sets"))
+        for entry in self._section.mappings("ticket", TICKET):
+            entry.exactly_one(("resource", "sets"))
             made = Ticket(
                 name=UNNAMED,
                 ticket=entry.text("ticket") or "",
@@ -276,7 +256,7 @@ def _subject_key(entry: MappingReader) -> str | None:
     if not any(entry.has(key) for key in keys):
         _require(entry, "resource")
         return None
-    return _exactly_one_key(entry, keys)
+    return entry.exactly_one(keys)
 
 
 def _require(entry: MappingReader, key: str) -> None:
@@ -295,24 +275,6 @@ def _reject_with_sets(entry: MappingReader, keys: tuple[str, ...]) -> None:
                 entry.key_span(key),
                 "remove it; the sets already specify this",
             )
-
-
-def _exactly_one_key(entry: MappingReader, keys: tuple[str, ...]) -> str | None:
-    """Return the one key of `keys` that is set; report none or several."""
-    written = [key for key in keys if entry.has(key)]
-    if len(written) == 1:
-        return written[0]
-    listed = ", ".join(f"`{key}`" for key in keys)
-    if written:
-        entry.report.error(
-            Code.BAD_VALUE,
-            f"`{written[0]}` and `{written[1]}` cannot be used together",
-            entry.key_span(written[1]),
-            f"keep one of {listed}",
-        )
-    else:
-        entry.report.error(Code.MISSING_KEY, f"one of {listed} is required", entry.span)
-    return None
 
 
 def _location_score(entry: MappingReader, word: str | None) -> int:

@@ -3,10 +3,10 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
+from functools import partial
 
 from clusterd.config.bundles import ports_tree, storage_tree
 from clusterd.config.emitter import Items, inline
-from clusterd.config.field import Shape
 from clusterd.config.field_text import (
     Pairs,
     constraint_text,
@@ -112,34 +112,20 @@ _RANK = {
 
 
 def _compare(old: _Object | None, new: _Object | None) -> Iterator[Change]:
+    either = old or new
+    assert either is not None
+    change = partial(Change, subject=either.subject, name=either.name)
     if old is None:
-        assert new is not None
-        yield Change(
-            kind=ChangeKind.ADDED, subject=new.subject, name=new.name, after=new.summary
-        )
+        yield change(kind=ChangeKind.ADDED, after=either.summary)
     elif new is None:
-        yield Change(
-            kind=ChangeKind.REMOVED,
-            subject=old.subject,
-            name=old.name,
-            before=old.summary,
-        )
+        yield change(kind=ChangeKind.REMOVED, before=old.summary)
     else:
-        yield from _changed_fields(old, new)
-
-
-def _changed_fields(old: _Object, new: _Object) -> Iterator[Change]:
-    for field in dict.fromkeys([*new.fields, *old.fields]):
-        before, after = old.fields.get(field), new.fields.get(field)
-        if before != after:
-            yield Change(
-                kind=ChangeKind.CHANGED,
-                subject=new.subject,
-                name=new.name,
-                field=field,
-                before=before,
-                after=after,
-            )
+        for field in dict.fromkeys([*new.fields, *old.fields]):
+            was, now = old.fields.get(field), new.fields.get(field)
+            if was != now:
+                yield change(
+                    kind=ChangeKind.CHANGED, field=field, before=was, after=now
+                )
 
 
 def _reordered(old: Configuration, new: Configuration) -> Iterator[Change]:
@@ -176,20 +162,20 @@ def _objects(
     cluster |= _prefixed(
         "properties", fields_text(PROPERTIES, configuration.properties)
     )
-    cluster |= _prefixed("properties.extra", _pairs(configuration.properties.extra))
+    cluster |= _prefixed("properties.extra", configuration.properties.extra)
     cluster |= _rules(configuration.properties.rules, options=True)
     yield _Object("cluster", "", "", cluster)
     defaults = dict(fields_text(DEFAULTS, configuration.resource_defaults))
-    defaults |= _prefixed("extra", _pairs(configuration.resource_defaults.extra))
+    defaults |= _prefixed("extra", configuration.resource_defaults.extra)
     defaults |= _rules(configuration.resource_default_rules)
     yield _Object("defaults", "", "", defaults)
-    operations = _prefixed("meta", _pairs(configuration.operation_defaults.meta))
+    operations = _prefixed("meta", configuration.operation_defaults.meta)
     operations |= _rules(configuration.operation_defaults.rules)
     yield _Object("operation defaults", "", "", operations)
     for node in configuration.nodes:
         fields = dict(fields_text(NODE, node))
-        fields |= _prefixed("attributes", _pairs(node.attributes))
-        fields |= _prefixed("utilization", _pairs(node.utilization))
+        fields |= _prefixed("attributes", node.attributes)
+        fields |= _prefixed("utilization", node.utilization)
         fields |= _rules(node.rules)
         yield _Object("node", node.name, "", fields)
     for resource in configuration.resources:
@@ -246,7 +232,7 @@ def _resource_objects(resource: Resource) -> Iterator[_Object]:
 
 
 def _collective(resource: Group | Clone | Bundle) -> dict[str, str]:
-    fields = _prefixed("params", _pairs(resource.params))
+    fields = _prefixed("params", resource.params)
     return fields | _meta(resource.meta) | _rules(resource.rules)
 
 
@@ -254,10 +240,10 @@ def _bundle(bundle: Bundle) -> dict[str, str]:
     fields = dict(fields_text(BUNDLE, bundle))
     if bundle.child is not None:
         fields["resource"] = bundle.child.name
-    fields |= _prefixed("container", _pairs(bundle.container))
+    fields |= _prefixed("container", bundle.container)
     if bundle.network is not None:
         fields["network"] = "present"
-        fields |= _prefixed("network", _pairs(bundle.network))
+        fields |= _prefixed("network", bundle.network)
     fields |= _listed("ports", ports_tree(bundle))
     fields |= _listed("storage", storage_tree(bundle))
     return fields | _collective(bundle)
@@ -271,14 +257,10 @@ def _rules(rules: Sequence[Ruled], *, options: bool = False) -> dict[str, str]:
     return _listed("rules", rules_tree(rules, options=options))
 
 
-def _pairs(values: Mapping[str, str]) -> Pairs:
-    return list(values.items())
-
-
 def _primitive(primitive: Primitive) -> dict[str, str]:
     fields = {"agent": str(primitive.agent)}
-    fields |= _prefixed("params", _pairs(primitive.params))
-    fields |= _prefixed("utilization", _pairs(primitive.utilization))
+    fields |= _prefixed("params", primitive.params)
+    fields |= _prefixed("utilization", primitive.utilization)
     fields |= _rules(primitive.rules)
     for each in primitive.operations:
         name = each.name
@@ -287,16 +269,17 @@ def _primitive(primitive: Primitive) -> dict[str, str]:
             name = f"{name}[{duration_text(each.interval)}{role}]"
         pairs = [*operation_text(each), *extra_params(each)]
         fields |= _prefixed(name, pairs)
-        fields |= _prefixed(f"{name}.meta", _pairs(each.meta))
-        fields |= _prefixed(name, list(_rules(each.rules).items()))
+        fields |= _prefixed(f"{name}.meta", each.meta)
+        fields |= _prefixed(name, _rules(each.rules))
     order = " ".join(each.name for each in primitive.operations)
     return fields | {"operations": order} | _meta(primitive.meta)
 
 
-def _meta(meta: Meta, shape: Shape = META) -> dict[str, str]:
-    fields = _prefixed("meta", fields_text(shape, meta))
-    return fields | _prefixed("meta.extra", _pairs(meta.extra))
+def _meta(meta: Meta) -> dict[str, str]:
+    return _prefixed("meta", fields_text(META, meta)) | _prefixed(
+        "meta.extra", meta.extra
+    )
 
 
-def _prefixed(prefix: str, pairs: Pairs) -> dict[str, str]:
-    return {f"{prefix}.{key}": value for key, value in pairs}
+def _prefixed(prefix: str, pairs: Pairs | Mapping[str, str]) -> dict[str, str]:
+    return {f"{prefix}.{key}": value for key, value in dict(pairs).items()}

@@ -1,7 +1,7 @@
 """A small YAML emitter: block style, with flow style for short mappings."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -101,7 +101,7 @@ def entry_lines(key: str, value: Tree, indent: str) -> Iterator[str]:
         case str():
             yield f"{head} {value}"
         case Flow(entries=entries):
-            line = f"{head} {_flow(entries)}"
+            line = f"{head} {inline(value)}"
             if len(line) <= FLOW_COLUMNS or not entries:
                 yield line
             else:
@@ -131,8 +131,8 @@ def item_lines(item: Tree, indent: str) -> Iterator[str]:
     match item:
         case str():
             yield f"{indent}- {item}"
-        case Flow(entries=entries) if len(_flow(entries)) <= FLOW_COLUMNS - len(indent):
-            yield f"{indent}- {_flow(entries)}"
+        case Flow() if len(inline(item)) <= FLOW_COLUMNS - len(indent):
+            yield f"{indent}- {inline(item)}"
         case Flow(entries=entries):
             yield from _dashed(Block(entries), indent)
         case Block() | Items():
@@ -145,5 +145,6 @@ def _dashed(tree: Block | Items, indent: str) -> Iterator[str]:
         yield f"{indent}- {line[len(indent) + 2 :]}" if number == 0 else line
 
 
-def _flow(entries: tuple[tuple[str, str], ...]) -> str:
-    return "{" + ", ".join(f"{quoted(key)}: {value}" for key, value in entries) + "}"
+def flow_of(values: Mapping[str, str | None]) -> Flow:
+    """Return a flow mapping of the strings that are not None."""
+    return Flow(tuple((k, quoted(v)) for k, v in values.items() if v is not None))

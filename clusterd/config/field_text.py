@@ -3,7 +3,7 @@
 Shared by the writer and `diff`, so a change is shown as a user would write it.
 """
 
-from collections.abc import Iterator
+from collections.abc import Mapping
 from enum import Enum
 
 from clusterd.config.agent_defaults import CHECK_LEVEL
@@ -14,21 +14,18 @@ from clusterd.config.resource_sets import sets_tree
 from clusterd.config.rules import condition_tree
 from clusterd.config.schema_resources import OPERATION
 from clusterd.config.values import duration_text, flag_text, score_text
-from clusterd.model.cib import Condition
 from clusterd.model.configuration import NodeSettings, Properties
 from clusterd.model.constraint import (
     Colocation,
     Constraint,
     Location,
     Order,
-    ResourceSet,
     RuledLocation,
     SetColocation,
     SetOrder,
     Ticket,
 )
 from clusterd.model.resource import Bundle, Clone, Group, Meta, OperationSpec
-from clusterd.model.score import INFINITY
 
 Described = Properties | NodeSettings | Meta | OperationSpec | Clone | Group | Bundle
 
@@ -48,15 +45,11 @@ def fields_text(shape: Shape, model: Described) -> Pairs:
     """
     return [
         (field.key, text)
-        for field, text in _texts(shape, model)
-        if text is not None and text != _default_text(field)
+        for field in shape.fields
+        if field.kind in _SCALARS and hasattr(model, field.name)
+        if (text := _value_text(field, getattr(model, field.name))) is not None
+        if text != _default_text(field)
     ]
-
-
-def _texts(shape: Shape, model: Described) -> Iterator[tuple[Field, str | None]]:
-    for field in shape.fields:
-        if field.kind in _SCALARS and hasattr(model, field.name):
-            yield field, _value_text(field, getattr(model, field.name))
 
 
 def _value_text(field: Field, value: object) -> str | None:
@@ -66,10 +59,6 @@ def _value_text(field: Field, value: object) -> str | None:
         return str(value.value)
     if isinstance(value, str):
         return quoted(value) if value or field.required else None
-    return _number_text(field, value)
-
-
-def _number_text(field: Field, value: object) -> str:
     if isinstance(value, bool):
         return flag_text(value)
     if field.kind is Kind.SCORE and isinstance(value, int):
@@ -121,14 +110,12 @@ def extra_params(operation: OperationSpec) -> Pairs:
 def constraint_text(constraint: Constraint) -> Pairs:
     """Return the scalar fields of a constraint, without its name."""
     match constraint:
-        case Location():
+        case Location() | RuledLocation():
             return _location_text(constraint)
         case Colocation():
             return _colocation_text(constraint)
         case Order():
             return _order_text(constraint)
-        case RuledLocation():
-            return _ruled_location_text(constraint)
         case SetColocation(score=score):
             return [("score", score_text(score)), *_colocation_options(constraint)]
         case SetOrder(kind=kind, symmetrical=symmetrical):
@@ -140,88 +127,59 @@ def constraint_text(constraint: Constraint) -> Pairs:
 
 def constraint_trees(constraint: Constraint) -> list[tuple[str, Tree]]:
     """Return the nested fields of a constraint: `sets` and `when`."""
-    sets: tuple[ResourceSet, ...] = ()
-    when: Condition | None = None
-    match constraint:
-        case RuledLocation():
-            sets, when = constraint.sets, constraint.when
-        case SetColocation() | SetOrder() | Ticket():
-            sets = constraint.sets
-        case _:
-            pass
-    trees: list[tuple[str, Tree]] = [("sets", sets_tree(sets))] if sets else []
-    return trees if when is None else [*trees, ("when", condition_tree(when))]
+    trees: list[tuple[str, Tree]] = []
+    if not isinstance(constraint, Location | Colocation | Order) and constraint.sets:
+        trees.append(("sets", sets_tree(constraint.sets)))
+    if isinstance(constraint, RuledLocation) and constraint.when is not None:
+        trees.append(("when", condition_tree(constraint.when)))
+    return trees
 
 
-def _location_text(location: Location) -> Pairs:
-    pairs: Pairs = [
-        ("resource", location.resource),
-        *_node_score_text(location.node, location.score),
+def _given(values: Mapping[str, str | Enum | None]) -> Pairs:
+    """Return the entries that are not None, as text."""
+    return [
+        (key, value.value if isinstance(value, Enum) else value)
+        for key, value in values.items()
+        if value is not None
     ]
-    return pairs + _location_details(location)
 
 
-def _node_score_text(node: str, score: int) -> Pairs:
-    word = "prefers" if score > 0 else "avoids" if score < 0 else "node"
-    return [(word, node), ("score", score_text(min(abs(score), INFINITY)))]
-
-
-def _location_details(location: Location | RuledLocation) -> Pairs:
-    pairs: Pairs = []
-    if location.role:
-        pairs.append(("role", location.role.value))
-    if location.discovery:
-        pairs.append(("discovery", location.discovery.value))
-    return pairs
-
-
-def _ruled_location_text(location: RuledLocation) -> Pairs:
-    pairs: Pairs = []
-    if location.resource is not None:
-        pairs.append(("resource", location.resource))
-    if location.pattern is not None:
-        pairs.append(("pattern", location.pattern))
+def _location_text(location: Location | RuledLocation) -> Pairs:
+    ruled = location if isinstance(location, RuledLocation) else None
+    pairs = _given(
+        {"resource": location.resource, "pattern": ruled.pattern if ruled else None}
+    )
     if location.node is not None:
-        pairs += _node_score_text(location.node, location.score or 0)
+        score = location.score or 0
+        word = "prefers" if score > 0 else "avoids" if score < 0 else "node"
+        pairs += [(word, location.node), ("score", score_text(abs(score)))]
     elif location.score is not None:
         pairs.append(("score", score_text(location.score)))
-    if location.score_attribute is not None:
-        pairs.append(("score-attribute", location.score_attribute))
-    return pairs + _location_details(location)
+    pairs += _given({"score-attribute": ruled.score_attribute if ruled else None})
+    return pairs + _given({"role": location.role, "discovery": location.discovery})
 
 
 def _colocation_options(colocation: Colocation | SetColocation) -> Pairs:
-    pairs: Pairs = []
-    if colocation.node_attribute is not None:
-        pairs.append(("node-attribute", colocation.node_attribute))
+    pairs = _given({"node-attribute": colocation.node_attribute})
     if colocation.influence is not None:
         pairs.append(("influence", flag_text(colocation.influence)))
     return pairs
 
 
 def _ticket_text(ticket: Ticket) -> Pairs:
-    pairs: Pairs = [("ticket", ticket.ticket)]
-    if ticket.resource is not None:
-        pairs.append(("resource", ticket.resource))
-    if ticket.role:
-        pairs.append(("role", ticket.role.value))
-    if ticket.loss_policy:
-        pairs.append(("loss-policy", ticket.loss_policy.value))
-    return pairs
+    pairs = _given({"ticket": ticket.ticket, "resource": ticket.resource})
+    return pairs + _given({"role": ticket.role, "loss-policy": ticket.loss_policy})
 
 
 def _colocation_text(colocation: Colocation) -> Pairs:
     word = "with" if colocation.score >= 0 else "apart-from"
-    pairs: Pairs = [
+    return [
         ("resource", colocation.resource),
         (word, colocation.with_resource),
         ("score", score_text(abs(colocation.score))),
+        *_given({"role": colocation.role, "with-role": colocation.with_role}),
+        *_colocation_options(colocation),
     ]
-    if colocation.role:
-        pairs.append(("role", colocation.role.value))
-    if colocation.with_role:
-        pairs.append(("with-role", colocation.with_role.value))
-    return pairs + _colocation_options(colocation)
 
 
 def _order_text(order: Order) -> Pairs:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any
 
-from clusterd.config.agent_checks import AgentInventory, check_agents
+from clusterd.config.agent_checks import check_agents
 from clusterd.config.collectives import CollectiveReader
 from clusterd.config.constraint_checks import check_constraints
 from clusterd.config.constraints import ConstraintReader
@@ -86,9 +86,7 @@ def load(
     configuration, agents = _configuration(root, metadata or {})
     check_constraints(configuration, report)
     if metadata is not None:
-        check_agents(
-            configuration, metadata, AgentInventory(installed, unusable), report
-        )
+        check_agents(configuration, metadata, installed, unusable, report)
     return Loaded(
         configuration=None if report.has_errors else configuration,
         diagnostics=report.diagnostics(),
@@ -121,7 +119,7 @@ def _configuration(
     name = cluster.name("name")
     properties = _read_properties(cluster)
     nodes = _nodes(root)
-    tags = _read_tags(root)
+    tags = tuple(Tag(name=tag, members=names) for tag, names in root.name_lists("tags"))
     symbols = SymbolTable(
         nodes=[each.name for each in nodes],
         tags={each.name for each in tags},
@@ -133,17 +131,23 @@ def _configuration(
     primitives = _primitives(root, metadata if properties.advice else None)
     symbols.guests.update(_remote_nodes(primitives))
     defaults, default_rules = read_defaults(root)
+    operations = root.mapping("operation-defaults", OPERATION_DEFAULTS)
     configuration = Configuration(
         cluster_name=name or "cluster",
         properties=properties,
         nodes=nodes,
         resource_defaults=defaults,
         resource_default_rules=default_rules,
-        operation_defaults=_operation_defaults(root),
+        operation_defaults=OperationDefaults(
+            meta=operations.texts("meta"), rules=read_rules(operations, OPERATION_RULE)
+        ),
         resources=CollectiveReader(root, symbols, primitives).read(),
         constraints=ConstraintReader(root, symbols).read(),
         tags=tags,
-        fencing_levels=_read_fencing_levels(root, symbols),
+        fencing_levels=tuple(
+            _fencing_level(each, symbols)
+            for each in root.mappings("fencing-levels", FENCING_LEVEL)
+        ),
     )
     # A type with a slash is a user-chosen path; never execute it to get metadata.
     agents = {each.agent for each in primitives.values() if "/" not in each.agent.type}
@@ -157,13 +161,6 @@ def _remote_nodes(primitives: Mapping[ResourceName, Primitive]) -> Iterator[str]
             yield each.meta.remote_node
         if str(each.agent) == REMOTE_AGENT:
             yield name
-
-
-def _operation_defaults(root: MappingReader) -> OperationDefaults:
-    table = root.mapping("operation-defaults", OPERATION_DEFAULTS)
-    return OperationDefaults(
-        meta=table.texts("meta"), rules=read_rules(table, OPERATION_RULE)
-    )
 
 
 def _nodes(root: MappingReader) -> tuple[NodeSettings, ...]:
@@ -224,46 +221,21 @@ def _read_property(table: MappingReader, spec: PropertySpec) -> object:
             return (spec.choices or {}).get(table.plain_word(spec.key) or "")
 
 
-def _read_tags(root: MappingReader) -> tuple[Tag, ...]:
-    """Read the `tags` section. Members are not resolved."""
-    return tuple(
-        Tag(name=name, members=members) for name, members in root.name_lists("tags")
-    )
-
-
-def _read_fencing_levels(
-    root: MappingReader, symbols: SymbolTable
-) -> tuple[FencingLevel, ...]:
-    """Read the section `fencing-levels`."""
-    found = []
-    for node, path in root.items("fencing-levels"):
-        entry = MappingReader(node, FENCING_LEVEL, path, root.report)
-        _check_target(entry)
-        found.append(
-            FencingLevel(
-                level=entry.maybe_integer("level") or 1,
-                devices=symbols.members(entry, "devices"),
-                node=symbols.node(entry, "node"),
-                pattern=entry.text("pattern"),
-                attribute=entry.text("attribute"),
-                value=entry.text("value"),
-            )
-        )
-    return tuple(found)
-
-
-def _check_target(entry: MappingReader) -> None:
-    """Require exactly one target selector, and `value` with `attribute`."""
+def _fencing_level(entry: MappingReader, symbols: SymbolTable) -> FencingLevel:
     written = [key for key in ("node", "pattern", "attribute") if entry.has(key)]
     if len(written) != 1:
+        text = "a fencing level needs exactly one of `node`, `pattern` and `attribute`"
         entry.report.error(
-            Code.MISSING_KEY if not written else Code.BAD_VALUE,
-            "a fencing level needs exactly one of `node`, `pattern` and `attribute`",
-            entry.span,
+            Code.BAD_VALUE if written else Code.MISSING_KEY, text, entry.span
         )
     if entry.has("value") != entry.has("attribute"):
-        entry.report.error(
-            Code.MISSING_KEY,
-            "`attribute` and `value` must be used together",
-            entry.span,
-        )
+        text = "`attribute` and `value` must be used together"
+        entry.report.error(Code.MISSING_KEY, text, entry.span)
+    return FencingLevel(
+        level=entry.maybe_integer("level") or 1,
+        devices=symbols.members(entry, "devices"),
+        node=symbols.node(entry, "node"),
+        pattern=entry.text("pattern"),
+        attribute=entry.text("attribute"),
+        value=entry.text("value"),
+    )

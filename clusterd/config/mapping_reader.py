@@ -46,12 +46,8 @@ class MappingReader:
             self._check_required()
             return
         if not isinstance(node, MappingNode):
-            self.report.error(
-                Code.BAD_VALUE,
-                f"`{self.shape.title}` must be a mapping, not {kind_of(node)}",
-                node.span,
-                f"valid keys: {', '.join(f'`{each}`' for each in self.shape.allowed)}",
-            )
+            keys = ", ".join(f"`{each}`" for each in self.shape.allowed)
+            self._mismatch(self.shape.title, node, "a mapping", f"valid keys: {keys}")
             return
         for key, value in node.entries:
             self._add_entry(key, value)
@@ -210,10 +206,7 @@ class MappingReader:
 
     def mapping(self, key: str, shape: Shape) -> "MappingReader":
         """Return the reader of a nested mapping, empty if it is absent."""
-        if key not in self._values:
-            node: Node = MappingNode(span=self.span, entries=())
-        else:
-            node = self._values[key][1]
+        node = self.node(key) or MappingNode(span=self.span, entries=())
         return MappingReader(node, shape, (*self.path, key), self.report)
 
     def children(self, key: str) -> Iterator[tuple[Scalar, Node, Path]]:
@@ -230,10 +223,8 @@ class MappingReader:
 
     def items(self, key: str) -> Iterator[tuple[Node, Path]]:
         """Yield value and path of each item of a list."""
-        if key not in self._values:
-            return
-        node = self._values[key][1]
-        if isinstance(node, Scalar) and node.is_null:
+        node = self.node(key)
+        if node is None or (isinstance(node, Scalar) and node.is_null):
             return
         if not isinstance(node, SequenceNode):
             self._mismatch(key, node, "a list", "put `- ` before each item")
@@ -243,11 +234,30 @@ class MappingReader:
             self.report.record_span(path, item.span)
             yield item, path
 
+    def mappings(self, key: str, shape: Shape) -> Iterator["MappingReader"]:
+        """Yield a reader for each mapping in a list."""
+        for node, path in self.items(key):
+            yield MappingReader(node, shape, path, self.report)
+
+    def exactly_one(self, keys: tuple[str, ...], hint: str = "") -> str | None:
+        """Return the one key of `keys` that is set; report none or several."""
+        written = [key for key in keys if self.has(key)]
+        if len(written) == 1:
+            return written[0]
+        listed = ", ".join(f"`{key}`" for key in keys)
+        if written:
+            text = f"`{written[0]}` and `{written[1]}` cannot be used together"
+            at = self.key_span(written[1])
+            self.report.error(Code.BAD_VALUE, text, at, hint or f"keep one of {listed}")
+        else:
+            self.report.error(
+                Code.MISSING_KEY, f"one of {listed} is required", self.span
+            )
+        return None
+
     def _children(self, key: str) -> Iterator[tuple[Scalar, Node]]:
-        if key not in self._values:
-            return
-        node = self._values[key][1]
-        if isinstance(node, Scalar) and node.is_null:
+        node = self.node(key)
+        if node is None or (isinstance(node, Scalar) and node.is_null):
             return
         if not isinstance(node, MappingNode):
             self._mismatch(key, node, "a mapping", "write `NAME: ...` lines below it")
@@ -263,20 +273,12 @@ class MappingReader:
             self.report.error(Code.BAD_NAME, error.message, name.span, error.hint)
             return None
         if not isinstance(value, Scalar):
-            self.report.error(
-                Code.BAD_VALUE,
-                f"`{name.text}` must be a string, not {kind_of(value)}",
-                value.span,
-                "quote the value if it contains brackets or braces",
-            )
+            hint = "quote the value if it contains brackets or braces"
+            self._mismatch(name.text, value, "a string", hint)
             return None
         if value.is_null:
-            self.report.error(
-                Code.BAD_VALUE,
-                f"`{name.text}` has no value",
-                at,
-                'write "" for an empty string, or remove the line',
-            )
+            hint = 'write "" for an empty string, or remove the line'
+            self.report.error(Code.BAD_VALUE, f"`{name.text}` has no value", at, hint)
             return None
         return value.text
 
@@ -290,12 +292,8 @@ class MappingReader:
             try:
                 return _bounded(parse(text), field)
             except InvalidValueError as error:
-                self.report.error(
-                    Code.BAD_VALUE,
-                    f"`{key}`: {error.message}",
-                    self.value_span(key),
-                    error.hint,
-                )
+                message, at = f"`{key}`: {error.message}", self.value_span(key)
+                self.report.error(Code.BAD_VALUE, message, at, error.hint)
         return None if field.default is None else parse(field.default)
 
     def _scalar(self, field: Field) -> str | None:
@@ -316,12 +314,8 @@ class MappingReader:
         return node.text
 
     def _mismatch(self, key: str, node: Node, expected: str, hint: str | None) -> None:
-        self.report.error(
-            Code.BAD_VALUE,
-            f"`{key}` must be {expected}, not {kind_of(node)}",
-            node.span,
-            hint,
-        )
+        message = f"`{key}` must be {expected}, not {kind_of(node)}"
+        self.report.error(Code.BAD_VALUE, message, node.span, hint)
 
 
 def kind_of(node: Node) -> str:

@@ -13,10 +13,7 @@ from clusterd.model.resource import Role
 
 def read_sets(entry: MappingReader, symbols: SymbolTable) -> tuple[ResourceSet, ...]:
     """Read the list `sets` of a constraint."""
-    return tuple(
-        _set(MappingReader(node, SET, path, entry.report), symbols)
-        for node, path in entry.items("sets")
-    )
+    return tuple(_set(each, symbols) for each in entry.mappings("sets", SET))
 
 
 def _set(entry: MappingReader, symbols: SymbolTable) -> ResourceSet:

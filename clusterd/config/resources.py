@@ -1,7 +1,7 @@
 """Read primitive resources, their operations, and meta attributes."""
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
 from clusterd.config.agent_defaults import (
     CHECK_LEVEL,
@@ -11,14 +11,13 @@ from clusterd.config.agent_defaults import (
     as_written,
 )
 from clusterd.config.diagnostic import Code
-from clusterd.config.field import Shape
 from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.report import Path, Report, suggestion
 from clusterd.config.rules import read_rules
 from clusterd.config.schema_resources import DEFAULTS, META, OPERATION, RESOURCE
 from clusterd.config.schema_rules import DEFAULT_RULE, OPERATION_RULE, RESOURCE_RULE
 from clusterd.config.values import AGENT_PATTERN, duration_text
-from clusterd.config.yaml_tree import Node, Scalar, SequenceNode
+from clusterd.config.yaml_tree import Node, SequenceNode
 from clusterd.model.agent import RELOAD, AgentMetadata, AgentName, Standard
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
@@ -38,9 +37,9 @@ INTERVAL_MIN = 0.1
 """Seconds. Starting agents more often would overload the node."""
 
 
-def read_meta(parent: MappingReader, key: str = "meta", shape: Shape = META) -> Meta:
-    """Read the meta attributes under `key`."""
-    return _meta(parent.mapping(key, shape))
+def read_meta(parent: MappingReader) -> Meta:
+    """Read the meta attributes under `meta`."""
+    return _meta(parent.mapping("meta", META))
 
 
 def read_defaults(root: MappingReader) -> tuple[Meta, tuple[Ruled, ...]]:
@@ -151,19 +150,16 @@ def _agent(entry: MappingReader) -> AgentName | None:
         return None
     agent = AgentName.parse(text)
     standards = [each.value for each in Standard]
-    if agent.standard not in standards or agent.provider in standards:
-        entry.report.error(
-            Code.STANDARD,
-            f"`{text}`: unknown agent standard `{agent.standard}`"
-            if agent.standard not in standards
-            else f"`{text}` names a standard but no provider",
-            at,
-            suggestion(agent.standard, standards)
-            if agent.standard not in standards
-            else "write ocf:PROVIDER:TYPE",
-        )
-        return None
-    return agent
+    if agent.standard not in standards:
+        message = f"`{text}`: unknown agent standard `{agent.standard}`"
+        hint = suggestion(agent.standard, standards)
+    elif agent.provider in standards:
+        message = f"`{text}` names a standard but no provider"
+        hint = "write ocf:PROVIDER:TYPE"
+    else:
+        return agent
+    entry.report.error(Code.STANDARD, message, at, hint)
+    return None
 
 
 def _operations(
@@ -174,25 +170,18 @@ def _operations(
         allowed.update(each.name for each in metadata.operations)
     found = []
     for name, node, path in entry.children("operations"):
-        if _is_operation(name, allowed, entry.report):
-            found += [
-                _operation(name.text, item, where, entry.report)
-                for item, where in _each(node, path, entry.report)
-            ]
+        if name.text not in allowed:
+            entry.report.unknown_name(
+                Code.UNKNOWN_OPERATION,
+                f"unknown operation `{name.text}`",
+                name.span,
+                name=name.text,
+                known=allowed,
+            )
+            continue
+        for item, where in _each(node, path, entry.report):
+            found.append(_operation(name.text, item, where, entry.report))
     return found
-
-
-def _is_operation(name: Scalar, allowed: Collection[str], report: Report) -> bool:
-    if name.text not in allowed:
-        report.unknown_name(
-            Code.UNKNOWN_OPERATION,
-            f"unknown operation `{name.text}`",
-            name.span,
-            name=name.text,
-            known=allowed,
-        )
-        return False
-    return True
 
 
 def _each(node: Node, path: Path, report: Report) -> Iterator[tuple[Node, Path]]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 
 from clusterd.config.diagnostic import Code
-from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
+from clusterd.config.emitter import Block, Flow, Items, Tree, flow_of, quoted
 from clusterd.config.field import Shape
 from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.report import Path, Report
@@ -39,10 +39,7 @@ NESTING_MAX = 50
 
 def read_rules(table: MappingReader, shape: Shape) -> tuple[Ruled, ...]:
     """Read the list `rules` of a mapping, each entry of the given shape."""
-    return tuple(
-        _ruled(MappingReader(node, shape, path, table.report))
-        for node, path in table.items("rules")
-    )
+    return tuple(_ruled(each) for each in table.mappings("rules", shape))
 
 
 def _ruled(entry: MappingReader) -> Ruled:
@@ -70,7 +67,7 @@ def read_when(entry: MappingReader) -> Condition | None:
 def read_condition(node: Node, path: Path, report: Report, depth: int = 1) -> Condition:
     """Read one condition; an invalid one is reported and becomes `Malformed`."""
     entry = MappingReader(node, CONDITION, path, report)
-    key = _condition_key(entry)
+    key = entry.exactly_one(ONE_OF, "list them as separate items under `all` or `any`")
     if key is None or depth > NESTING_MAX:
         return Malformed(text="unreadable")
     if key != "attribute":
@@ -122,24 +119,6 @@ def _date(date: MappingReader) -> DateExpression:
         duration=date.texts("duration") if date.has("duration") else None,
         spec=date.texts("spec") if date.has("spec") else None,
     )
-
-
-def _condition_key(entry: MappingReader) -> str | None:
-    """Return the key that determines the type of the condition."""
-    written = [key for key in ONE_OF if entry.has(key)]
-    if len(written) == 1:
-        return written[0]
-    listed = ", ".join(f"`{key}`" for key in ONE_OF)
-    if written:
-        entry.report.error(
-            Code.BAD_VALUE,
-            f"`{written[0]}` and `{written[1]}` cannot be used together",
-            entry.key_span(written[1]),
-            "list them as separate items under `all` or `any`",
-        )
-    else:
-        entry.report.error(Code.MISSING_KEY, f"one of {listed} is required", entry.span)
-    return None
 
 
 def _reject_attribute_keys(entry: MappingReader, key: str) -> None:
@@ -237,10 +216,4 @@ def _date_tree(date: DateExpression) -> Block:
 
 
 def _flow(**values: str | None) -> Flow:
-    return Flow(
-        tuple(
-            (key.replace("_", "-"), quoted(value))
-            for key, value in values.items()
-            if value is not None
-        )
-    )
+    return flow_of({key.replace("_", "-"): value for key, value in values.items()})

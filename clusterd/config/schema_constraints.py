@@ -11,6 +11,11 @@ _NAME = Field(
     unset="derived from its contents",
 )
 
+
+def _role(key: str, description: str) -> Field:
+    return Field(key, Kind.WORD, description, choices=choices_of(Role), unset="any")
+
+
 CONSTRAINTS = Shape(
     name="constraints",
     title="constraints",
@@ -84,13 +89,7 @@ LOCATION = Shape(
             "With `when`: the node attribute that holds the score.",
             unset="none",
         ),
-        Field(
-            "role",
-            Kind.WORD,
-            "Apply only to clone instances in this role.",
-            choices=choices_of(Role),
-            unset="any",
-        ),
+        _role("role", "Apply only to clone instances in this role."),
         Field(
             "discovery",
             Kind.WORD,
@@ -118,19 +117,9 @@ COLOCATION = Shape(
             " violate the constraint.",
             default="mandatory",
         ),
-        Field(
-            "role",
-            Kind.WORD,
-            "Apply only to instances of `resource` in this role.",
-            choices=choices_of(Role),
-            unset="any",
-        ),
-        Field(
-            "with-role",
-            Kind.WORD,
-            "Apply only to instances of the primary resource in this role.",
-            choices=choices_of(Role),
-            unset="any",
+        _role("role", "Apply only to instances of `resource` in this role."),
+        _role(
+            "with-role", "Apply only to instances of the primary resource in this role."
         ),
         Field(
             "sets",
@@ -228,13 +217,7 @@ TICKET = Shape(
         Field(
             "sets", Kind.LIST, "Resource sets that depend on the ticket.", shape="set"
         ),
-        Field(
-            "role",
-            Kind.WORD,
-            "Require the ticket only for this role.",
-            choices=choices_of(Role),
-            unset="any",
-        ),
+        _role("role", "Require the ticket only for this role."),
         Field(
             "loss-policy",
             Kind.WORD,
@@ -278,13 +261,7 @@ SET = Shape(
             choices=ORDER_ACTIONS,
             unset="start",
         ),
-        Field(
-            "role",
-            Kind.WORD,
-            "Apply only to clone instances in this role.",
-            choices=choices_of(Role),
-            unset="any",
-        ),
+        _role("role", "Apply only to clone instances in this role."),
         Field(
             "score",
             Kind.SCORE,

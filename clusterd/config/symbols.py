@@ -9,13 +9,6 @@ from clusterd.model.names import NodeName, ResourceName
 
 SECTIONS = ("resources", "groups", "clones", "bundles")
 
-_NOUNS = {
-    "resources": "a resource",
-    "groups": "a group",
-    "clones": "a clone",
-    "bundles": "a bundle",
-}
-
 
 @dataclass(slots=True)
 class SymbolTable:
@@ -101,17 +94,16 @@ class SymbolTable:
             entry.report.error(Code.UNKNOWN_NODE, message, at, hint)
         return None
 
-    def add_resource(self, name: ResourceName, section: str, report: Report) -> bool:
-        """Define a name. Report a duplicate and return False."""
+    def add_resource(self, name: ResourceName, section: str, report: Report) -> None:
+        """Define a name, or report a duplicate."""
         other = self.sections.get(name)
-        if other is not None:
-            first = report.span_of(other, name).line
-            report.error(
-                Code.DUPLICATE_NAME,
-                f"`{name}` is already the name of {_NOUNS[other]} (line {first})",
-                report.span_of(section, name),
-                f"rename it, for example to `{name}-{section.rstrip('s')}`",
-            )
-            return False
-        self.sections[name] = section
-        return True
+        if other is None:
+            self.sections[name] = section
+            return
+        first = report.span_of(other, name).line
+        report.error(
+            Code.DUPLICATE_NAME,
+            f"`{name}` is already the name of a {other[:-1]} (line {first})",
+            report.span_of(section, name),
+            f"rename it, for example to `{name}-{section[:-1]}`",
+        )

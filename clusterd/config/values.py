@@ -150,7 +150,7 @@ def score_text(score: int) -> str:
 
 def read_name(text: str) -> str:
     """Read the name of a node, resource or constraint."""
-    if not re.fullmatch(NAME_PATTERN[1:-1], text):
+    if not is_name(text):
         raise InvalidValueError(
             f"`{_short(text)}` is not a valid name",
             "use letters, digits, `-`, `_` and `.`, and do not start with `-` or `.`",
@@ -160,7 +160,7 @@ def read_name(text: str) -> str:
 
 def read_key(text: str) -> str:
     """Read the name of a parameter or node attribute."""
-    if not re.fullmatch(KEY_PATTERN[1:-1], text):
+    if not is_key(text):
         raise InvalidValueError(
             f"`{_short(text)}` is not a valid parameter or attribute name",
             "use letters, digits and `_.:/#-`, and do not start with any of `.:/-`",
@@ -172,3 +172,13 @@ def _short(text: str) -> str:
     """Shorten `text` for a one-line message."""
     one = " ".join(text.split())
     return one if len(one) <= 40 else f"{one[:37]}..."
+
+
+def is_name(text: str) -> bool:
+    """Return whether `text` is a valid node, resource or constraint name."""
+    return re.fullmatch(NAME_PATTERN[1:-1], text) is not None
+
+
+def is_key(text: str) -> bool:
+    """Return whether `text` is a valid parameter or attribute name."""
+    return re.fullmatch(KEY_PATTERN[1:-1], text) is not None

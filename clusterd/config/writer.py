@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from clusterd.config.bundles import ports_tree, storage_tree
 from clusterd.config.constraint_names import derived_name
-from clusterd.config.emitter import Block, Flow, Items, Tree, emit, quoted
+from clusterd.config.emitter import Block, Flow, Items, Tree, emit, flow_of, quoted
 from clusterd.config.field import Shape
 from clusterd.config.field_text import (
     Pairs,
@@ -58,10 +58,12 @@ def write(configuration: Configuration) -> str:
     _add(sections, "nodes", _nodes(configuration.nodes))
     sections.append(("defaults", _defaults(configuration)))
     _add(sections, "operation-defaults", _operation_defaults(configuration))
-    _add(sections, "resources", _primitives(configuration))
+    primitives = configuration.primitives()
+    _add(sections, "resources", [(e.name, _primitive(e)) for e in primitives])
     _add(sections, "groups", _groups(configuration.resources))
     _add(sections, "clones", _clones(configuration.resources))
-    _add(sections, "bundles", _bundles(configuration.resources))
+    bundles = (e for e in configuration.resources if isinstance(e, Bundle))
+    _add(sections, "bundles", [(e.name, _bundle(e)) for e in bundles])
     _add(sections, "constraints", _constraints(configuration.constraints))
     _add(sections, "tags", _tags(configuration))
     if configuration.fencing_levels:
@@ -130,10 +132,6 @@ def _operation_defaults(configuration: Configuration) -> Entries:
     return entries
 
 
-def _primitives(configuration: Configuration) -> Entries:
-    return [(each.name, _primitive(each)) for each in configuration.primitives()]
-
-
 def _primitive(primitive: Primitive) -> Block:
     agent = str(primitive.agent).removeprefix("ocf:")
     entries: Entries = [("agent", quoted(agent))]
@@ -197,12 +195,6 @@ def _add_collective(entries: Entries, resource: Group | Clone | Bundle) -> None:
     _add_rules(entries, resource.rules)
 
 
-def _bundles(resources: Sequence[Resource]) -> Entries:
-    return [
-        (each.name, _bundle(each)) for each in resources if isinstance(each, Bundle)
-    ]
-
-
 def _bundle(bundle: Bundle) -> Block:
     entries = _scalars(fields_text(BUNDLE, bundle))
     if bundle.child is not None:
@@ -256,14 +248,10 @@ def _tags(configuration: Configuration) -> Entries:
 def _fencing_level(level: FencingLevel) -> Block:
     entries: Entries = [("level", str(level.level))]
     entries.append(("devices", Items(tuple(quoted(name) for name in level.devices))))
-    entries += [
-        (key, quoted(text))
-        for key, text in (
-            ("node", level.node),
-            ("pattern", level.pattern),
-            ("attribute", level.attribute),
-            ("value", level.value),
-        )
-        if text is not None
-    ]
+    target = {
+        "node": level.node,
+        "pattern": level.pattern,
+        "attribute": level.attribute,
+    }
+    entries += flow_of({**target, "value": level.value}).entries
     return Block(tuple(entries))

@@ -1,5 +1,6 @@
 """Import a CIB as an equivalent clusterd configuration, with a report."""
 
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
@@ -126,10 +127,7 @@ def _summary(configuration: Configuration) -> Iterator[ImportNote]:
         "tags": len(configuration.tags),
         "fencing levels": len(configuration.fencing_levels),
     }
-    kinds: dict[str, int] = {}
-    for each in configuration.resources:
-        kind = f"{type(each).__name__.lower()}s"
-        kinds[kind] = kinds.get(kind, 0) + 1
+    kinds = Counter(f"{type(e).__name__.lower()}s" for e in configuration.resources)
     kinds.pop("primitives", None)
     for what, number in {**counts, **kinds}.items():
         if number:

@@ -1,13 +1,15 @@
 """Merge scored CIB attribute blocks into plain and conditional values (INP-17)."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
+from typing import Literal
 
 from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import loose_score
 from clusterd.config.rules import is_writable_condition
-from clusterd.config.values import InvalidValueError, read_key
+from clusterd.config.values import is_key
 from clusterd.model.cib import Block, Condition, DateExpression, Malformed, Rule
+from clusterd.model.resource import Ruled
 
 _BOOTSTRAP_OPTIONS = "cib-bootstrap-options"
 """The block of cluster options that comes first whatever its score."""
@@ -17,19 +19,23 @@ NO_VALUE = "#default"
 
 
 @dataclass(slots=True)
-class ConditionalValues:
-    """The values of one block and their condition; None means always."""
-
-    when: Condition | None
-    values: dict[str, str]
-
-
-@dataclass(slots=True)
 class MergedBlocks:
     """Plain values, and conditional overrides in descending precedence."""
 
-    plain: dict[str, str] = field(default_factory=dict)
-    conditional: list[ConditionalValues] = field(default_factory=list)
+    plain: dict[str, str]
+    conditional: list[tuple[Condition | None, dict[str, str]]]
+
+    def rules(
+        self, kind: Literal["params", "meta", "utilization", "attributes"]
+    ) -> tuple[Ruled, ...]:
+        """Return the conditional values as rules that set the field `kind`."""
+        return tuple(
+            Ruled(when=when, **{kind: values}) for when, values in self.conditional
+        )
+
+    def names_in_rules(self) -> set[str]:
+        """Return the names that a conditional value sets."""
+        return {name for _, values in self.conditional for name in values}
 
 
 def merge_blocks(blocks: Sequence[Block], report: ImportReport) -> MergedBlocks:
@@ -39,11 +45,10 @@ def merge_blocks(blocks: Sequence[Block], report: ImportReport) -> MergedBlocks:
     """
     ordered = _in_order(blocks)
     last = max((n for n, each in enumerate(ordered, 1) if each.rules), default=0)
-    found = MergedBlocks(plain=_merged(ordered[last:], report))
-    for each in ordered[:last]:
-        when = _when(each.rules)
-        found.conditional.append(ConditionalValues(when, _merged([each], report)))
-    return found
+    return MergedBlocks(
+        _merged(ordered[last:], report),
+        [(_when(each.rules), _merged([each], report)) for each in ordered[:last]],
+    )
 
 
 def _in_order(blocks: Sequence[Block]) -> list[Block]:
@@ -57,21 +62,13 @@ def _merged(blocks: Iterable[Block], report: ImportReport) -> dict[str, str]:
     values: dict[str, str] = {}
     for block in blocks:
         for name, value in block.pairs:
-            if not _is_name(name):
+            if not is_key(name):
                 report.left_behind(
                     block.line, f"`{name}` is not a valid parameter or attribute name"
                 )
             elif NO_VALUE in (value.lower(), values.get(name, NO_VALUE).lower()):
                 values[name] = value
     return values
-
-
-def _is_name(text: str) -> bool:
-    try:
-        read_key(text)
-    except InvalidValueError:
-        return False
-    return True
 
 
 def _when(rules: Sequence[Rule]) -> Condition | None:

@@ -3,20 +3,15 @@
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
+from clusterd.config.cib.constraints import KINDS
 from clusterd.config.cib.convert_blocks import normalize_condition
 from clusterd.config.cib.convert_references import References
 from clusterd.config.cib.convert_report import ImportReport
-from clusterd.config.cib.convert_values import (
-    flag_of,
-    is_colour,
-    loose_score,
-    role_of,
-    score_of,
-)
+from clusterd.config.cib.convert_values import flag_of, loose_score, role_of, score_of
 from clusterd.config.schema_constraints import ORDER_ACTIONS
-from clusterd.config.values import InvalidValueError, read_name
+from clusterd.config.values import is_name
 from clusterd.model import cib
-from clusterd.model.cib import CibConstraint, Condition, Rule
+from clusterd.model.cib import CibConstraint
 from clusterd.model.configuration import Properties
 from clusterd.model.constraint import (
     Colocation,
@@ -36,8 +31,6 @@ from clusterd.model.names import ConstraintName, NodeName, ResourceName
 from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
 
-_KINDS = ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket")
-
 
 class _InvalidConstraintError(Exception):
     """Pacemaker would ignore this constraint; the message says why."""
@@ -55,7 +48,7 @@ class ConstraintConverter:
         """Return the valid constraints, keeping their order within each type."""
         made: list[Constraint] = []
         taken: set[str] = set()
-        for each in sorted(found, key=lambda each: _KINDS.index(each.kind)):
+        for each in sorted(found, key=lambda each: KINDS.index(each.kind)):
             try:
                 made += self._distinct(self._constraint(each), each.line, taken)
             except _InvalidConstraintError as error:
@@ -116,7 +109,6 @@ class ConstraintConverter:
         by_sets = any(each.score is not None for each in sets)
         if node is not None and (written is not None or by_sets):
             return self._at_node(
-                found,
                 RuledLocation(
                     name=self._name(found),
                     resource=resource,
@@ -124,9 +116,9 @@ class ConstraintConverter:
                     sets=sets,
                     node=NodeName(node),
                     score=self._score(written, found.line),
-                    role=self._role(found, "role"),
+                    role=self._role_of(found.get("role")),
                     discovery=discovery,
-                ),
+                )
             )
         if found.rule is None:
             raise _InvalidConstraintError(
@@ -140,23 +132,17 @@ class ConstraintConverter:
             resource=resource,
             pattern=pattern,
             sets=sets,
-            when=_condition(rule),
+            when=normalize_condition(rule),
             score=None if by_attribute else self._score(points, found.line),
             score_attribute=rule.score_attribute if by_attribute else None,
             role=self._role_of(rule.role),
             discovery=discovery,
         )
 
-    def _at_node(
-        self, found: CibConstraint, location: RuledLocation
-    ) -> Location | RuledLocation:
+    def _at_node(self, location: RuledLocation) -> Location | RuledLocation:
         node = location.node or NodeName("")
-        try:
-            read_name(node)
-        except InvalidValueError:
-            raise _InvalidConstraintError(
-                f"`{node}` is not a valid node name"
-            ) from None
+        if not is_name(node):
+            raise _InvalidConstraintError(f"`{node}` is not a valid node name")
         resource = location.resource
         if resource is None or resource not in self.references.targets:
             return location
@@ -199,8 +185,8 @@ class ConstraintConverter:
                 resource=self._referenced(found, "rsc"),
                 with_resource=self._referenced(found, "with-rsc"),
                 score=score,
-                role=self._role(found, "rsc-role"),
-                with_role=self._role(found, "with-rsc-role"),
+                role=self._role_of(found.get("rsc-role")),
+                with_role=self._role_of(found.get("with-rsc-role")),
                 node_attribute=attribute,
                 influence=flag_of(influence),
             )
@@ -260,7 +246,7 @@ class ConstraintConverter:
                 ticket=ticket,
                 resource=None if found.sets else self._referenced(found, "rsc"),
                 sets=self._sets(found),
-                role=None if found.sets else self._role(found, "rsc-role"),
+                role=None if found.sets else self._role_of(found.get("rsc-role")),
                 loss_policy=next((e for e in LossPolicy if e.value == policy), None),
             )
         ]
@@ -311,13 +297,9 @@ class ConstraintConverter:
         return target
 
     def _name(self, found: CibConstraint) -> ConstraintName:
-        try:
-            return ConstraintName(read_name(found.id))
-        except InvalidValueError:
-            raise _InvalidConstraintError("its id is not a valid name") from None
-
-    def _role(self, found: CibConstraint, key: str) -> Role | None:
-        return self._role_of(found.get(key))
+        if not is_name(found.id):
+            raise _InvalidConstraintError("its id is not a valid name")
+        return ConstraintName(found.id)
 
     def _role_of(self, text: str | None) -> Role | None:
         role = role_of(text)
@@ -330,27 +312,16 @@ class ConstraintConverter:
         exact = score_of(text)
         if exact is not None or text is None:
             return exact or 0
-        is_named = is_colour(text)
-        points = self._colour(text.lower()) if is_named else loose_score(text)
+        options = self.properties
+        colours = {
+            "red": -INFINITY if options.health_red is None else options.health_red,
+            "yellow": options.health_yellow or 0,
+            "green": options.health_green or 0,
+        }
+        points = colours.get(text.lower(), loose_score(text))
         self.report.changed(line, f"score `{text}` converted to {points}")
         return points
-
-    def _colour(self, colour: str) -> int:
-        options = self.properties
-        match colour:
-            case "red":
-                return -INFINITY if options.health_red is None else options.health_red
-            case "yellow":
-                return options.health_yellow or 0
-            case _:
-                return options.health_green or 0
 
 
 def _kind_of(text: str) -> OrderKind | None:
     return next((each for each in OrderKind if each.value == text.lower()), None)
-
-
-def _condition(rule: Rule) -> Condition:
-    return normalize_condition(
-        replace(rule, score=None, score_attribute=None, role=None)
-    )

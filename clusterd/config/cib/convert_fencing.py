@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator
 
 from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.document import Element, line_of
-from clusterd.config.values import InvalidValueError, read_name
+from clusterd.config.values import is_name
 from clusterd.model.configuration import FencingLevel
 from clusterd.model.names import NodeName, ResourceName
 
@@ -39,7 +39,7 @@ def _invalid_reason(
     if (level.get("target-attribute") is None) != (level.get("target-value") is None):
         return "target-attribute and target-value must be used together"
     target = level.get("target")
-    if target is not None and (target not in nodes or not _is_name(target)):
+    if target is not None and (target not in nodes or not is_name(target)):
         return f"unknown node `{target}`"
     unknown = [each for each in _devices(level) if each not in resources]
     return f"unknown resource `{unknown[0]}`" if unknown else None
@@ -59,11 +59,3 @@ def _level(level: Element) -> FencingLevel:
 
 def _devices(level: Element) -> list[str]:
     return [each for each in level.get("devices", "").split(",") if each]
-
-
-def _is_name(text: str) -> bool:
-    try:
-        read_name(text)
-    except InvalidValueError:
-        return False
-    return True

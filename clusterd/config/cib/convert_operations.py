@@ -8,7 +8,7 @@ from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import AttributeValues, interval_of, seconds_of
 from clusterd.config.resources import INTERVAL_MIN
 from clusterd.model.cib import CibPrimitive, Op
-from clusterd.model.resource import OnFail, OperationSpec, Ruled
+from clusterd.model.resource import OnFail, OperationSpec
 
 _LEGACY_ON_FAIL = {"migrate": OnFail.BAN, "nothing": OnFail.IGNORE}
 """Alternative spellings of `on-fail` values (HIS-62)."""
@@ -72,10 +72,7 @@ def _operation(
         params=params.plain,
         # XML attributes of the operation override its meta attributes.
         meta={**meta.plain, **values.remaining()},
-        rules=(
-            *(Ruled(when=each.when, meta=each.values) for each in meta.conditional),
-            *(Ruled(when=each.when, params=each.values) for each in params.conditional),
-        ),
+        rules=meta.rules("meta") + params.rules("params"),
     )
 
 
@@ -95,9 +92,4 @@ def _timeout(op: Op, report: ImportReport) -> float:
 
 
 def _on_fail(values: AttributeValues) -> OnFail | None:
-    word = AttributeValues(values.remaining()).text("on-fail")
-    old = _LEGACY_ON_FAIL.get((word or "").lower())
-    if old is None:
-        return values.word(OnFail, "on-fail")
-    values.text("on-fail")
-    return old
+    return values.choice(_LEGACY_ON_FAIL, "on-fail") or values.word(OnFail, "on-fail")

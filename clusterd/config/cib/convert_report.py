@@ -44,7 +44,7 @@ class ImportReport:
         """Note that something was not imported."""
         self._add(Disposition.LEFT, line, text)
 
-    def _add(self, fate: Disposition, line: int, text: str) -> None:
-        remark = ImportNote(disposition=fate, line=line, text=text)
-        if remark not in self.notes:
-            self.notes.append(remark)
+    def _add(self, disposition: Disposition, line: int, text: str) -> None:
+        note = ImportNote(disposition=disposition, line=line, text=text)
+        if note not in self.notes:
+            self.notes.append(note)

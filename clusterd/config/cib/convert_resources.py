@@ -1,19 +1,20 @@
 """Convert CIB resources and meta attributes to clusterd resources."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from clusterd.config.cib.convert_blocks import (
-    ConditionalValues,
-    MergedBlocks,
-    merge_blocks,
-)
+from clusterd.config.cib.convert_blocks import MergedBlocks, merge_blocks
 from clusterd.config.cib.convert_operations import convert_operations
 from clusterd.config.cib.convert_report import ImportReport
-from clusterd.config.cib.convert_values import AttributeValues, flag_of, number_of
+from clusterd.config.cib.convert_values import (
+    AttributeValues,
+    flag_of,
+    number_of,
+    score_of,
+)
 from clusterd.config.schema_bundles import ENGINES
-from clusterd.config.values import AGENT_PATTERN, InvalidValueError, read_name
+from clusterd.config.values import AGENT_PATTERN, is_name
 from clusterd.model.agent import AgentName, Standard
 from clusterd.model.cib import (
     Body,
@@ -22,6 +23,7 @@ from clusterd.model.cib import (
     CibGroup,
     CibPrimitive,
     CibResource,
+    primitives_within,
 )
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
@@ -107,13 +109,7 @@ class _ResourceConverter:
             operations=convert_operations(found, self.report),
             meta=convert_meta(parts.values),
             utilization=utilization.plain,
-            rules=(
-                *parts.rules,
-                *(
-                    Ruled(when=e.when, utilization=e.values)
-                    for e in utilization.conditional
-                ),
-            ),
+            rules=parts.rules + utilization.rules("utilization"),
         )
 
     def group(self, found: CibGroup, *, is_cloned: bool = False) -> Group | None:
@@ -223,17 +219,16 @@ class _ResourceConverter:
         return _Parts(
             values=AttributeValues({**meta.plain, **attributes}),
             params=params.plain,
-            rules=(*_ruled_params(params.conditional), *_ruled_meta(meta.conditional)),
+            rules=params.rules("params") + meta.rules("meta"),
         )
 
     def _name(self, found: CibResource) -> ResourceName | None:
-        try:
-            return ResourceName(read_name(found.id))
-        except InvalidValueError:
-            self.report.left_behind(
-                found.line, f"`{found.id}` is not a valid resource name"
-            )
-            return None
+        if is_name(found.id):
+            return ResourceName(found.id)
+        self.report.left_behind(
+            found.line, f"`{found.id}` is not a valid resource name"
+        )
+        return None
 
     def _agent(self, found: CibPrimitive) -> AgentName | None:
         standard = _STANDARDS.get(found.standard, found.standard)
@@ -272,43 +267,21 @@ class _ResourceConverter:
         return found is False
 
     def _has_default(self, word: str) -> bool:
-        return word in self.defaults.plain or any(
-            word in each.values for each in self.defaults.conditional
-        )
-
-
-def _ruled_params(choices: Iterable[ConditionalValues]) -> list[Ruled]:
-    return [Ruled(when=each.when, params=each.values) for each in choices]
-
-
-def _ruled_meta(choices: Iterable[ConditionalValues]) -> list[Ruled]:
-    return [Ruled(when=each.when, meta=each.values) for each in choices]
+        return word in self.defaults.plain or word in self.defaults.names_in_rules()
 
 
 def is_unique(clone: CibClone) -> bool:
     """Return whether a clone is globally unique (INP-43)."""
-    child = clone.child
     values: dict[str, str] = {}
     for block in clone.meta:
         for name, value in block.pairs:
             values.setdefault(name, value)
     explicit = flag_of(values.get("globally-unique"))
     several = (number_of(values.get("clone-node-max")) or 1) > 1
-    standards = {each.standard for each in _primitives(child)}
-    return (several if explicit is None else explicit) and standards <= {
-        "ocf",
-        "stonith",
-    }
-
-
-def _primitives(child: CibPrimitive | CibGroup | None) -> tuple[CibPrimitive, ...]:
-    match child:
-        case CibGroup(members=members):
-            return members
-        case CibPrimitive():
-            return (child,)
-        case None:
-            return ()
+    can_be_unique = all(
+        e.standard in ("ocf", "stonith") for e in primitives_within(clone)
+    )
+    return (several if explicit is None else explicit) and can_be_unique
 
 
 def convert_meta(values: AttributeValues) -> Meta:
@@ -335,19 +308,12 @@ def convert_meta(values: AttributeValues) -> Meta:
 
 def _threshold(values: AttributeValues) -> int | None:
     """Consume `migration-threshold`, unless it is invalid or out of range."""
-    found = AttributeValues(values.remaining()).score("migration-threshold")
+    found = score_of(values.remaining().get("migration-threshold"))
     if found is None or not 0 <= found <= INFINITY:
         return None
     return values.score("migration-threshold")
 
 
 def _remote_node(values: AttributeValues) -> NodeName | None:
-    name = AttributeValues(values.remaining()).text("remote-node")
-    if name is None:
-        return None
-    try:
-        read_name(name)
-    except InvalidValueError:
-        return None
-    values.text("remote-node")
-    return NodeName(name)
+    name = values.remaining().get("remote-node", "")
+    return NodeName(values.remaining().pop("remote-node")) if is_name(name) else None

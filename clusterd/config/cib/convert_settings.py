@@ -1,17 +1,13 @@
 """Convert a CIB's cluster properties, nodes and defaults."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
-from clusterd.config.cib.convert_blocks import (
-    ConditionalValues,
-    MergedBlocks,
-    merge_blocks,
-)
+from clusterd.config.cib.convert_blocks import merge_blocks
 from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_resources import convert_meta
-from clusterd.config.cib.convert_values import AttributeValues, score_of
-from clusterd.config.values import InvalidValueError, read_name
+from clusterd.config.cib.convert_values import AttributeValues, flag_of, score_of
+from clusterd.config.values import is_name
 from clusterd.model.cib import Block, Cib, CibNode
 from clusterd.model.configuration import (
     NodeKind,
@@ -40,19 +36,14 @@ def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]
     found = merge_blocks(cib.options, report)
     values = AttributeValues(found.plain)
     name = _cluster_name(values, report)
-    ruled = {name for each in found.conditional for name in each.values}
+    ruled = found.names_in_rules()
     typed: dict[str, Any] = {
         spec.attribute: value
         for spec in PROPERTY_TABLE
         if (value := _convert_property(spec, values, report)) is not None
     }
     properties = Properties(
-        **typed,
-        advice=False,
-        extra=values.remaining(),
-        rules=tuple(
-            Ruled(when=each.when, meta=each.values) for each in found.conditional
-        ),
+        **typed, advice=False, extra=values.remaining(), rules=found.rules("meta")
     )
     if ruled:
         report.changed(
@@ -110,13 +101,10 @@ def _convert_choice(
 
 def _cluster_name(values: AttributeValues, report: ImportReport) -> str:
     written = values.text("cluster-name")
-    if written is None:
-        return "cluster"
-    try:
-        return read_name(written)
-    except InvalidValueError:
-        report.left_behind(0, f"cluster name `{written}` is not a valid name")
-        return "cluster"
+    if written is None or is_name(written):
+        return written or "cluster"
+    report.left_behind(0, f"cluster name `{written}` is not a valid name")
+    return "cluster"
 
 
 def convert_nodes(cib: Cib, report: ImportReport) -> Iterator[NodeSettings]:
@@ -130,21 +118,13 @@ def convert_nodes(cib: Cib, report: ImportReport) -> Iterator[NodeSettings]:
             )
             report.left_behind(each.line, text)
             return
-        problem = _unsupported_reason(each.name, taken)
-        if problem is None:
+        if not is_name(each.name):
+            report.left_behind(each.line, f"node `{each.name}`: invalid name")
+        elif each.name in taken:
+            report.left_behind(each.line, f"node `{each.name}`: duplicate name")
+        else:
             taken.add(each.name)
             yield _node(each, report)
-        else:
-            report.left_behind(each.line, f"node `{each.name}`: {problem}")
-
-
-def _unsupported_reason(name: str, taken: Collection[str]) -> str | None:
-    """Return why a node cannot be imported, or None."""
-    try:
-        read_name(name)
-    except InvalidValueError:
-        return "invalid name"
-    return "duplicate name" if name in taken else None
 
 
 def _node(node: CibNode, report: ImportReport) -> NodeSettings:
@@ -161,21 +141,13 @@ def _node(node: CibNode, report: ImportReport) -> NodeSettings:
         number="" if node.id == node.name else node.id,
         score=score_of(node.score),
         utilization=utilization.plain,
-        rules=(
-            *(Ruled(when=e.when, attributes=e.values) for e in attributes.conditional),
-            *(
-                Ruled(when=e.when, utilization=e.values)
-                for e in utilization.conditional
-            ),
-        ),
+        rules=attributes.rules("attributes") + utilization.rules("utilization"),
     )
 
 
 def _is_on(values: AttributeValues, name: str) -> bool:
     """Consume a flag only if it is true; a false one may matter to a rule."""
-    if AttributeValues(values.remaining()).flag(name):
-        return values.flag(name) is True
-    return False
+    return bool(flag_of(values.remaining().get(name)) and values.flag(name))
 
 
 def convert_defaults(
@@ -183,15 +155,10 @@ def convert_defaults(
 ) -> tuple[Meta, tuple[Ruled, ...]]:
     """Return the resource defaults and their rules."""
     found = merge_blocks(blocks, report)
-    return convert_meta(AttributeValues(found.plain)), ruled_meta(found.conditional)
+    return convert_meta(AttributeValues(found.plain)), found.rules("meta")
 
 
 def convert_operation_defaults(cib: Cib, report: ImportReport) -> OperationDefaults:
     """Return the operation defaults."""
-    found: MergedBlocks = merge_blocks(cib.op_defaults, report)
-    return OperationDefaults(meta=found.plain, rules=ruled_meta(found.conditional))
-
-
-def ruled_meta(choices: Sequence[ConditionalValues]) -> tuple[Ruled, ...]:
-    """Convert conditional values to rules that set meta attributes."""
-    return tuple(Ruled(when=each.when, meta=each.values) for each in choices)
+    found = merge_blocks(cib.op_defaults, report)
+    return OperationDefaults(meta=found.plain, rules=found.rules("meta"))

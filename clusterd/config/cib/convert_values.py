@@ -41,8 +41,6 @@ _PERIOD = re.compile(
 )
 _PERIOD_SECONDS = (365 * 86400, 30 * 86400, 7 * 86400, 86400, 3600, 60, 1)
 
-_COLOURS = frozenset({"red", "yellow", "green"})
-
 
 def flag_of(text: str | None) -> bool | None:
     """Return a flag (INP-10)."""
@@ -77,11 +75,6 @@ def loose_score(text: str | None) -> int:
         return exact or 0
     match = re.match(r"\s*([+-]?[0-9]+)", text)
     return (score_of(match[1]) or 0) if match else 0
-
-
-def is_colour(text: str | None) -> bool:
-    """Return whether a score is one of the colours of node health (INP-61)."""
-    return text is not None and text.lower() in _COLOURS
 
 
 def interval_of(text: str | None) -> float | None:

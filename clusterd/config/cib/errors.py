@@ -1,5 +1,7 @@
 """Collect errors and warnings while reading a CIB."""
 
+from dataclasses import replace
+
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span, render_all
 
 MESSAGE_MAX = 400
@@ -51,39 +53,33 @@ class CibDiagnostics:
         It points at `column` (from 1), or else at `mark` within the line.
         """
         if len(self._errors) < SHOWN_MAX:
-            excerpt = self._excerpt(line)
-            span = (
-                Span(max(1, line), column) if column > 0 else _span(excerpt, line, mark)
-            )
-            self._errors.append(
-                Diagnostic(
-                    code=code,
-                    message=_shortened(message),
-                    file=self._file,
-                    span=span,
-                    excerpt=excerpt,
-                    hint=hint or None,
-                )
-            )
+            error = self._diagnostic(code, message, line, mark, hint)
+            if column > 0:
+                error = replace(error, span=Span(max(1, line), column))
+            self._errors.append(error)
 
     def warn(
         self, code: Code, message: str, line: int, *, mark: str = "", hint: str = ""
     ) -> None:
         """Record a warning, unless the same message was already recorded."""
-        if message in self._seen_warnings or len(self._warnings) >= SHOWN_MAX:
-            return
-        self._seen_warnings.add(message)
+        if message not in self._seen_warnings and len(self._warnings) < SHOWN_MAX:
+            self._seen_warnings.add(message)
+            warning = self._diagnostic(code, message, line, mark, hint)
+            self._warnings.append(replace(warning, severity=Severity.WARNING))
+
+    def _diagnostic(
+        self, code: Code, message: str, line: int, mark: str, hint: str
+    ) -> Diagnostic:
         excerpt = self._excerpt(line)
-        self._warnings.append(
-            Diagnostic(
-                code=code,
-                message=_shortened(message),
-                file=self._file,
-                span=_span(excerpt, line, mark),
-                severity=Severity.WARNING,
-                excerpt=excerpt,
-                hint=hint or None,
-            )
+        if len(message) > MESSAGE_MAX:
+            message = f"{message[:MESSAGE_MAX]}..."
+        return Diagnostic(
+            code=code,
+            message=message,
+            file=self._file,
+            span=_span(excerpt, line, mark),
+            excerpt=excerpt,
+            hint=hint or None,
         )
 
     def to_error(self) -> CibError:
@@ -120,9 +116,3 @@ def _span(excerpt: str, line: int, mark: str) -> Span:
     if found >= 0 and excerpt.find(mark, found + 1) < 0:
         return Span(max(1, line), found + 1, len(mark))
     return Span(max(1, line), len(excerpt) - len(excerpt.lstrip()) + 1)
-
-
-def _shortened(message: str) -> str:
-    if len(message) <= MESSAGE_MAX:
-        return message
-    return f"{message[:MESSAGE_MAX]}..."

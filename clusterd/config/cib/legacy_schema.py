@@ -5,7 +5,7 @@ constraints, and references to resources that are no longer supported. The schem
 were observed by upgrading documents with `cibadmin --upgrade`.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from clusterd.model.cib import (
@@ -75,7 +75,7 @@ def upgrade_schema(cib: Cib) -> Cib:
         options=tuple(_renamed(each) for each in cib.options),
         rsc_defaults=_fallback(cib.options, _RESOURCE_DEFAULTS) + cib.rsc_defaults,
         op_defaults=_fallback(cib.options, _OP_DEFAULTS)
-        + tuple(_without_requires(each) for each in cib.op_defaults),
+        + tuple(_without(each, {"requires"}) for each in cib.op_defaults),
         resources=tuple(_resource(each) for each in cib.resources),
     )
 
@@ -94,14 +94,8 @@ def _fallback(
     return tuple(
         replace(block, score="-INFINITY", pairs=pairs)
         for block in options
-        if (pairs := _renamed_pairs(block, names))
+        if (pairs := tuple((names[k], v) for k, v in block.pairs if k in names))
     )
-
-
-def _renamed_pairs(
-    block: Block, names: Mapping[str, str]
-) -> tuple[tuple[str, str], ...]:
-    return tuple((names[name], value) for name, value in block.pairs if name in names)
 
 
 def _resource(resource: CibResource) -> CibResource:
@@ -160,16 +154,12 @@ def _op(op: Op) -> Op:
         attributes={
             name: value for name, value in op.attributes.items() if name != "requires"
         },
-        meta=moved + tuple(_without_requires(each) for each in op.meta),
+        meta=moved + tuple(_without(each, {"requires"}) for each in op.meta),
         params=tuple(_without(each, _OP_META | {"requires"}) for each in op.params),
     )
 
 
-def _without_requires(block: Block) -> Block:
-    return _without(block, frozenset({"requires"}))
-
-
-def _without(block: Block, names: frozenset[str]) -> Block:
+def _without(block: Block, names: Collection[str]) -> Block:
     left = tuple(each for each in block.pairs if each[0] not in names)
     return replace(block, pairs=left)
 
@@ -181,7 +171,9 @@ def apply_lifetime(
     if not lifetime:
         return location
     during = Rule(boolean_op="or", conditions=lifetime)
-    if location.rule is not None and not _names_node(location):
+    # A node with a score overrides the rule (INP-108).
+    names_node = None not in (location.get("node"), location.get("score"))
+    if location.rule is not None and not names_node:
         return replace(location, rule=_and_rules(location.rule, during))
     return replace(
         location,
@@ -192,11 +184,6 @@ def apply_lifetime(
         },
         rule=_as_rule(location, during),
     )
-
-
-def _names_node(location: CibConstraint) -> bool:
-    """Return whether `node` and `score` are set, which overrides a rule (INP-108)."""
-    return location.get("node") is not None and location.get("score") is not None
 
 
 def _and_rules(rule: Rule, during: Rule) -> Rule:
@@ -238,16 +225,14 @@ def _constraints(
     constraints: tuple[CibConstraint, ...], names: frozenset[str]
 ) -> Iterator[CibConstraint]:
     for each in constraints:
-        if _referenced_resources(each) & names:
+        if any(
+            each.attributes.get(key, "") in names
+            for key in ("rsc", "with-rsc", "first", "then")
+        ):
             continue
         sets = tuple(_sets(each.sets, names))
         if sets or not each.sets:
             yield replace(each, sets=sets)
-
-
-def _referenced_resources(constraint: CibConstraint) -> frozenset[str]:
-    keys = ("rsc", "with-rsc", "first", "then")
-    return frozenset(constraint.attributes.get(key, "") for key in keys)
 
 
 def _sets(

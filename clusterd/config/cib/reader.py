@@ -13,10 +13,7 @@ from clusterd.config.cib.document import (
 )
 from clusterd.config.cib.legacy_schema import drop_references, upgrade_schema
 from clusterd.config.cib.nodes import read_nodes, read_ping_bans
-from clusterd.config.cib.primitives import OBSOLETE_OP_META as FORGOTTEN_OF_OPS
-from clusterd.config.cib.primitives import (
-    OBSOLETE_RESOURCE_META as FORGOTTEN_OF_RESOURCES,
-)
+from clusterd.config.cib.primitives import OBSOLETE_OP_META, OBSOLETE_RESOURCE_META
 from clusterd.config.cib.resources import read_resources
 from clusterd.config.cib.status import read_node_states, read_tickets
 from clusterd.config.cib.unknown_elements import warn_unknown_elements
@@ -72,43 +69,30 @@ def _check_root(document: Document) -> None:
 
 def _cib(document: Document) -> Cib:
     root = document.root
-    section = _Sections(root)
-    nodes = section.configuration("nodes")
-    read = read_resources(document, section.configuration("resources"))
-    constraints = read_constraints(document, section.configuration("constraints"))
+
+    def section(name: str) -> Element | None:
+        return root.find(f"configuration/{name}")
+
+    nodes = section("nodes")
+    read = read_resources(document, section("resources"))
+    constraints = read_constraints(document, section("constraints"))
     cib = Cib(
         attributes=all_attributes(root),
-        options=read_blocks(
-            document, section.configuration("crm_config"), "cluster_property_set"
-        ),
+        options=read_blocks(document, section("crm_config"), "cluster_property_set"),
         nodes=read_nodes(document, nodes),
         resources=read.resources,
         templates=read.templates,
         constraints=constraints + read_ping_bans(nodes),
         rsc_defaults=read_blocks(
-            document,
-            section.configuration("rsc_defaults"),
-            "meta_attributes",
-            FORGOTTEN_OF_RESOURCES,
+            document, section("rsc_defaults"), "meta_attributes", OBSOLETE_RESOURCE_META
         ),
         op_defaults=read_blocks(
-            document,
-            section.configuration("op_defaults"),
-            "meta_attributes",
-            FORGOTTEN_OF_OPS,
+            document, section("op_defaults"), "meta_attributes", OBSOLETE_OP_META
         ),
-        tags=read_tags(document, section.configuration("tags")),
+        tags=read_tags(document, section("tags")),
         node_states=read_node_states(document, root.find("status")),
         tickets=read_tickets(document, root.find("status")),
     )
     if is_legacy_schema(document):
         cib = upgrade_schema(cib)
     return drop_references(cib, read.obsolete)
-
-
-class _Sections:
-    def __init__(self, root: Element) -> None:
-        self._root = root
-
-    def configuration(self, name: str) -> Element | None:
-        return self._root.find(f"configuration/{name}")

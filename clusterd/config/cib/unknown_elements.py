@@ -7,6 +7,7 @@ from clusterd.config.diagnostic import Code
 
 _RULES = ("expression", "date_expression", "rsc_expression", "op_expression", "rule")
 _BLOCK = ("nvpair", "rule")
+_SETTINGS = ("instance_attributes", "meta_attributes")
 _RESOURCES = ("primitive", "group", "clone", "master", "bundle", "template")
 _OPAQUE = frozenset({"acls", "alerts", "fencing-topology"})
 """Sections that do not affect placement; their content is not checked."""
@@ -36,20 +37,21 @@ _CHILDREN: Mapping[str, frozenset[str]] = {
         "rule": _RULES,
         "lifetime": ("rule",),
         "date_expression": ("duration", "date_spec"),
-        "primitive": (
-            *("instance_attributes", "meta_attributes", "utilization", "operations"),
-        ),
-        "template": (
-            *("instance_attributes", "meta_attributes", "utilization", "operations"),
-        ),
+        "primitive": (*_SETTINGS, "utilization", "operations"),
+        "template": (*_SETTINGS, "utilization", "operations"),
         "operations": ("op",),
-        "op": ("instance_attributes", "meta_attributes"),
-        "group": ("instance_attributes", "meta_attributes", "primitive"),
-        "clone": ("instance_attributes", "meta_attributes", "primitive", "group"),
-        "master": ("instance_attributes", "meta_attributes", "primitive", "group"),
+        "op": _SETTINGS,
+        "group": (*_SETTINGS, "primitive"),
+        "clone": (*_SETTINGS, "primitive", "group"),
+        "master": (*_SETTINGS, "primitive", "group"),
         "bundle": (
-            *("instance_attributes", "meta_attributes", "primitive", "docker"),
-            *("podman", "rkt", "network", "storage"),
+            *_SETTINGS,
+            "primitive",
+            "docker",
+            "podman",
+            "rkt",
+            "network",
+            "storage",
         ),
         "network": ("port-mapping",),
         "storage": ("storage-mapping",),
@@ -76,12 +78,8 @@ def warn_unknown_elements(document: Document) -> None:
         known = _CHILDREN.get(parent.tag, frozenset())
         for each in parent:
             if each.tag not in known:
-                _warn(document, parent, each)
+                effect = "evaluates to false" if parent.tag == "rule" else "is ignored"
+                text = f"unexpected element `<{each.tag}>` in `<{parent.tag}>`"
+                document.warn(Code.CIB_ELEMENT, f"{text}; it {effect}", each)
             elif each.tag not in _OPAQUE:
                 waiting.append(each)
-
-
-def _warn(document: Document, parent: Element, element: Element) -> None:
-    what = "it evaluates to false" if parent.tag == "rule" else "it is ignored"
-    message = f"unexpected element `<{element.tag}>` in `<{parent.tag}>`; {what}"
-    document.warn(Code.CIB_ELEMENT, message, element)

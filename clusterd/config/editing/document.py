@@ -99,6 +99,10 @@ class YamlDocument:
         except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
             raise EditError(f"invalid YAML: {error}") from None
 
+    def plain(self) -> Plain:
+        """Return the whole document as plain data."""
+        return self.root.plain() if self.root is not None else None
+
     def find(self, path: Path) -> Node | None:
         """Return the value at `path`, or None."""
         node = self.root

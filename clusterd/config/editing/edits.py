@@ -80,8 +80,7 @@ def drop(text: str, path: Path) -> str:
 
 def plain_of(tree: Tree) -> Plain:
     """Convert an emitter tree to plain data."""
-    root = YamlDocument.of(inline(tree)).root
-    return root.plain() if root is not None else None
+    return YamlDocument.of(inline(tree)).plain()
 
 
 def path_text(path: Path) -> str:
@@ -146,10 +145,8 @@ def _verify(
     changed: str, document: YamlDocument, path: Path, expected: Callable[[Plain], Plain]
 ) -> str:
     """Return the edited text if it parses to the expected data. Raises EditError."""
-    before = document.root.plain() if document.root is not None else None
-    root = YamlDocument.of(changed).root
-    after_it = root.plain() if root is not None else None
-    if _without_empty(after_it) != _without_empty(_with(before, path, expected)):
+    before, after = document.plain(), YamlDocument.of(changed).plain()
+    if _without_empty(after) != _without_empty(_with(before, path, expected)):
         raise EditError(
             f"`{path_text(path)}` cannot be edited automatically; edit it by hand"
         )

@@ -82,7 +82,9 @@ def remove_object(text: str, name: str, *sections: str) -> str:
     Raises UnknownObjectError or EditError.
     """
     text = drop(text, path_of(text, name, *sections))
-    while (path := next(_mentions(_plain(text), (), name), None)) is not None:
+    while (
+        path := next(_mentions(YamlDocument.of(text).plain(), (), name), None)
+    ) is not None:
         if len(path) == 2 and path[0] in SECTIONS:
             text = remove_object(text, str(path[1]))
         else:
@@ -129,11 +131,6 @@ def _reference_offsets(node: Node, name: str) -> Iterator[int]:
             yield each.value.begin
         else:
             yield from _reference_offsets(each.value, name)
-
-
-def _plain(text: str) -> Plain:
-    root = YamlDocument.of(text).root
-    return root.plain() if root is not None else None
 
 
 def inner_names(text: str, name: str) -> tuple[str, ...]:

@@ -30,7 +30,7 @@ def _refused(world: World) -> Intend:
 def test_repeated_rejections_delay_the_next_plan_and_log_the_reason() -> None:
     world = three_with_vip()
     machine = world.machine(world.leader())
-    coordinator, at = machine._coordinator, machine._situation()
+    coordinator, at = machine._coordinator, machine._context()
     order = _refused(world)
 
     plans: list[Plan] = []
@@ -49,4 +49,4 @@ def test_repeated_rejections_delay_the_next_plan_and_log_the_reason() -> None:
 
 
 def _later(machine: NodeMachine, now: float) -> Context:
-    return replace(machine._situation(), now=now)
+    return replace(machine._context(), now=now)

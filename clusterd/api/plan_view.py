@@ -3,11 +3,10 @@
 from clusterd.api.protocol import Json
 from clusterd.model.names import history_name
 from clusterd.model.reason import NodeScore, Placement, Reason, ScorePart
-from clusterd.model.resource import primitives_of
+from clusterd.model.resource import names_within, primitives_of
 from clusterd.model.score import score_text
 from clusterd.model.transition import Action, Summary, Transition, Verb
 from clusterd.state.replicated import Replicated
-from clusterd.state.resource_state import names_within
 
 _MOVING = (Verb.MOVE, Verb.MIGRATE, Verb.RECOVER)
 

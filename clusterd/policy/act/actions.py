@@ -26,11 +26,6 @@ def start_key(resource: Resource) -> str:
     return op_key(resource.id, "start")
 
 
-def promote_key(resource: Resource) -> str:
-    """Return the key of the resource's promote."""
-    return op_key(resource.id, "promote")
-
-
 def demote_key(resource: Resource) -> str:
     """Return the key of the resource's demote."""
     return op_key(resource.id, "demote")
@@ -122,7 +117,8 @@ def _run_without_quorum(w: World, action: Action, resource: Resource) -> None:
         case QuorumPolicy.STOP:
             _block(action, "no quorum")
         case QuorumPolicy.FREEZE:
-            if not _fully_active(resource) or resource.next_role > resource.role:
+            fully_active = all(leaf.active for leaf in resource.leaves())
+            if not fully_active or resource.next_role > resource.role:
                 _block(action, "quorum freeze")
         case QuorumPolicy.DEMOTE:
             if resource.role in {Role.PROMOTED, Role.UNPROMOTED}:
@@ -140,47 +136,17 @@ def _block(action: Action, why: str) -> None:
     set_reason(action, why, overwrite=True, rule="ACT-5", source="no-quorum-policy")
 
 
-def _fully_active(resource: Resource) -> bool:
-    """Return whether every part of the resource runs somewhere."""
-    return all(leaf.active for leaf in resource.leaves())
-
-
-def stop(
-    w: World,
-    resource: Resource,
-    node: Node | None,
-    optional: bool,  # noqa: FBT001  # see ensure_action()
-) -> Action:
+def stop(w: World, resource: Resource, node: Node | None, *, optional: bool) -> Action:
     """Return the resource's stop on the node."""
     return ensure_action(w, resource, stop_key(resource), "stop", node, optional)
 
 
-def start(
-    w: World,
-    resource: Resource,
-    node: Node | None,
-    optional: bool,  # noqa: FBT001  # see ensure_action()
-) -> Action:
+def start(w: World, resource: Resource, node: Node | None, *, optional: bool) -> Action:
     """Return the resource's start on the node."""
     return ensure_action(w, resource, start_key(resource), "start", node, optional)
 
 
-def promote(
-    w: World,
-    resource: Resource,
-    node: Node | None,
-    optional: bool,  # noqa: FBT001  # see ensure_action()
-) -> Action:
-    """Return the resource's promote on the node."""
-    return ensure_action(w, resource, promote_key(resource), "promote", node, optional)
-
-
-def demote(
-    w: World,
-    resource: Resource,
-    node: Node | None,
-    optional: bool,  # noqa: FBT001  # see ensure_action()
-) -> Action:
+def demote(w: World, resource: Resource, node: Node, *, optional: bool) -> Action:
     """Return the resource's demote on the node."""
     return ensure_action(w, resource, demote_key(resource), "demote", node, optional)
 
@@ -191,12 +157,7 @@ def required_stop(w: World, resource: Resource, node: Node | None) -> Action:
 
 
 def pseudo(
-    w: World,
-    resource: Resource,
-    task: str,
-    *,
-    optional: bool,
-    runnable: bool,
+    w: World, resource: Resource, task: str, *, optional: bool, runnable: bool
 ) -> Action:
     """Find or create a collective's pseudo-action (ACT-7)."""
     key = op_key(resource.id, task)

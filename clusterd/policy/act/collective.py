@@ -62,10 +62,17 @@ def _create_instances(
     """Create the instances' actions and the enclosing pseudo-actions (ACT-33)."""
     for instance in instances:
         create_resource(w, instance)
-    changes = _changes_within(instances)
-    start, running = _pseudo_pair(w, collective, "start", "running", changes.starting)
+    changes = _Changes()
+    for instance in instances:
+        for leaf in instance.leaves():
+            _note_changes(leaf, changes)
+    start, running = _pseudo_pair(
+        w, collective, "start", "running", needed=changes.starting
+    )
     running.runnable = running.runnable or changes.active or changes.starting
-    stop, stopped = _pseudo_pair(w, collective, "stop", "stopped", changes.stopping)
+    stop, stopped = _pseudo_pair(
+        w, collective, "stop", "stopped", needed=changes.stopping
+    )
     stopped.runnable = True
     if not changes.restarting:
         stop.migratable = True
@@ -75,25 +82,13 @@ def _create_instances(
 
 
 def _pseudo_pair(
-    w: World,
-    collective: Resource,
-    task: str,
-    completion: str,
-    needed: bool,  # noqa: FBT001  # computed by the caller
+    w: World, collective: Resource, task: str, completion: str, *, needed: bool
 ) -> tuple[Action, Action]:
     """Return a collective's pseudo-actions for a task and for its completion."""
     first = pseudo(w, collective, task, optional=not needed, runnable=True)
     last = pseudo(w, collective, completion, optional=not needed, runnable=False)
     last.priority = INFINITY
     return first, last
-
-
-def _changes_within(instances: list[Resource]) -> _Changes:
-    changes = _Changes()
-    for instance in instances:
-        for leaf in instance.leaves():
-            _note_changes(leaf, changes)
-    return changes
 
 
 def _note_changes(leaf: Resource, changes: _Changes) -> None:
@@ -124,9 +119,11 @@ def _create_promotable(w: World, clone: Resource) -> None:
         if not action.optional
     }
     promote, promoted = _pseudo_pair(
-        w, clone, "promote", "promoted", "promote" in required
+        w, clone, "promote", "promoted", needed="promote" in required
     )
-    demote, demoted = _pseudo_pair(w, clone, "demote", "demoted", "demote" in required)
+    demote, demoted = _pseudo_pair(
+        w, clone, "demote", "demoted", needed="demote" in required
+    )
     promoted.runnable = demoted.runnable = True
     if clone.notify:
         order_notifications(w, clone, "promote", promote, promoted)

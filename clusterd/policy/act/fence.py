@@ -87,7 +87,13 @@ def fence_op(
     if existing:
         op = existing[-1]
     else:
-        op = _new_fence_op(w, node, key, mode)
+        op = new_action(w, None, key, "stonith", node, optional=True)
+        op.fence_mode = mode
+        op.meta = {
+            "on_node": node.name,
+            "on_node_uuid": node.id,
+            "stonith_action": mode,
+        }
         if w.unfencing and note_device_digests(w, node, op):
             optional = False
     _delay_by_priority(w, node, op)
@@ -95,18 +101,6 @@ def fence_op(
         op.optional = False
     if reason:
         set_reason(op, reason, rule="ACT-83", source=node.name)
-    return op
-
-
-def _new_fence_op(w: World, node: Node, key: str, mode: str) -> Action:
-    """Create the fence op, optional at first."""
-    op = new_action(w, None, key, "stonith", node, optional=True)
-    op.fence_mode = mode
-    op.meta = {
-        "on_node": node.name,
-        "on_node_uuid": node.id,
-        "stonith_action": mode,
-    }
     return op
 
 
@@ -180,17 +174,15 @@ def unfence_required(
     """Require unfencing of the node, or of all the device's nodes (ACT-96)."""
     if not w.unfencing or (resource is not None and not resource.fence_device):
         return
-    if node is not None and _can_be_unfenced(node):
+
+    def is_ready(each: Node) -> bool:
+        return each.online and not each.unclean and not each.shutdown
+
+    if node is not None and is_ready(node):
         fence_op(w, node, "on", optional=False, reason=reason)
     elif resource is not None:
-        for each in resource.table.scores:
-            if _can_be_unfenced(each):
-                fence_op(w, each, "on", optional=False, reason=reason)
-
-
-def _can_be_unfenced(node: Node) -> bool:
-    """Return whether the node is online, clean and staying."""
-    return node.online and not node.unclean and not node.shutdown
+        for each in filter(is_ready, resource.table.scores):
+            fence_op(w, each, "on", optional=False, reason=reason)
 
 
 def order_unfence(

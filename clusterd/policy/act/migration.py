@@ -35,7 +35,9 @@ def create_migration(
     starting.migratable = starting.pseudo = True
     stop(w, resource, current, optional=True).migratable = True
     arriving = _migrate(w, resource, "migrate_from", assigned)
-    _set_endpoints(arriving, current, assigned)
+    endpoints = {"migrate_source": current.name, "migrate_target": assigned.name}
+    arriving.meta |= endpoints  # ACT-63
+    chain = ORDERED | MIG_CHAIN
     if resource.partial_target is not None:
         arriving.needs = starting.needs
         order_resources(
@@ -44,11 +46,16 @@ def create_migration(
     else:
         leaving = _migrate(w, resource, "migrate_to", current)
         leaving.needs = starting.needs
-        _set_endpoints(leaving, current, assigned)
+        leaving.meta |= endpoints
         if not resource.remote_connection:
             leaving.meta["record-pending"] = "true"
-        _order_migrate_to(w, resource)
-    _order_migrate_from(w, resource)
+        order_resources(w, resource, "monitor", resource, "migrate_to", ORDERED, _RULE)
+        order_resources(
+            w, resource, "migrate_to", resource, "migrate_from", chain, _RULE
+        )
+    order_resources(w, resource, "migrate_from", resource, "stop", chain, _RULE)
+    flags = chain | ELSE_REAL  # The start becomes real if migrate_from is unrunnable.
+    order_resources(w, resource, "migrate_from", resource, "start", flags, _RULE)
 
 
 def _migrate(w: World, resource: Resource, task: str, node: Node) -> Action:
@@ -57,27 +64,3 @@ def _migrate(w: World, resource: Resource, task: str, node: Node) -> Action:
     action = ensure_action(w, resource, key, task, node, optional=True)
     action.migratable = True
     return action
-
-
-def _set_endpoints(action: Action, source: Node, target: Node) -> None:
-    """Pass the source and target nodes to the agent (ACT-63)."""
-    action.meta["migrate_source"] = source.name
-    action.meta["migrate_target"] = target.name
-
-
-def _order_migrate_to(w: World, resource: Resource) -> None:
-    """Order the probe, migrate_to and migrate_from (ACT-62)."""
-    order_resources(w, resource, "monitor", resource, "migrate_to", ORDERED, _RULE)
-    flags = ORDERED | MIG_CHAIN
-    order_resources(w, resource, "migrate_to", resource, "migrate_from", flags, _RULE)
-
-
-def _order_migrate_from(w: World, resource: Resource) -> None:
-    """Order migrate_from before the stop and the pseudo-start (ACT-62).
-
-    The start becomes real if migrate_from is unrunnable.
-    """
-    flags = ORDERED | MIG_CHAIN
-    order_resources(w, resource, "migrate_from", resource, "stop", flags, _RULE)
-    flags = ORDERED | MIG_CHAIN | ELSE_REAL
-    order_resources(w, resource, "migrate_from", resource, "start", flags, _RULE)

@@ -6,7 +6,7 @@ from clusterd.policy.act.actions import required_stop, start
 from clusterd.policy.act.migration import can_migrate, create_migration
 from clusterd.policy.act.recurring import create_recurring
 from clusterd.policy.act.role_steps import Step, create_step, next_step
-from clusterd.policy.assign.nodes import active_counts, current_node
+from clusterd.policy.assign.nodes import active_counts, current_of
 from clusterd.policy.world.enums import MultipleActive, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -28,7 +28,9 @@ class _Movement:
 
 def create_primitive(w: World, resource: Resource) -> None:
     """Create every action of a primitive (ACT-13 to ACT-25)."""
-    _default_next_role(resource)
+    if resource.next_role is Role.UNKNOWN:
+        placed = resource.assigned_node is not None
+        resource.next_role = Role.STARTED if placed else Role.STOPPED
     for node in resource.dangling:
         action = required_stop(w, resource, node)
         action.migration_abort = action.dangling = True
@@ -45,16 +47,9 @@ def create_primitive(w: World, resource: Resource) -> None:
         create_migration(w, resource, movement.current, movement.assigned)
 
 
-def _default_next_role(resource: Resource) -> None:
-    """Default to Started with an assigned node and Stopped without (ACT-13)."""
-    if resource.next_role is Role.UNKNOWN:
-        placed = resource.assigned_node is not None
-        resource.next_role = Role.STARTED if placed else Role.STOPPED
-
-
 def _plan_movement(w: World, resource: Resource) -> _Movement:
     """Compare the current node with the assigned node (ACT-14, ACT-16)."""
-    current, assigned = current_node(w, resource), resource.assigned_node
+    current, assigned = current_of(resource), resource.assigned_node
     moving = (
         current is not None
         and assigned is not None

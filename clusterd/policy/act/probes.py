@@ -180,17 +180,13 @@ def _skips_guest(w: World, top: Resource, node: Node) -> bool:
         host = launcher.assigned_node
         if host is not None and host not in launcher.probed:
             key = op_key(launcher.id, "monitor")
-            _order_start(w, launcher, key, top)
+            order(w, launcher, None, key, top, None, start_key(top), ORDERED, "ACT-41")
         return True
     if _will_stop(launcher, node):
-        _order_start(w, launcher, stop_key(launcher), top)
+        key = stop_key(launcher)
+        order(w, launcher, None, key, top, None, start_key(top), ORDERED, "ACT-41")
         return True
     return False
-
-
-def _order_start(w: World, launcher: Resource, key: str, top: Resource) -> None:
-    """Order the launcher's action before the start of `top`."""
-    order(w, launcher, None, key, top, None, start_key(top), ORDERED, "ACT-41")
 
 
 def _will_stop(launcher: Resource, node: Node) -> bool:

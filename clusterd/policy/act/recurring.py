@@ -29,15 +29,7 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 _NEVER_RECUR = frozenset(
-    {
-        "start",
-        "stop",
-        "promote",
-        "demote",
-        "reload-agent",
-        "migrate_to",
-        "migrate_from",
-    }
+    {"start", "stop", "promote", "demote", "reload-agent", "migrate_to", "migrate_from"}
 )
 _FOLLOWS = FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
 

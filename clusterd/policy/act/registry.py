@@ -36,7 +36,9 @@ def new_action(
         return action
     action.interval = interval_of(key)
     action.needs = needs_of(resource, task)
-    setup = _setup(w, resource, action)
+    setup = w.action_setups.get(key)
+    if setup is None:
+        setup = w.action_setups[key] = _read_setup(w, resource, action)
     action.op = setup.op
     action.meta = dict(setup.meta)
     action.params = dict(setup.params)
@@ -58,15 +60,6 @@ def needs_of(resource: Resource, task: str) -> Requires:
     if resource.needs_fencing:
         return Requires.FENCING
     return Requires.QUORUM if resource.needs_quorum else Requires.NOTHING
-
-
-def _setup(w: World, resource: Resource, action: Action) -> ActionSetup:
-    """Return op, meta and parameters, looked up once per operation of a resource."""
-    setup = w.action_setups.get(action.key)
-    if setup is None:
-        setup = _read_setup(w, resource, action)
-        w.action_setups[action.key] = setup
-    return setup
 
 
 def _read_setup(w: World, resource: Resource, action: Action) -> ActionSetup:

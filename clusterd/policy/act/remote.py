@@ -47,7 +47,11 @@ def order_remote_actions(w: World) -> None:
             continue
         if action.task == "start":
             _keep_until_connected(w, resource, action, node.connection)
-        _order_by_connection(w, action, node, node.connection)
+        task = "stop" if action.task in {"migrate_to", "migrate_from"} else action.task
+        if node.connection.launcher is not None:
+            _order_on_guest(w, action, task, node, node.connection)
+        else:
+            _order_on_remote(w, action, task, node, node.connection)
 
 
 def _keep_until_connected(
@@ -58,19 +62,6 @@ def _keep_until_connected(
     for action in reversed(resource.actions):
         if action.task == "stop" and action.node is not start.node:
             order(w, connection, None, key, None, action, "", ORDERED, "ACT-70")
-
-
-def _order_by_connection(
-    w: World, action: Action, node: Node, connection: Resource
-) -> None:
-    """Order an action by the connection's start or stop (ACT-73, ACT-74)."""
-    task = action.task
-    if task in {"migrate_to", "migrate_from"}:
-        task = "stop"
-    if connection.launcher is not None:
-        _order_on_guest(w, action, task, node, connection)
-    else:
-        _order_on_remote(w, action, task, node, connection)
 
 
 def _order_on_guest(
@@ -186,11 +177,7 @@ def _order_remote_other(
 ) -> None:
     """Order probes and the like on a remote node (ACT-73)."""
     if action.task == "monitor" and state is RemoteState.FAILED:
-        fence(
-            w,
-            node,
-            "resources are in unknown state and connection is unrecoverable",
-        )
+        fence(w, node, "resources are in unknown state and connection is unrecoverable")
     if current_of(connection) is not None and state is RemoteState.STOPPED:
         _before_stop(w, connection, action, FIRST_BLOCKS_THEN)
     else:

@@ -4,8 +4,8 @@ from enum import Enum
 
 from clusterd.policy.act.actions import (
     demote,
-    promote,
-    promote_key,
+    ensure_action,
+    op_key,
     start,
     start_key,
     stop,
@@ -14,7 +14,6 @@ from clusterd.policy.act.fence import fence_op, order_unfence
 from clusterd.policy.act.lookup import find_actions
 from clusterd.policy.act.reasons import set_reason
 from clusterd.policy.order.edges import add_edge
-from clusterd.policy.world.action import Action
 from clusterd.policy.world.enums import Requires, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.order_flags import FIRST_FORCES_THEN, THEN_FORCES_FIRST
@@ -71,7 +70,9 @@ def create_step(w: World, resource: Resource, step: Step, *, optional: bool) -> 
         case Step.STOP:
             _stop_everywhere(w, resource, optional=optional)
         case Step.DEMOTE:
-            _demote_everywhere(w, resource, optional=optional)
+            for node in resource.active:  # ACT-29
+                if not _is_expected(resource, node):
+                    demote(w, resource, node, optional=optional)
         case Step.START:
             _start(w, resource, resource.assigned_node, optional=optional)
         case Step.PROMOTE:
@@ -102,23 +103,20 @@ def _stop_everywhere(w: World, resource: Resource, *, optional: bool) -> None:
                 continue
             optional = False
         action = stop(w, resource, node, optional=optional)
-        _explain_stop(resource, action)
+        why = (
+            "being multiply active"
+            if resource.stop_unexpected and resource.restarting
+            else ""
+        )
+        if resource.assigned_node is None:
+            why = "node availability"
+        if why:
+            set_reason(action, why, overwrite=True, rule="ACT-26", source=resource.id)
         if not resource.managed:
             action.runnable = False
         if resource.requires is Requires.UNFENCING:
             unfence = fence_op(w, node, "on", optional=True, reason="")
             add_edge(w, action, unfence, THEN_FORCES_FIRST, "unfencing")
-
-
-def _explain_stop(resource: Resource, action: Action) -> None:
-    """Set the stop's reason, if it is already known (ACT-26)."""
-    reason = ""
-    if resource.assigned_node is None:
-        reason = "node availability"
-    elif resource.stop_unexpected and resource.restarting:
-        reason = "being multiply active"
-    if reason:
-        set_reason(action, reason, overwrite=True, rule="ACT-26", source=resource.id)
 
 
 def _start(w: World, resource: Resource, node: Node | None, *, optional: bool) -> None:
@@ -140,18 +138,12 @@ def _promote(
     w: World, resource: Resource, node: Node | None, *, optional: bool
 ) -> None:
     """Promote the resource unless it cannot be started first (ACT-28)."""
+    key = op_key(resource.id, "promote")
     starts = find_actions(resource, start_key(resource), node)
     if all(action.runnable for action in starts):
-        action = promote(w, resource, node, optional=optional)
+        action = ensure_action(w, resource, key, "promote", node, optional)
         if _is_expected(resource, node):
             action.pseudo = True
         return
-    for action in find_actions(resource, promote_key(resource), node):
+    for action in find_actions(resource, key, node):
         action.runnable = False
-
-
-def _demote_everywhere(w: World, resource: Resource, *, optional: bool) -> None:
-    """Demote the resource on every active node (ACT-29)."""
-    for node in resource.active:
-        if not _is_expected(resource, node):
-            demote(w, resource, node, optional=optional)

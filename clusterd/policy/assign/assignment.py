@@ -6,7 +6,7 @@ from clusterd.policy.assign.bundle import assign_bundle
 from clusterd.policy.assign.clone import assign_clone
 from clusterd.policy.assign.colocation_scores import scratch_scores
 from clusterd.policy.assign.group import assign_group
-from clusterd.policy.assign.nodes import current_node
+from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.assign.primitive import assign_primitive
 from clusterd.policy.assign.ranking import ranked
 from clusterd.policy.world.enums import Kind
@@ -36,11 +36,7 @@ def assign_all(w: World) -> None:
 
 
 def assign(
-    w: World,
-    resource: Resource,
-    prefer: Node | None,
-    *,
-    final: bool,
+    w: World, resource: Resource, prefer: Node | None, *, final: bool
 ) -> Node | None:
     """Assign one resource; see `dispatch.assign`, whose table this module fills."""
     return dispatch.assign(w, resource, prefer, final=final)
@@ -57,7 +53,7 @@ def sort_resources(w: World) -> None:
 
 def _key(w: World, resource: Resource, nodes: list[Node]) -> tuple[int, ...]:
     scores = scratch_scores(w, resource)
-    current = current_node(w, resource)
+    current = current_of(resource)
     stay = -INFINITY if current is None else scores.get(current, -INFINITY)
     elsewhere = (-scores.get(node, -INFINITY) for node in nodes)
     return (-resource.priority, -stay, *elsewhere)

@@ -14,11 +14,7 @@ from clusterd.policy.world.world import World
 
 
 def assign_bundle(
-    w: World,
-    bundle: Resource,
-    prefer: Node | None,
-    *,
-    final: bool,
+    w: World, bundle: Resource, prefer: Node | None, *, final: bool
 ) -> Node | None:
     """Distribute the containers (PLC-130), then assign each replica's other parts.
 

@@ -14,11 +14,7 @@ from clusterd.policy.world.world import World
 
 
 def assign_clone(
-    w: World,
-    clone: Resource,
-    prefer: Node | None,
-    *,
-    final: bool,
+    w: World, clone: Resource, prefer: Node | None, *, final: bool
 ) -> Node | None:
     """Distribute the instances, then choose the promoted ones. Returns None."""
     if clone.assigned or clone.assigning:

@@ -43,9 +43,7 @@ def _collect_this_with(
 
 
 def _merge(
-    result: list[Colocation],
-    added: list[Colocation],
-    insert: Insert,
+    result: list[Colocation], added: list[Colocation], insert: Insert
 ) -> list[Colocation]:
     """Add a list: the first as it is, a later one as repeats of its first entry.
 
@@ -87,9 +85,7 @@ def _later_member(
 
 
 def _insert_each(
-    result: list[Colocation],
-    added: list[Colocation],
-    insert: Insert,
+    result: list[Colocation], added: list[Colocation], insert: Insert
 ) -> list[Colocation]:
     """Return `result` with each added colocation inserted in sort order."""
     if not added:

@@ -97,12 +97,12 @@ def _with_clone(w: World, dependent: Resource, clone: Resource, c: Colocation) -
         if c.dependent_role is Role.PROMOTED:
             return _choose_role(w, dependent, clone, c)
     if _interleaved(w, c, clone):
-        return _with_one(
-            w,
-            dependent,
-            compatible_instance(w, dependent, clone, Role.UNKNOWN, current=False),
-            c,
-        )
+        instance = compatible_instance(w, dependent, clone, Role.UNKNOWN, current=False)
+        if instance is not None:
+            return apply_colocation(w, dependent, instance, c)
+        if c.score >= INFINITY:
+            _assign_nowhere(w, dependent, c, "PLC-101")
+        return 0
     if c.score >= INFINITY:
         ban_others(w, dependent, _hosts(clone.children), c)
         return 0
@@ -121,17 +121,6 @@ def _interleaved(w: World, c: Colocation, clone: Resource) -> bool:
         "their per-node instance limits differ"
     )
     return False
-
-
-def _with_one(
-    w: World, dependent: Resource, instance: Resource | None, c: Colocation
-) -> int:
-    """Apply `c` with one instance; if `c` is mandatory, there must be one."""
-    if instance is not None:
-        return apply_colocation(w, dependent, instance, c)
-    if c.score >= INFINITY:
-        _assign_nowhere(w, dependent, c, "PLC-101")
-    return 0
 
 
 def _assign_nowhere(w: World, dependent: Resource, c: Colocation, rule: str) -> None:

@@ -19,7 +19,6 @@ class Assigner(Protocol):
         self, w: World, resource: Resource, prefer: Node | None, /, *, final: bool
     ) -> Node | None:
         """See `assign`."""
-        ...
 
 
 ASSIGNERS: dict[Kind, Assigner] = {}

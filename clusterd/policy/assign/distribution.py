@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.dispatch import assign
 from clusterd.policy.assign.node_assignment import unassign
-from clusterd.policy.assign.nodes import avail_scored, current_node
+from clusterd.policy.assign.nodes import avail_scored, current_of
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.score_table import ScoreTable
@@ -53,7 +53,7 @@ def _preferred(
     w: World, collective: Resource, instance: Resource, optimal: int
 ) -> Node | None:
     """Return the instance's current node if it should try to stay there (PLC-91)."""
-    node = current_node(w, instance)
+    node = current_of(instance)
     if node is None or instance.assigned or instance.failed:
         return None
     if not node.avail or node.score < 0 or collective.table.count(node) >= optimal:

@@ -9,11 +9,7 @@ from clusterd.policy.world.world import World
 
 
 def assign_group(
-    w: World,
-    group: Resource,
-    prefer: Node | None,
-    *,
-    final: bool,
+    w: World, group: Resource, prefer: Node | None, *, final: bool
 ) -> Node | None:
     """Assign the members; the first one's scores include all the others' (PLC-73)."""
     if group.assigned:

@@ -48,21 +48,14 @@ def _lock(w: World, leaf: Resource) -> None:
             leaf.lock_node = None
             leaf.lock_time = 0
             return
-    elif len(leaf.active) == 1 and _leaves_cleanly(leaf.active[0]):
-        leaf.lock_node = leaf.active[0]
-        leaf.lock_time = _shutdown_time(w, leaf.active[0])
+    elif (
+        len(leaf.active) == 1 and (node := leaf.active[0]).shutdown and not node.unclean
+    ):
+        requested = parse_int(node.attributes.get("shutdown")) or 0
+        leaf.lock_node = node
+        leaf.lock_time = requested if requested > 0 else int(w.now)
     if leaf.lock_node is not None:
         _ban_elsewhere(w, leaf, leaf.lock_node)
-
-
-def _leaves_cleanly(node: Node) -> bool:
-    return node.shutdown and not node.unclean
-
-
-def _shutdown_time(w: World, node: Node) -> int:
-    """Return the Unix time at which the shutdown was requested."""
-    asked = parse_int(node.attributes.get("shutdown", ""))
-    return asked if asked is not None and asked > 0 else int(w.now)
 
 
 def _ban_elsewhere(w: World, leaf: Resource, lock_node: Node) -> None:

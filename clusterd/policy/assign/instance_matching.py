@@ -42,12 +42,7 @@ def instances_of(collective: Resource) -> list[Resource]:
 
 
 def matches(
-    instance: Resource,
-    node: Node,
-    role: Role,
-    *,
-    current: bool,
-    attribute: str = _NAME,
+    instance: Resource, node: Node, role: Role, *, current: bool, attribute: str = _NAME
 ) -> bool:
     """Return whether the instance has `role` and is only on a node matching `node`."""
     its_role = instance.role if current else instance.next_role

@@ -11,7 +11,7 @@ from clusterd.policy.assign.colocation_scores import (
     factor_of,
     merge_scores,
 )
-from clusterd.policy.assign.nodes import any_failed, current_node
+from clusterd.policy.assign.nodes import any_failed, current_of
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
@@ -34,7 +34,7 @@ class InstanceComparator:
         """Return a negative number if `a` comes first (PLC-85)."""
         if a.active and b.active and len(a.active) != len(b.active):
             return len(a.active) - len(b.active)
-        node_a, node_b = current_node(self._w, a), current_node(self._w, b)
+        node_a, node_b = current_of(a), current_of(b)
         fits_a, fits_b = _fits(a, node_a), _fits(b, node_b)
         if fits_a is not fits_b:
             return -1 if fits_a else 1

@@ -1,7 +1,6 @@
 """Set or undo a resource's assigned node, and track node capacity (PLC-39..41)."""
 
 from clusterd.policy.assign.nodes import assigned_nodes, avail_scored
-from clusterd.policy.world.action import Action
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -12,12 +11,7 @@ _CAPACITY_MAX = 2**31 - 1
 
 
 def set_assigned_node(
-    w: World,
-    resource: Resource,
-    node: Node | None,
-    *,
-    forced: bool,
-    final: bool = True,
+    w: World, resource: Resource, node: Node | None, *, forced: bool, final: bool = True
 ) -> bool:
     """Assign `resource` to `node`, or to no node; return whether that is a change.
 
@@ -44,7 +38,8 @@ def _set_primitive_node(
     resource.assigned = True
     if node is not None:
         resource.assigned_node = node
-        resource.assigned_score = _entry_score(resource, node, forced=forced)
+        own = resource.table.scores.get(node, node.score)
+        resource.assigned_score = node.score if forced else own
         node.assigned_count += 1
         _consume(node, resource, 1)
     elif final:
@@ -63,11 +58,6 @@ def unassign(resource: Resource) -> None:
     resource.assigned_node = None
     node.assigned_count -= 1
     _consume(node, resource, -1)
-
-
-def _entry_score(resource: Resource, node: Node, *, forced: bool) -> int:
-    """Return its score on the node; for a forced assignment, the node's own score."""
-    return node.score if forced else resource.table.scores.get(node, node.score)
 
 
 def _usable(resource: Resource, node: Node) -> bool:
@@ -91,10 +81,7 @@ def _block_starts(resource: Resource) -> None:
     for action in resource.actions:
         if action.task == "stop":
             action.optional = False
-        elif action.task == "start" or _keeps_running(action):
+        elif action.task == "start" or (
+            action.interval > 0 and action.meta.get("op_target_rc") != _NOT_RUNNING
+        ):
             action.runnable = False
-
-
-def _keeps_running(action: Action) -> bool:
-    """Return whether it is a recurring action that expects a running resource."""
-    return action.interval > 0 and action.meta.get("op_target_rc") != _NOT_RUNNING

@@ -2,12 +2,6 @@
 
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.world import World
-
-
-def current_node(_: World, resource: Resource) -> Node | None:
-    """Return the node that counts as the current one of several (PLC-38)."""
-    return current_of(resource)
 
 
 def current_of(resource: Resource) -> Node | None:

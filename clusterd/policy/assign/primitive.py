@@ -6,7 +6,7 @@ from clusterd.policy.assign.colocation_primary import apply_colocation
 from clusterd.policy.assign.colocation_scores import merge_dependent
 from clusterd.policy.assign.dispatch import assign
 from clusterd.policy.assign.node_assignment import set_assigned_node
-from clusterd.policy.assign.nodes import any_avail, avail_scored, current_node
+from clusterd.policy.assign.nodes import any_avail, avail_scored, current_of
 from clusterd.policy.assign.ranking import ranked, tied
 from clusterd.policy.assign.utilization import ban_full_nodes
 from clusterd.policy.output.scores import print_scores
@@ -19,11 +19,7 @@ from clusterd.policy.world.world import World
 
 
 def assign_primitive(
-    w: World,
-    resource: Resource,
-    prefer: Node | None,
-    *,
-    final: bool,
+    w: World, resource: Resource, prefer: Node | None, *, final: bool
 ) -> Node | None:
     """Assign the primitive, after its parent and its primaries (PLC-31)."""
     parent = resource.parent
@@ -89,9 +85,7 @@ def _assign_or_keep(
         resource.managed = False
     if not resource.managed:
         resource.next_role = resource.role
-        set_assigned_node(
-            w, resource, current_node(w, resource), forced=True, final=final
-        )
+        set_assigned_node(w, resource, current_of(resource), forced=True, final=final)
     elif w.options.stop_all:
         set_assigned_node(w, resource, None, forced=True, final=final)
     else:
@@ -110,7 +104,7 @@ def choose_node(
 
 def _best(w: World, resource: Resource, prefer: Node | None) -> Node | None:
     scores = resource.table.scores
-    current = current_node(w, resource)
+    current = current_of(resource)
     order = ranked(w, scores, current)
     if not order:
         return None

@@ -29,9 +29,13 @@ def choose_promoted(w: World, clone: Resource) -> None:
         if node is not None and _may_promote(w, clone, instance, promoted):
             clone.table.counts[node] = clone.table.count(node) + 1
             promoted += 1
-            _promote(instance)
+            for each in instance.subtree():
+                if each.next_role is Role.UNKNOWN:
+                    each.next_role = Role.PROMOTED
         else:
-            _leave_unpromoted(instance)
+            for each in instance.subtree():
+                placed = assigned_nodes(each)
+                each.next_role = Role.UNPROMOTED if placed else Role.STOPPED
 
 
 def reset_priorities(clone: Resource) -> None:
@@ -41,9 +45,11 @@ def reset_priorities(clone: Resource) -> None:
 
 
 def _set_promotion_priority(w: World, clone: Resource, instance: Resource) -> None:
-    """Compute the priority from promotion scores and constraints (PLC-116..119)."""
+    """Compute the priority from promotion scores and constraints (PLC-116, PLC-119)."""
     if instance.highest_role is Role.STARTED:
-        _become_unpromoted(instance)
+        for each in instance.subtree():
+            if each.role is Role.STARTED:
+                each.role = Role.UNPROMOTED
     node = single_assigned(instance)
     if node is None:
         return
@@ -62,13 +68,6 @@ def _set_promotion_priority(w: World, clone: Resource, instance: Resource) -> No
         apply_colocation(w, instance, c.primary, c)
     promoted = next_role is Role.PROMOTED
     instance.promotion_priority = INFINITY if promoted else instance.priority
-
-
-def _become_unpromoted(instance: Resource) -> None:
-    """Change the role Started to Unpromoted throughout the instance."""
-    for each in instance.subtree():
-        if each.role is Role.STARTED:
-            each.role = Role.UNPROMOTED
 
 
 def _add_locations(w: World, named: Resource, instance: Resource, node: Node) -> None:
@@ -168,15 +167,3 @@ def avail_guest(node: Node) -> bool:
     if node.connection is None or node.connection.launcher is None:
         return True
     return len(assigned_nodes(node.connection.launcher)) == 1
-
-
-def _promote(instance: Resource) -> None:
-    for each in instance.subtree():
-        if each.next_role is Role.UNKNOWN:
-            each.next_role = Role.PROMOTED
-
-
-def _leave_unpromoted(instance: Resource) -> None:
-    for each in instance.subtree():
-        placed = bool(assigned_nodes(each))
-        each.next_role = Role.UNPROMOTED if placed else Role.STOPPED

@@ -67,10 +67,6 @@ def merge_sorted(nodes: Sequence[Node], compare: Compare) -> list[Node]:
     middle = len(nodes) // 2
     first = merge_sorted(nodes[:middle], compare)
     second = merge_sorted(nodes[middle:], compare)
-    return _merged(first, second, compare)
-
-
-def _merged(first: list[Node], second: list[Node], compare: Compare) -> list[Node]:
     merged: list[Node] = []
     i = j = 0
     while i < len(first) and j < len(second):
@@ -91,7 +87,9 @@ def hash_order(nodes: Iterable[Node]) -> list[Node]:
         _place(slots, power, node)
         if len(slots) <= count + count // 16:
             power = max(_SMALLEST, int(count * 1.333).bit_length())
-            slots = _grown(slots, power)
+            old, slots = slots, [None] * (1 << power)
+            for each in filter(None, old):
+                _place(slots, power, each)
     return [node for node in slots if node is not None]
 
 
@@ -110,14 +108,6 @@ def _hash(text: str) -> int:
     for byte in text.encode():
         value = (31 * value + byte - (256 if byte > 127 else 0)) % 2**32
     return max(value, _FIRST_HASH)
-
-
-def _grown(old: list[Node | None], power: int) -> list[Node | None]:
-    slots: list[Node | None] = [None] * (1 << power)
-    for node in old:
-        if node is not None:
-            _place(slots, power, node)
-    return slots
 
 
 def tied(scores: dict[Node, int], nodes: Sequence[Node]) -> bool:

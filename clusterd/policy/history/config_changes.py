@@ -119,15 +119,8 @@ def _process_operation(
     recurs = record.interval > 0
     if recurs and (resource.in_maintenance or node.maintenance):
         call_id = record.entry.get("call-id") or ""
-        cancel_recorded(
-            w,
-            resource,
-            record.task,
-            record.interval,
-            node,
-            call_id,
-            "maintenance mode",
-        )
+        why = "maintenance mode"
+        cancel_recorded(w, resource, record.task, record.interval, node, call_id, why)
     elif recurs or record.task in _COMPARED:
         if has_uname_address(resource, parameters(w, resource, node)):
             deferred = DeferredCheck(record.entry, DeferredCheckKind.ACTIVE)

@@ -11,7 +11,7 @@ from enum import Enum, auto
 from xml.sax.saxutils import escape
 
 from clusterd.model.cib import HistoryOp
-from clusterd.policy.assign.nodes import current_node
+from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.unpack.attribute_sets import flatten
 from clusterd.policy.unpack.operations import find_op, op_meta
 from clusterd.policy.unpack.parameters import parameters
@@ -156,13 +156,13 @@ def _compute(
         extra = flatten(
             w, op.params, node=node, resource=resource, op=(task, interval_ms)
         )
-    everything = _hashable({**extra, **own})
+    everything = hashable({**extra, **own})
     if interval_ms > 0:
         meta = op_meta(w, resource, task, interval_ms, op)
         everything[_TIMEOUT] = meta["timeout"]
     return Digests(
-        main=_digest(everything),
-        secure=_secure(resource, everything, _hashable(own), history_op),
+        main=xml_digest(everything),
+        secure=_secure(resource, everything, hashable(own), history_op),
         restart=_restart(w, everything, history_op),
         own_attributes=bool(extra),
     )
@@ -175,7 +175,7 @@ def _resource_attributes(w: World, resource: Resource, node: Node) -> dict[str, 
         return params
     container = resource.launcher
     assert container is not None
-    host = container.assigned_node or current_node(w, container)
+    host = container.assigned_node or current_of(container)
     return params if host is None else {**params, "addr": host.name}
 
 
@@ -189,7 +189,7 @@ def has_uname_address(resource: Resource, params: dict[str, str]) -> bool:
     )
 
 
-def _hashable(attributes: dict[str, str]) -> dict[str, str]:
+def hashable(attributes: dict[str, str]) -> dict[str, str]:
     """Drop the attributes that are never part of a digest."""
     return {
         name: value
@@ -213,9 +213,9 @@ def _restart(
         return None
     listed = entry.get("op-force-restart")
     if listed is None:
-        return _digest(attributes)
+        return xml_digest(attributes)
     names = set(listed.split())
-    return _digest({k: v for k, v in attributes.items() if k in names})
+    return xml_digest({k: v for k, v in attributes.items() if k in names})
 
 
 def _secure(
@@ -232,7 +232,7 @@ def _secure(
         chosen = {k: v for k, v in own.items() if not _is_fencing_parameter(k)}
     else:
         chosen = own
-    return _digest({k: v for k, v in chosen.items() if k not in private})
+    return xml_digest({k: v for k, v in chosen.items() if k not in private})
 
 
 def _listed_private(entry: HistoryOp) -> frozenset[str]:
@@ -251,7 +251,7 @@ def _feature_set(entry: HistoryOp) -> tuple[int, ...]:
     return tuple(int(each) for each in numbers) or (0,)
 
 
-def _digest(attributes: dict[str, str]) -> str:
+def xml_digest(attributes: dict[str, str]) -> str:
     """Hash attributes as one XML element: leading blank, names sorted, newline."""
     ordered = sorted(attributes.items(), key=lambda item: item[0].encode())
     text = "".join(f' {name}="{escape(value, _QUOTED)}"' for name, value in ordered)

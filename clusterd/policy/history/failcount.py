@@ -50,7 +50,9 @@ def fail_count(
 
 def last_failure(resource: Resource, node: Node) -> int:
     """Return the Unix time of the last failure on the node, or 0 (HIS-86)."""
-    return max((_epoch(text) for text in _values(resource, node, _LAST)), default=0)
+    return max(
+        (parse_int(text) or 0 for text in _values(resource, node, _LAST)), default=0
+    )
 
 
 def has_fail_counts(node: Node) -> bool:
@@ -81,10 +83,6 @@ def _values(resource: Resource, node: Node, prefix: str) -> list[str]:
         for name, value in node.attributes.items()
         if name.startswith(start) and rest.fullmatch(name, len(start))
     ]
-
-
-def _epoch(text: str) -> int:
-    return parse_int(text) or 0
 
 
 def _expired(w: World, resource: Resource, node: Node) -> bool:

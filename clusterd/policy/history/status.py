@@ -3,7 +3,7 @@
 from clusterd.model.cib import NodeState
 from clusterd.policy.act.actions import required_stop
 from clusterd.policy.act.fence import fence
-from clusterd.policy.assign.nodes import current_node
+from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.history.node_attributes import (
     apply_maintenance,
     apply_standby,
@@ -124,7 +124,7 @@ def _is_readable(w: World, node: Node) -> bool:
 def _stop_containers(w: World) -> None:
     """Stop the bundle containers with a failure inside (HIS-6)."""
     for container in w.stop_containers:
-        required_stop(w, container, current_node(w, container))
+        required_stop(w, container, current_of(container))
     w.stop_containers.clear()
 
 

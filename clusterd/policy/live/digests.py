@@ -5,29 +5,17 @@ A digest that matches the current configuration becomes the scheduler's current 
 any other becomes a value that never matches.
 """
 
-import hashlib
 from collections.abc import Mapping
-from xml.sax.saxutils import escape
 
 from clusterd.model.resource import OperationSpec, Primitive
 from clusterd.model.result import OperationResult
 from clusterd.policy.digest import digest_of, is_reloadable, is_same, restart_parameters
+from clusterd.policy.history.digest import hashable, xml_digest
 from clusterd.policy.live.notation import milliseconds
 
 CHANGED = "changed"
 DEFAULT_TIMEOUT = 20.0
 """The default operation timeout, in seconds (INP-14)."""
-
-_UNCOUNTED = frozenset(
-    {
-        "id",
-        "crm_feature_set",
-        "op-digest",
-        "on_node",
-        "on_node_uuid",
-        "pcmk_external_ip",
-    }
-)
 
 
 def op_digests(primitive: Primitive | None, result: OperationResult) -> dict[str, str]:
@@ -43,7 +31,7 @@ def op_digests(primitive: Primitive | None, result: OperationResult) -> dict[str
     restarting = restart_parameters(primitive)
     return {
         "op-digest": CHANGED,
-        "op-restart-digest": _hashed(restarting),
+        "op-restart-digest": xml_digest(restarting),
         "op-force-restart": " ".join(restarting),
     }
 
@@ -66,25 +54,12 @@ def spec_of(
 def current_digest(primitive: Primitive, spec: OperationSpec | None) -> str:
     """Return the scheduler's digest of an operation as it is configured now."""
     own: Mapping[str, str] = spec.params if spec is not None else {}
-    counted = {
-        name: value
-        for name, value in {**own, **primitive.params}.items()
-        if name not in _UNCOUNTED and not name.startswith("CRM_meta_")
-    }
+    counted = hashable({**own, **primitive.params})
     if spec is not None and spec.interval > 0:
         counted["CRM_meta_timeout"] = str(milliseconds(effective_timeout(spec)))
-    return _hashed(counted)
+    return xml_digest(counted)
 
 
 def effective_timeout(spec: OperationSpec) -> float:
     """Return an operation's timeout in seconds (INP-14)."""
     return spec.timeout if spec.timeout > 0 else DEFAULT_TIMEOUT
-
-
-def _hashed(attributes: Mapping[str, str]) -> str:
-    ordered = sorted(attributes.items(), key=lambda item: item[0].encode())
-    text = "".join(
-        f' {name}="{escape(value, {chr(34): "&quot;"})}"' for name, value in ordered
-    )
-    line = f" <parameters{text}/>\n"
-    return hashlib.md5(line.encode(), usedforsecurity=False).hexdigest()

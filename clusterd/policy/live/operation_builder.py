@@ -13,17 +13,12 @@ from clusterd.policy.live.cib_history import recorded_operation
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.live.digests import DEFAULT_TIMEOUT, effective_timeout, spec_of
 from clusterd.policy.live.notation import Pair, boolean, milliseconds, role
+from clusterd.policy.output.notify import NOTIFY_META
 from clusterd.policy.unpack.values import is_true
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 
-_NOTIFY_KEYS = (
-    "notify_type",
-    "notify_operation",
-    "notify_key_type",
-    "notify_key_operation",
-)
 _NOTIFIED_TASKS = ("notify", "start", "stop", "promote", "demote")
 
 
@@ -189,7 +184,7 @@ def _notify_meta(context: DecisionContext, action: Action) -> Iterator[Pair]:
     """
     if action.task not in _NOTIFIED_TASKS or not action.notify_tables:
         return
-    for key in _NOTIFY_KEYS:
+    for key in NOTIFY_META:
         if key in action.meta:
             yield key, action.meta[key]
     names = {leaf.id: str(context.name(leaf)) for leaf in leaves(context.world)}

@@ -5,7 +5,6 @@ from clusterd.policy.act.lookup import find_first
 from clusterd.policy.act.reasons import set_reason
 from clusterd.policy.order.propagation_types import Propagation
 from clusterd.policy.world.action import Action
-from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
 
@@ -23,7 +22,8 @@ def block_colocated(p: Propagation, action: Action) -> None:
             continue
         if action.task == "promote" and colocation.primary_role is not Role.PROMOTED:
             continue
-        _block(p, colocation.dependent, _task(colocation), resource)
+        task = "promote" if colocation.dependent_role is Role.PROMOTED else "start"
+        _block(p, colocation.dependent, task, resource)
 
 
 def _is_fully_blocked(top: Resource, task: str) -> bool:
@@ -33,10 +33,6 @@ def _is_fully_blocked(top: Resource, task: str) -> bool:
         if part is None or part.runnable:
             return False
     return True
-
-
-def _task(colocation: Colocation) -> str:
-    return "promote" if colocation.dependent_role is Role.PROMOTED else "start"
 
 
 def _block(p: Propagation, resource: Resource, task: str, cause: Resource) -> None:

@@ -9,7 +9,7 @@ from clusterd.model.cib import CibConstraint, ResourceSet
 from clusterd.policy.act.actions import named_pseudo
 from clusterd.policy.order.keys import INVERSE, task_key
 from clusterd.policy.order.orderings import order, order_resources
-from clusterd.policy.unpack.lookup import find_referenced, named_members
+from clusterd.policy.unpack.lookup import expand_set, find_referenced, named_members
 from clusterd.policy.unpack.values import parse_bool, parse_int, parse_score
 from clusterd.policy.world.order_flags import (
     ASYMMETRIC,
@@ -24,6 +24,8 @@ from clusterd.policy.world.order_flags import (
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
+_COUNTED = MIN_RUNNABLE | GRAPH_THEN
+"""The flags of an edge into a pseudo-action that needs only some of its inputs."""
 Getter = Callable[[str], str | None]
 """Reads an XML attribute of a constraint or of a set."""
 
@@ -63,41 +65,49 @@ class _Pair:
     inverted: bool
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Simple:
-    """An `rsc_order` without sets."""
-
-    id: str
-    first: Resource
-    first_task: str
-    then: Resource
-    then_task: str
-    kind: OrderKind
-    symmetric: bool
-
-
 def unpack_order(w: World, constraint: CibConstraint) -> None:
     """Queue the orderings of one `rsc_order` (ORD-1..9)."""
     constraint = _expand_tags(w, constraint)
     if constraint.sets:
         unpack_sets(w, constraint)
         return
-    simple = _read_simple(w, constraint)
-    if simple is None:
-        return
-    needed = _needed_instances(constraint, simple.first)
-    if needed:
-        _order_after_some(w, simple, needed)
+    first = _find_constrained(w, constraint, constraint.get("first"))
+    then = _find_constrained(w, constraint, constraint.get("then"))
+    if first is not None and then is not None:
+        _order_simple(w, constraint, first, then)
+
+
+def _order_simple(
+    w: World, constraint: CibConstraint, first: Resource, then: Resource
+) -> None:
+    """Queue an `rsc_order` without sets, and its inverse (ORD-4, ORD-5)."""
+    name, kind = constraint.id, order_kind(w, constraint.get)
+    first_task = constraint.get("first-action") or "start"
+    then_task = constraint.get("then-action") or first_task
+    symmetric = is_symmetric(kind, constraint.get("symmetrical"))
+    flags = forward_flags(kind, first_task, symmetric=symmetric)
+    if needed := _needed_instances(constraint, first):
+        enough = named_pseudo(w, f"clone-one-or-more:{name}")
+        enough.required_runnable = needed
+        for instance in first.children:
+            key = task_key(instance, first_task)
+            order(w, instance, None, key, None, enough, "", _COUNTED, name)
+        key = task_key(then, then_task)
+        order(w, None, enough, "", then, None, key, flags | FIRST_BLOCKS_THEN, name)
     else:
-        _order_forward(w, simple)
-    if simple.symmetric:
-        _order_backward(w, simple)
+        order_resources(w, first, first_task, then, then_task, flags, name)
+    if symmetric:
+        undo_then = inverse_task(w, then_task, name)
+        undo_first = inverse_task(w, first_task, name)
+        if undo_then is not None and undo_first is not None:
+            flags = inverse_flags(kind)
+            order_resources(w, then, undo_then, first, undo_first, flags, name)
 
 
 def _expand_tags(w: World, constraint: CibConstraint) -> CibConstraint:
     """Replace templates and tags by their members, using sets if needed (ORD-8)."""
     if constraint.sets:
-        sets = tuple(_expanded(w, each) for each in constraint.sets)
+        sets = tuple(expand_set(w, each) for each in constraint.sets)
         return replace(constraint, sets=sets)
     first, then = constraint.get("first"), constraint.get("then")
     if first is None or then is None:
@@ -106,13 +116,6 @@ def _expand_tags(w: World, constraint: CibConstraint) -> CibConstraint:
         return constraint
     sets = (_side(w, constraint, "first", first), _side(w, constraint, "then", then))
     return replace(constraint, sets=sets)
-
-
-def _expanded(w: World, one: ResourceSet) -> ResourceSet:
-    members: list[str] = []
-    for name in one.members:
-        members.extend(named_members(w, name) or (name,))
-    return replace(one, members=tuple(members))
 
 
 def _side(w: World, constraint: CibConstraint, side: str, name: str) -> ResourceSet:
@@ -323,8 +326,13 @@ def _order_pair(w: World, pair: _Pair) -> None:
     if _one_is_enough(pair):
         _order_after_one(w, pair)
         return
-    for first in _leading(pair):
-        for then in _following(pair):
+    firsts, thens = pair.first.members, pair.then.members
+    if pair.first.sequential:
+        firsts = firsts[:1] if pair.inverted else firsts[-1:]
+    if pair.then.sequential:
+        thens = thens[-1:] if pair.inverted else thens[:1]
+    for first in firsts:
+        for then in thens:
             order_resources(
                 w, first, pair.first_task, then, pair.then_task, pair.flags, pair.id
             )
@@ -343,46 +351,11 @@ def _order_after_one(w: World, pair: _Pair) -> None:
     enough.required_runnable = 1
     for first in pair.first.members:
         key = task_key(first, pair.first_task)
-        flags = MIN_RUNNABLE | GRAPH_THEN
-        order(w, first, None, key, None, enough, "", flags, pair.id)
+        order(w, first, None, key, None, enough, "", _COUNTED, pair.id)
     for then in pair.then.members:
         key = task_key(then, pair.then_task)
         flags = pair.flags | FIRST_BLOCKS_THEN
         order(w, None, enough, "", then, None, key, flags, pair.id)
-
-
-def _leading(pair: _Pair) -> tuple[Resource, ...]:
-    """Return the members of the first set that others wait for."""
-    members = pair.first.members
-    if pair.first.sequential is not True:
-        return members
-    return members[:1] if pair.inverted else members[-1:]
-
-
-def _following(pair: _Pair) -> tuple[Resource, ...]:
-    """Return the members of the second set that wait."""
-    members = pair.then.members
-    if pair.then.sequential is not True:
-        return members
-    return members[-1:] if pair.inverted else members[:1]
-
-
-def _read_simple(w: World, constraint: CibConstraint) -> _Simple | None:
-    first = _find_constrained(w, constraint, constraint.get("first"))
-    then = _find_constrained(w, constraint, constraint.get("then"))
-    if first is None or then is None:
-        return None
-    kind = order_kind(w, constraint.get)
-    first_task = constraint.get("first-action") or "start"
-    return _Simple(
-        id=constraint.id,
-        first=first,
-        first_task=first_task,
-        then=then,
-        then_task=constraint.get("then-action") or first_task,
-        kind=kind,
-        symmetric=is_symmetric(kind, constraint.get("symmetrical")),
-    )
 
 
 def _needed_instances(constraint: CibConstraint, first: Resource) -> int:
@@ -396,42 +369,3 @@ def _needed_instances(constraint: CibConstraint, first: Resource) -> int:
     if written is not None and parse_bool(written) is False:
         return 1
     return 0
-
-
-def _order_after_some(w: World, simple: _Simple, needed: int) -> None:
-    """Order `then` after a pseudo-action that needs `needed` instances (ORD-5)."""
-    enough = named_pseudo(w, f"clone-one-or-more:{simple.id}")
-    enough.required_runnable = needed
-    for instance in simple.first.children:
-        key = task_key(instance, simple.first_task)
-        flags = MIN_RUNNABLE | GRAPH_THEN
-        order(w, instance, None, key, None, enough, "", flags, simple.id)
-    flags = forward_flags(simple.kind, simple.first_task, symmetric=simple.symmetric)
-    key = task_key(simple.then, simple.then_task)
-    flags |= FIRST_BLOCKS_THEN
-    order(w, None, enough, "", simple.then, None, key, flags, simple.id)
-
-
-def _order_forward(w: World, simple: _Simple) -> None:
-    flags = forward_flags(simple.kind, simple.first_task, symmetric=simple.symmetric)
-    order_resources(
-        w,
-        simple.first,
-        simple.first_task,
-        simple.then,
-        simple.then_task,
-        flags,
-        simple.id,
-    )
-
-
-def _order_backward(w: World, simple: _Simple) -> None:
-    """ORD-4: the inverse actions in the inverse order."""
-    first_task = inverse_task(w, simple.then_task, simple.id)
-    then_task = inverse_task(w, simple.first_task, simple.id)
-    if first_task is None or then_task is None:
-        return
-    flags = inverse_flags(simple.kind)
-    order_resources(
-        w, simple.then, first_task, simple.first, then_task, flags, simple.id
-    )

@@ -72,18 +72,13 @@ def _order_roles(w: World, resource: Resource) -> None:
 
 def _order_unfencing(w: World, resource: Resource) -> None:
     """ACT-98: a node is unfenced between a stop and a start there."""
+    stop, start = task_key(resource, "stop"), task_key(resource, "start")
+    before, after = ORDERED | SAME_NODE_ONLY, UNFENCE_SAME_NODE | SAME_NODE_ONLY
     for node in w.nodes:
         if node in resource.table.scores:
-            _order_unfencing_of(w, resource, node)
-
-
-def _order_unfencing_of(w: World, resource: Resource, node: Node) -> None:
-    unfence = fence_op(w, node, "on", optional=True, reason="")
-    stop, start = task_key(resource, "stop"), task_key(resource, "start")
-    before = ORDERED | SAME_NODE_ONLY
-    order(w, resource, None, stop, None, unfence, "", before, "ACT-98")
-    after = UNFENCE_SAME_NODE | SAME_NODE_ONLY
-    order(w, None, unfence, "", resource, None, start, after, "ACT-98")
+            unfence = fence_op(w, node, "on", optional=True, reason="")
+            order(w, resource, None, stop, None, unfence, "", before, "ACT-98")
+            order(w, None, unfence, "", resource, None, start, after, "ACT-98")
 
 
 def order_load(w: World, resource: Resource) -> None:
@@ -96,7 +91,11 @@ def order_load(w: World, resource: Resource) -> None:
         order(w, resource, None, stop, None, stopped, "", LOAD_SAME_NODE, "ORD-78")
     for node in w.nodes:
         if node in resource.table.scores:
-            _order_arrival(w, resource, _load_stopped(w, node))
+            stopped = _load_stopped(w, node)
+            for key in (task_key(resource, "start"), task_key(resource, "migrate_to")):
+                order(
+                    w, None, stopped, "", resource, None, key, LOAD_SAME_NODE, "ORD-78"
+                )
 
 
 def _load_stopped(w: World, node: Node) -> Action:
@@ -105,9 +104,3 @@ def _load_stopped(w: World, node: Node) -> Action:
     action.node = node
     action.optional = False
     return action
-
-
-def _order_arrival(w: World, resource: Resource, stopped: Action) -> None:
-    for task in ("start", "migrate_to"):
-        key = task_key(resource, task)
-        order(w, None, stopped, "", resource, None, key, LOAD_SAME_NODE, "ORD-78")

@@ -41,7 +41,9 @@ def build_graph(w: World) -> Graph:
     for resource in w.resources:
         emission.resource(resource)
     if _maintenance_changed(w):
-        emission.action(_maintenance(w))
+        maintenance = named_pseudo(w, "maintenance_nodes")
+        maintenance.optional = False
+        emission.action(maintenance)
     for action in reversed(list(w.actions)):
         emission.action(action)
     return Graph(synapses=tuple(emission.done.values()), of_action=emission.done)
@@ -59,21 +61,16 @@ class _Emission:
                 self.resource(part)
             return
         if resource.is_clone:
-            self._refresh(resource)
+            for action in resource.actions[::-1]:  # Refresh them from the instances.
+                ordering_flags(self.w, action, None)
             create_notifications(self.w, resource)
-            self._children(resource)
+            for child in resource.children:
+                self.resource(child)
         for action in reversed(list(resource.actions)):
             self.action(action)
         if not resource.is_clone:
-            self._children(resource)
-
-    def _children(self, resource: Resource) -> None:
-        for child in resource.children:
-            self.resource(child)
-
-    def _refresh(self, clone: Resource) -> None:
-        for action in reversed(list(clone.actions)):
-            ordering_flags(self.w, action, None)
+            for child in resource.children:
+                self.resource(child)
 
     def action(self, action: Action) -> None:
         """Emit `action`, if it is eligible and not in the graph yet."""
@@ -119,9 +116,3 @@ def _in_maintenance(node: Node) -> bool:
     """Return whether the node is in maintenance or its connection is unmanaged."""
     unmanaged = node.connection is not None and not node.connection.managed
     return node.maintenance or unmanaged
-
-
-def _maintenance(w: World) -> Action:
-    action = named_pseudo(w, "maintenance_nodes")
-    action.optional = False
-    return action

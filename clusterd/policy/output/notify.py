@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.actions import ensure_action
 from clusterd.policy.order.edges import add_edge
+from clusterd.policy.order.keys import COMPLETION
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
@@ -24,12 +25,6 @@ _STATES = {
 _LEGACY = {"promoted": "master", "unpromoted": "slave"}
 _NODELESS = ("inactive",)
 KINDS = ("start", "promote", "stop", "demote")
-_COMPLETIONS = {
-    "start": "running",
-    "stop": "stopped",
-    "promote": "promoted",
-    "demote": "demoted",
-}
 _BETWEEN = (
     ("stop", "start"),
     ("stop", "promote"),
@@ -39,7 +34,7 @@ _BETWEEN = (
     ("demote", "stop"),
 )
 """The first's confirmed-post comes before the second's pre (ACT-100)."""
-_META = (
+NOTIFY_META = (
     "notify_type",
     "notify_operation",
     "notify_key_type",
@@ -89,7 +84,7 @@ def order_notifications(
     pseudo-actions are also ordered relative to those of the existing kinds.
     """
     pre, pre_done = _pair(w, clone, "pre", kind, kind, action)
-    post, post_done = _pair(w, clone, "post", kind, _COMPLETIONS[kind], complete)
+    post, post_done = _pair(w, clone, "post", kind, COMPLETION[kind], complete)
     add_edge(w, pre, pre_done, ORDERED, "ACT-100")
     add_edge(w, pre_done, action, ORDERED, "ACT-100")
     _follow(w, complete, post, post_done)
@@ -138,8 +133,8 @@ def _order_kinds(w: World, clone: Resource, new: str) -> None:
 
 
 def _boundaries(clone: Resource, kind: str) -> Boundaries | None:
-    post = _named(clone, f"post_notify_{_COMPLETIONS[kind]}")
-    post_done = _named(clone, f"confirmed-post_notify_{_COMPLETIONS[kind]}")
+    post = _named(clone, f"post_notify_{COMPLETION[kind]}")
+    post_done = _named(clone, f"confirmed-post_notify_{COMPLETION[kind]}")
     if post is None or post_done is None:
         return None
     pre = _named(clone, f"pre_notify_{kind}")
@@ -192,26 +187,17 @@ def _announced(action: Action) -> bool:
 def _notify_leaves(
     w: World, top: Resource, around: Boundaries, lists: NotifyLists
 ) -> None:
-    if around.kind != "stop" and not lists.of(around.kind):
-        _mark_leaves(w, top, lists)
-        return
+    is_needed = around.kind == "stop" or lists.of(around.kind)
     for leaf in top.leaves():
-        _mark(w, leaf, lists)
+        # The instance's own required actions get the lists too (ACT-103).
+        own = (a for a in leaf.actions if a.required and a.task in KINDS)
+        set_notify_meta(w, leaf, lists, own)
+        if not is_needed:
+            continue
         if around.kind in ("stop", "demote"):
             _notify_stop_or_demote(w, leaf, around)
         else:
             _notify_start_or_promote(w, leaf, around)
-
-
-def _mark_leaves(w: World, top: Resource, lists: NotifyLists) -> None:
-    for leaf in top.leaves():
-        _mark(w, leaf, lists)
-
-
-def _mark(w: World, leaf: Resource, lists: NotifyLists) -> None:
-    """Attach the lists to the instance's own required actions (ACT-103)."""
-    own = tuple(a for a in leaf.actions if a.required and a.task in KINDS)
-    set_notify_meta(w, leaf, lists, own)
 
 
 def set_notify_meta(
@@ -300,7 +286,7 @@ def _notify(
     type_, kind = parent.meta["notify_type"], parent.meta["notify_operation"]
     key = f"{leaf.id}_{type_}_notify_{kind}_0"
     action = ensure_action(w, leaf, key, "notify", node, parent.optional)
-    for name in _META:
+    for name in NOTIFY_META:
         action.meta.setdefault(name, parent.meta[name])
     action.notify_tables = parent.notify_tables
     add_edge(w, parent, action, ORDERED, "ACT-104")

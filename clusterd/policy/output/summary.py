@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from clusterd.policy.act.lookup import find_actions
-from clusterd.policy.assign.nodes import current_node
+from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.output.summary_line import Line, NodeLine, ResourceLine, Verb
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.enums import Role
@@ -38,18 +38,6 @@ class Change:
             and self.current is not self.assigned
         )
 
-    def stop_on(self, node: Node) -> Action | None:
-        """Return the newest stop on `node`."""
-        return newest_on(self.resource, "stop", node)
-
-
-@dataclass(frozen=True, slots=True)
-class _Cause:
-    """The action that a line describes, and the action that supplies its reason."""
-
-    action: Action | None
-    because: Action | None
-
 
 def summarize(w: World) -> Iterator[Line]:
     """Yield the node lines, newest action first, and then the resource lines."""
@@ -58,7 +46,7 @@ def summarize(w: World) -> Iterator[Line]:
         if line is not None:
             yield line
     for resource in w.resources:
-        yield from _resource_lines(w, resource)
+        yield from _resource_lines(resource)
 
 
 def _node_line(action: Action) -> NodeLine | None:
@@ -85,48 +73,37 @@ def _launcher(node: Node) -> str:
     return connection.launcher.id
 
 
-def _resource_lines(w: World, resource: Resource) -> Iterator[ResourceLine]:
+def _resource_lines(resource: Resource) -> Iterator[ResourceLine]:
     if resource.is_bundle:
-        for part in _replica_parts(resource):
-            yield from _resource_lines(w, part)
+        for each in resource.replicas:
+            for part in (each.ip, each.container, each.connection, each.child):
+                if part is not None:
+                    yield from _resource_lines(part)
     elif resource.is_collective:
         for child in resource.children:
-            yield from _resource_lines(w, child)
+            yield from _resource_lines(child)
     else:
-        yield from _leaf_lines(w, resource)
+        yield from _leaf_lines(resource)
 
 
-def _replica_parts(bundle: Resource) -> Iterator[Resource]:
-    for replica in bundle.replicas:
-        for part in (
-            replica.ip,
-            replica.container,
-            replica.connection,
-            replica.child,
-        ):
-            if part is not None:
-                yield part
-
-
-def _leaf_lines(w: World, resource: Resource) -> Iterator[ResourceLine]:
-    change = change_of(w, resource)
+def _leaf_lines(resource: Resource) -> Iterator[ResourceLine]:
+    change = change_of(resource)
     if change is None:
         return
     if change.role is change.next_role:
         line = _same_role(change)
-        if line is not None:
-            yield line
     elif _must_stop(change):
         yield from _stops(change)
+        return
     else:
         line = _other_role(change)
-        if line is not None:
-            yield line
+    if line is not None:
+        yield line
 
 
-def change_of(w: World, resource: Resource) -> Change | None:
+def change_of(resource: Resource) -> Change | None:
     """Return the resource's change, or None if it gets no line (ACT-121)."""
-    current, assigned = current_node(w, resource), resource.assigned_node
+    current, assigned = current_of(resource), resource.assigned_node
     role = resource.role
     if current is not None and role is Role.STOPPED:
         role = Role.STARTED
@@ -185,13 +162,18 @@ def _same_role(c: Change) -> ResourceLine | None:
 def _between(
     c: Change, verb: Verb, action: Action | None, because: Action | None
 ) -> ResourceLine:
-    return _line(c, verb, c.current, c.assigned, _Cause(action, because))
+    return _line(c, verb, c.current, c.assigned, action, because)
 
 
 def _line(
-    c: Change, verb: Verb, source: Node | None, target: Node | None, grounds: _Cause
+    c: Change,
+    verb: Verb,
+    source: Node | None,
+    target: Node | None,
+    action: Action | None,
+    because: Action | None,
 ) -> ResourceLine:
-    action, because = grounds.action, grounds.because
+    """Return the line that describes `action`, with the reason of `because`."""
     return ResourceLine(
         verb=verb,
         resource=c.resource.id,
@@ -212,18 +194,12 @@ def _required(action: Action | None) -> bool:
 def _restart_line(c: Change, start: Action) -> ResourceLine:
     """Return the line for a resource whose start is required (ACT-123.4 to 123.7)."""
     if not start.runnable:
-        return _leaving(c, c.current, c.stop, _reasoned(c.stop, start))
+        return _line(c, Verb.STOP, c.current, None, c.stop, _reasoned(c.stop, start))
     if c.resource.failed:
         return _between(c, Verb.RECOVER, c.stop, c.stop)
     if c.moving:
         return _between(c, Verb.MOVE, c.stop, c.stop)
     return _between(c, Verb.RESTART, start, start)
-
-
-def _leaving(
-    c: Change, node: Node | None, action: Action | None, because: Action | None
-) -> ResourceLine:
-    return _line(c, Verb.STOP, node, None, _Cause(action, because))
 
 
 def _reasoned(stop: Action | None, start: Action | None) -> Action | None:
@@ -239,8 +215,8 @@ def _must_stop(c: Change) -> bool:
 def _stops(c: Change) -> Iterator[ResourceLine]:
     """Yield one Stop line per active node (ACT-124.1)."""
     for node in c.resource.active:
-        stop = c.stop_on(node)
-        yield _leaving(c, node, stop, _reasoned(stop, c.start))
+        stop = newest_on(c.resource, "stop", node)
+        yield _line(c, Verb.STOP, node, None, stop, _reasoned(stop, c.start))
 
 
 def _other_role(c: Change) -> ResourceLine | None:

@@ -72,8 +72,8 @@ class ResourceLine:
     @property
     def details(self) -> str:
         """Return the nodes and roles as text (ACT-125)."""
-        old = _ROLES[self.role] if self.role_matters else ""
-        new = _ROLES[self.next_role] if self.role_matters else ""
+        old = role_name(self.role) if self.role_matters else ""
+        new = role_name(self.next_role) if self.role_matters else ""
         if self.source is None:
             return _words(old and f"{old} -> {new}", self.target)
         if self.target is None:
@@ -83,7 +83,7 @@ class ResourceLine:
             if self.source == self.target:
                 return _words(old, self.source)
             return _words(moves, old)
-        old, new = _ROLES[self.role], _ROLES[self.next_role]
+        old, new = role_name(self.role), role_name(self.next_role)
         if self.source == self.target:
             return f"{old} -> {new} {self.source}"
         return f"{old} {self.source} -> {new} {self.target}"
@@ -98,18 +98,10 @@ class ResourceLine:
 
 Line: TypeAlias = NodeLine | ResourceLine
 
-_ROLES = {
-    Role.UNKNOWN: "Unknown",
-    Role.STOPPED: "Stopped",
-    Role.STARTED: "Started",
-    Role.UNPROMOTED: "Unpromoted",
-    Role.PROMOTED: "Promoted",
-}
-
 
 def role_name(role: Role) -> str:
     """Return the role's name as Pacemaker prints it."""
-    return _ROLES[role]
+    return role.name.capitalize()
 
 
 def texts(lines: Sequence[Line]) -> list[str]:

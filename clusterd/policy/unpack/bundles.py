@@ -68,7 +68,7 @@ def _build_replica(
 ) -> None:
     """Build container, address and connection of one replica (INP-72)."""
     container = _part(
-        w, bundle, build_primitive(w, container_element(settings, number), bundle)
+        bundle, build_primitive(w, container_element(settings, number), bundle)
     )
     replica = Replica(number=number, container=container)
     container.replica = replica
@@ -77,13 +77,13 @@ def _build_replica(
     if settings.addresses:
         replica.address = settings.addresses[number]
         element = address_element(settings, number)
-        replica.ip = _part(w, bundle, build_primitive(w, element, bundle))
+        replica.ip = _part(bundle, build_primitive(w, element, bundle))
         replica.ip.replica = replica
     if bundle.bundled_clone is not None:
         _connect(w, bundle, settings, replica)
 
 
-def _part(w: World, bundle: Resource, part: Resource) -> Resource:
+def _part(bundle: Resource, part: Resource) -> Resource:
     part.bundle = bundle
     part.internal = True
     bundle.children.append(part)
@@ -98,7 +98,7 @@ def _connect(
     assert clone is not None
     node = _bundle_node(w, settings.node_name(replica.number))
     element = bundle_connection_element(settings, replica.number)
-    connection = _part(w, bundle, build_primitive(w, element, bundle))
+    connection = _part(bundle, build_primitive(w, element, bundle))
     for other in connection.table.scores:
         if other.is_remote:
             what = "cannot run on remote or guest nodes"

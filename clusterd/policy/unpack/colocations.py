@@ -7,7 +7,7 @@ from itertools import pairwise
 from clusterd.model.cib import CibConstraint, ResourceSet
 from clusterd.model.score import INFINITY
 from clusterd.policy.order.orderings import order_anti_colocation
-from clusterd.policy.unpack.lookup import find_referenced, named_members
+from clusterd.policy.unpack.lookup import expand_set, find_referenced, named_members
 from clusterd.policy.unpack.values import parse_bool, parse_role, parse_score
 from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.enums import Role
@@ -52,7 +52,7 @@ def unpack_colocation(w: World, constraint: CibConstraint) -> None:
 def _with_sets_for_tags(w: World, constraint: CibConstraint) -> CibConstraint:
     """INP-114: replace templates and tags by their members."""
     if constraint.sets:
-        sets = tuple(_expanded(w, each) for each in constraint.sets)
+        sets = tuple(expand_set(w, each) for each in constraint.sets)
         return replace(constraint, sets=sets)
     dependent, primary = constraint.get("rsc") or "", constraint.get("with-rsc") or ""
     many, others = named_members(w, dependent), named_members(w, primary)
@@ -70,13 +70,6 @@ def _with_sets_for_tags(w: World, constraint: CibConstraint) -> CibConstraint:
         _side(constraint, "with-rsc-role", primary, others),
     )
     return replace(constraint, attributes=attributes, sets=sides)
-
-
-def _expanded(w: World, one: ResourceSet) -> ResourceSet:
-    members: list[str] = []
-    for name in one.members:
-        members.extend(named_members(w, name) or (name,))
-    return replace(one, members=tuple(members))
 
 
 def _side(

@@ -26,11 +26,7 @@ _CLASSES = {
     "[:punct:]": r"!-/:-@\[-`{-~",
     "[:xdigit:]": "0-9A-Fa-f",
 }
-_PROBE_MODES = {
-    "always": ProbeMode.ALWAYS,
-    "never": ProbeMode.NEVER,
-    "exclusive": ProbeMode.EXCLUSIVE,
-}
+_PROBE_MODES = {each.name.lower(): each for each in ProbeMode}
 
 
 def unpack_location(w: World, constraint: CibConstraint) -> None:
@@ -51,11 +47,7 @@ def unpack_location(w: World, constraint: CibConstraint) -> None:
 
 
 def _constrain_named(
-    w: World,
-    constraint: CibConstraint,
-    name: str,
-    role: str | None,
-    score: str | None,
+    w: World, constraint: CibConstraint, name: str, role: str | None, score: str | None
 ) -> None:
     """Constrain a resource, or every member of a template or tag (INP-107).
 

@@ -1,6 +1,8 @@
 """Look up resources by id, history name, tag or template (INP-107)."""
 
-from clusterd.model.cib import primitives_within
+from dataclasses import replace
+
+from clusterd.model.cib import ResourceSet, primitives_within
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
@@ -42,3 +44,11 @@ def named_members(w: World, name: str) -> tuple[str, ...] | None:
             if each.template == name
         )
     return w.tags.get(name)
+
+
+def expand_set(w: World, one: ResourceSet) -> ResourceSet:
+    """Replace the templates and tags in a set by their members."""
+    members: list[str] = []
+    for name in one.members:
+        members.extend(named_members(w, name) or (name,))
+    return replace(one, members=tuple(members))

@@ -18,12 +18,7 @@ from clusterd.policy.world.world import World
 
 _CLONE_STICKINESS = "1"
 _MULTIPLE = {each.value: each for each in MultipleActive}
-_REQUIRES = {
-    "nothing": Requires.NOTHING,
-    "quorum": Requires.QUORUM,
-    "fencing": Requires.FENCING,
-    "unfencing": Requires.UNFENCING,
-}
+_REQUIRES = {each.name.lower(): each for each in Requires}
 
 
 def final_meta(w: World, resource: Resource) -> dict[str, str]:

@@ -39,13 +39,7 @@ def _unpack_node(w: World, cib_node: CibNode, kind: NodeKind) -> None:
     set_capacity(w, node, cib_node.utilization)
 
 
-def add_node(
-    w: World,
-    node_id: str,
-    name: str,
-    kind: NodeKind,
-    score: int = 0,
-) -> Node:
+def add_node(w: World, node_id: str, name: str, kind: NodeKind, score: int = 0) -> Node:
     """Insert a node in name order, before any node of the same name (INP-20).
 
     With startup fencing, a cluster node starts unclean (INP-30).

@@ -62,7 +62,9 @@ def op_meta(
         _borrow_timeout(resource, meta)
     merge(w, meta, w.cib.op_defaults, resource=resource, op=context)
     meta.pop("id", None)
-    _set_interval(meta, interval_ms)
+    meta.pop("interval", None)
+    if interval_ms > 0:  # INP-91
+        meta["interval"] = str(interval_ms)
     _set_timeout(w, resource, meta, fence_check=is_probe or task == "start")
     _set_start_delay(w, meta, interval_ms)
     return meta
@@ -78,13 +80,6 @@ def _borrow_timeout(resource: Resource, meta: dict[str, str]) -> None:
     timeout = min(monitors, key=op_interval).get("timeout") if monitors else None
     if timeout is not None:
         meta["timeout"] = timeout
-
-
-def _set_interval(meta: dict[str, str], interval_ms: int) -> None:
-    """Store the interval in milliseconds, or omit it if it is 0 (INP-91)."""
-    meta.pop("interval", None)
-    if interval_ms > 0:
-        meta["interval"] = str(interval_ms)
 
 
 def _set_timeout(

@@ -1,7 +1,7 @@
 """Parse the cluster options, including their legacy names (INP-19)."""
 
 from collections.abc import Callable, Mapping
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from clusterd.policy.unpack.attribute_sets import merge, sort_blocks
 from clusterd.policy.unpack.values import (
@@ -73,17 +73,18 @@ def unpack_options(w: World) -> None:
     """Read quorum and the cluster options (INP-1, INP-19, INP-36)."""
     w.quorate = parse_bool(w.cib.get("have-quorum")) is True
     table = _table(w)
-    options = Options()
+    found: dict[str, Any] = {}
     for option, name in _SWITCHES.items():
-        _set(options, option, _valid(w, table, name, parse_bool))
+        found[option] = _valid(w, table, name, parse_bool)
     for option, name in _DURATIONS.items():
-        _set(options, option, _valid(w, table, name, valid_interval))
+        found[option] = _valid(w, table, name, valid_interval)
     for option, name in _SCORES.items():
-        _set(options, option, _valid(w, table, name, _plain_score))
+        found[option] = _valid(w, table, name, _plain_score)
     for option, (name, choices) in _CHOICES.items():
-        _set(options, option, _valid(w, table, name, _one_of(choices)))
+        found[option] = _valid(w, table, name, _one_of(choices))
     for option, name in _TEXTS.items():
-        _set(options, option, _text(table, name))
+        found[option] = _text(table, name)
+    options = Options(**{k: v for k, v in found.items() if v is not None})
     options.startup_fencing = options.startup_fencing and options.fencing_enabled
     policy = _valid(w, table, "no-quorum-policy", _policy)
     options.no_quorum_policy = _allowed_policy(w, options, policy)
@@ -117,12 +118,6 @@ def _valid(
     if value is None:
         w.notices.append(f"option {name}: `{text}` is invalid; using the default")
     return value
-
-
-def _set(options: Options, option: str, value: object) -> None:
-    """Set the option, or keep its default if `value` is None."""
-    if value is not None:
-        setattr(options, option, value)
 
 
 def _one_of(choices: tuple[str, ...]) -> Callable[[str], str | None]:

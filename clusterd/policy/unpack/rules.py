@@ -4,7 +4,8 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TypedDict, Unpack, assert_never
+from operator import eq, ge, gt, le, lt, ne
+from typing import Any, TypedDict, Unpack, assert_never
 
 from clusterd.model.cib import (
     Condition,
@@ -21,13 +22,13 @@ from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
-_ORDERINGS: dict[str, Callable[[int], bool]] = {
-    "lt": lambda order: order < 0,
-    "lte": lambda order: order <= 0,
-    "gt": lambda order: order > 0,
-    "gte": lambda order: order >= 0,
-    "eq": lambda order: order == 0,
-    "ne": lambda order: order != 0,
+_ORDERINGS: dict[str, Callable[[Any, Any], bool]] = {
+    "lt": lt,
+    "lte": le,
+    "gt": gt,
+    "gte": ge,
+    "eq": eq,
+    "ne": ne,
 }
 _TYPES = frozenset({"string", "integer", "number", "version"})
 _NUMBER = re.compile(r"\s*([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)", re.ASCII)
@@ -150,7 +151,7 @@ def _compares(
     kind = expression.type or _default_type(operation, actual, reference)
     if kind not in _TYPES:
         return False
-    return _ORDERINGS[operation](_order(kind, actual, reference))
+    return _ORDERINGS[operation](*_comparable(kind, actual, reference))
 
 
 def _default_type(operation: str, actual: str, reference: str) -> str:
@@ -159,39 +160,21 @@ def _default_type(operation: str, actual: str, reference: str) -> str:
     return "number" if "." in actual or "." in reference else "integer"
 
 
-def _order(kind: str, left: str, right: str) -> int:
-    """Compare two values by type; the result is negative, zero or positive."""
-    match kind:
-        case "integer":
-            return _numeric(parse_int(left), parse_int(right), left, right)
-        case "number":
-            return _numeric(_parse_number(left), _parse_number(right), left, right)
-        case "version":
-            return _sign(_version(left), _version(right))
-        case _:
-            return _textual(left, right)
-
-
-def _numeric(one: float | None, other: float | None, left: str, right: str) -> int:
-    """Compare numerically, or as text if either value is not a number."""
-    if one is None or other is None:
-        return _textual(left, right)
-    return (one > other) - (one < other)
-
-
-def _textual(left: str, right: str) -> int:
-    """Compare as text, without regard to case."""
-    one, other = left.lower(), right.lower()
-    return (one > other) - (one < other)
+def _comparable(kind: str, left: str, right: str) -> tuple[object, object]:
+    """Convert both values to the type, or to lower-case text if either is invalid."""
+    if kind == "version":
+        return _version(left), _version(right)
+    if kind != "string":
+        parse = parse_int if kind == "integer" else _parse_number
+        numbers = parse(left), parse(right)
+        if None not in numbers:
+            return numbers
+    return left.lower(), right.lower()
 
 
 def _parse_number(text: str) -> float | None:
     match = _NUMBER.match(text)
     return float(match[1]) if match else None
-
-
-def _sign(left: tuple[int, ...], right: tuple[int, ...]) -> int:
-    return (left > right) - (left < right)
 
 
 def _version(text: str) -> tuple[int, ...]:

@@ -14,12 +14,7 @@ PROMOTED_ROLE = "location of the promoted role"
 
 
 def set_score(
-    w: World,
-    resource: Resource,
-    node: Node,
-    score: int,
-    what: str,
-    source: str = "",
+    w: World, resource: Resource, node: Node, score: int, what: str, source: str = ""
 ) -> None:
     """Replace the score on `node`, discarding its recorded components."""
     resource.table.scores[node] = score

@@ -8,7 +8,7 @@ from clusterd.policy.assign.node_attributes import (
     colocation_value,
     host_of,
 )
-from clusterd.policy.assign.nodes import current_node
+from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.world.enums import Kind, NodeKind, Requires, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -81,14 +81,14 @@ def test_current_node_is_first_active_node() -> None:
     vip = a_primitive(w, "vip", active=[n1, n2])
     vip.requires = Requires.FENCING
 
-    assert current_node(w, vip) is n1
+    assert current_of(vip) is n1
 
 
 def test_current_node_is_first_healthy_one_if_no_fencing_is_required() -> None:
     """PLC-38."""
     w = a_world(n1 := a_node("n1", online=False), n2 := a_node("n2"))
 
-    assert current_node(w, a_primitive(w, "vip", active=[n1, n2])) is n2
+    assert current_of(a_primitive(w, "vip", active=[n1, n2])) is n2
 
 
 def test_current_node_is_migration_source() -> None:
@@ -97,7 +97,7 @@ def test_current_node_is_migration_source() -> None:
     vip = a_primitive(w, "vip", active=[n1, n2])
     vip.partial_source, vip.partial_target = n2, n1
 
-    assert current_node(w, vip) is n2
+    assert current_of(vip) is n2
 
 
 def test_the_compatible_instance_is_on_the_same_node() -> None:

@@ -92,9 +92,9 @@ def test_failed_reload_is_recovered_by_a_restart(backend: FakeBackend) -> None:
 def test_requested_reload_runs_once(backend: FakeBackend) -> None:
     before = backend.replicated.index
     request = Request(verb="reload", args={"resource": "proxy"}, author="alice")
-    for command in (
-        METHODS["reload"].build(request, backend.state(), backend.wall).commands
-    ):
+    build = METHODS["reload"].build
+    assert build is not None
+    for command in build(request, backend.state(), backend.wall).commands:
         backend.commit(command)
     backend.settle()
 

@@ -1,0 +1,21 @@
+"""The quorum that `clusterctl simulate` predicts for a live cluster."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
+from tests.fakes.console import console
+
+
+def test_node_failure_with_a_witness_keeps_quorum(tmp_path: Path) -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    n1, n2, n3 = backend.replicated.members
+    members = (n1, n2, replace(n3, is_witness=True))
+    backend.replicated = replace(backend.replicated, members=members)
+
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
+        (result,) = console(server.path, tmp_path, "simulate --node-fail n1")
+
+    assert "quorum 2 of 3 votes" in result.stdout
+    assert "NO QUORUM" not in result.stdout

@@ -52,7 +52,9 @@ def apply_agent_defaults(
     for name in CLUSTER_OPERATIONS:
         chosen = None if name in names else _basic_advice(name, advice)
         if chosen is not None:
-            specs.append(_from_advice(chosen))
+            timeout = chosen.timeout or DEFAULT_TIMEOUT
+            interval = _interval(name, chosen)
+            specs.append(OperationSpec(name=name, interval=interval, timeout=timeout))
     return tuple(specs)
 
 
@@ -107,11 +109,3 @@ def _basic_advice(
             if (each.name, each.depth, each.role) == (name, 0, role):
                 return each
     return None
-
-
-def _from_advice(advice: OperationAdvice) -> OperationSpec:
-    return OperationSpec(
-        name=advice.name,
-        interval=_interval(advice.name, advice),
-        timeout=advice.timeout or DEFAULT_TIMEOUT,
-    )

@@ -82,3 +82,16 @@ class Shape:
 def choices_of(enum: type[Enum]) -> tuple[str, ...]:
     """Return an enum's values as they are written in YAML."""
     return tuple(str(each.value) for each in enum)
+
+
+def count_field(key: str, description: str, unset: str, attribute: str = "") -> Field:
+    """Return an optional field for a number of clone instances or replicas."""
+    return Field(
+        key,
+        Kind.INTEGER,
+        description,
+        unset=unset,
+        minimum=0,
+        maximum=10_000,
+        attribute=attribute,
+    )

@@ -78,18 +78,11 @@ def _field(field: Field) -> Json:
     typed = _type(field)
     if field.can_unset:
         typed = {"anyOf": [typed, {"const": BUILT_IN}]}
-    schema: dict[str, Json] = {"description": _description(field), **typed}
+    unset = f" Default: {field.unset}." if field.unset else ""
+    schema: dict[str, Json] = {"description": field.description + unset, **typed}
     if field.default is not None:
         schema["default"] = _default(field, field.default)
     return schema
-
-
-def _description(field: Field) -> str:
-    return (
-        f"{field.description} Default: {field.unset}."
-        if field.unset
-        else field.description
-    )
 
 
 def _default(field: Field, text: str) -> Json:

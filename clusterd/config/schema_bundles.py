@@ -1,6 +1,6 @@
 """Schema of the `bundles` section."""
 
-from clusterd.config.field import Field, Kind, Shape
+from clusterd.config.field import Field, Kind, Shape, count_field
 from clusterd.config.schema_rules import COLLECTIVE_RULE, rules_field
 
 ENGINES = ("docker", "podman")
@@ -34,30 +34,19 @@ BUNDLE = Shape(
             minimum=0,
             maximum=1_000_000,
         ),
-        Field(
+        count_field(
             "replicas",
-            Kind.INTEGER,
             "Number of replicas in the cluster.",
-            minimum=0,
-            maximum=10_000,
             unset="`promoted-max`, else 1",
         ),
-        Field(
-            "replicas-per-host",
-            Kind.INTEGER,
-            "Maximum number of replicas on one node.",
-            minimum=0,
-            maximum=10_000,
-            unset="1",
+        count_field(
+            "replicas-per-host", "Maximum number of replicas on one node.", unset="1"
         ),
-        Field(
+        count_field(
             "promoted-max",
-            Kind.INTEGER,
             "Number of promoted replicas. Above 0, `resource` is promotable.",
-            attribute="promoted_maximum",
-            minimum=0,
-            maximum=10_000,
             unset="0",
+            attribute="promoted_maximum",
         ),
         Field(
             "container",

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from clusterd.config.field import Field, Kind, Shape, choices_of
+from clusterd.config.field import Field, Kind, Shape, choices_of, count_field
 from clusterd.config.schema_rules import (
     COLLECTIVE_RULE,
     DEFAULT_RULE,
@@ -319,14 +319,11 @@ CLONE = Shape(
         Field(
             "resource", Kind.RESOURCE, "The resource or group to clone.", required=True
         ),
-        Field(
+        count_field(
             "max",
-            Kind.INTEGER,
             "Number of instances in the cluster.",
-            attribute="maximum",
-            minimum=0,
-            maximum=10_000,
             unset="the number of nodes",
+            attribute="maximum",
         ),
         Field(
             "max-per-node",
@@ -356,15 +353,12 @@ CLONE = Shape(
             "Notify every instance before and after another one changes state.",
             default="false",
         ),
-        Field(
+        count_field(
             "min",
-            Kind.INTEGER,
             "Number of instances that must run before resources ordered after the"
             " clone can start.",
-            attribute="minimum",
-            minimum=0,
-            maximum=10_000,
             unset="all that can run",
+            attribute="minimum",
         ),
         Field(
             "globally-unique",
@@ -378,23 +372,17 @@ CLONE = Shape(
             "Some instances are promoted to the `promoted` role.",
             default="false",
         ),
-        Field(
+        count_field(
             "promoted-max",
-            Kind.INTEGER,
             "Number of promoted instances in the cluster.",
+            unset="1",
             attribute="promoted_maximum",
-            minimum=0,
-            maximum=10_000,
-            unset="1",
         ),
-        Field(
+        count_field(
             "promoted-max-per-node",
-            Kind.INTEGER,
             "Maximum number of promoted instances on one node.",
-            attribute="promoted_maximum_per_node",
-            minimum=0,
-            maximum=10_000,
             unset="1",
+            attribute="promoted_maximum_per_node",
         ),
         Field("params", Kind.TEXTS, "Default parameters for the instances."),
         Field(

@@ -122,13 +122,12 @@ class _Composer:
         self._sizes: dict[int, int] = {}
         self.last = START
 
-    def document(self) -> Node | None:
-        """Return the only document of the stream; None if it is empty."""
+    def document(self) -> Node:
+        """Return the only document of the stream."""
         self._events = yaml.parse(self._text, Loader=yaml.SafeLoader)
         self._next()
         if isinstance(self._next(), events.StreamEndEvent):
-            self._empty()
-            return None
+            self._reject_empty()
         root = self._node(self._next(), 1)
         self._next()
         after = self._next()
@@ -139,8 +138,7 @@ class _Composer:
                 "use one document per file",
             )
         if isinstance(root, Scalar) and root.is_null:
-            self._empty()
-            return None
+            self._reject_empty()
         return root
 
     def _next(self) -> events.Event:
@@ -203,7 +201,11 @@ class _Composer:
             value = self._node(self._next(), depth + 1)
             children.append(value)
             if key.text in entries:
-                self._duplicate(key, entries[key.text][0])
+                line = entries[key.text][0].span.line
+                text = f"duplicate key `{key.text}`; first used at line {line}"
+                self._report.error(
+                    Code.DUPLICATE_KEY, text, key.span, "remove one of them"
+                )
             else:
                 entries[key.text] = (key, value)
             event = self._next()
@@ -245,21 +247,9 @@ class _Composer:
                 node.span,
             )
 
-    def _duplicate(self, key: Scalar, first: Scalar) -> None:
-        self._report.error(
-            Code.DUPLICATE_KEY,
-            f"duplicate key `{key.text}`; first used at line {first.span.line}",
-            key.span,
-            "remove one of them",
-        )
-
-    def _empty(self) -> None:
-        self._report.error(
-            Code.EMPTY,
-            "the file contains no configuration",
-            START,
-            "start with a `cluster:` section",
-        )
+    def _reject_empty(self) -> NoReturn:
+        hint = "start with a `cluster:` section"
+        self._stop(Code.EMPTY, "the file contains no configuration", START, hint)
 
     def _reject(self, message: str, event: events.Event, hint: str | None) -> NoReturn:
         self._stop(Code.UNSUPPORTED_YAML, message, self._span(event), hint)

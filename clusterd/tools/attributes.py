@@ -1,6 +1,6 @@
 """`crm_attribute`, `crm_master`, `crm_standby`, `attrd_updater` and `crm_failcount`."""
 
-from clusterd.tools.call import VERSION, Call, parse_duration
+from clusterd.tools.call import Call, parse_duration
 from clusterd.tools.exit_codes import MISSING, NEVER_SEEN, USAGE, ToolError
 from clusterd.tools.options import Options
 
@@ -49,12 +49,12 @@ _MISSING = "Error performing operation: No such device or address"
 
 def crm_attribute(call: Call) -> None:
     """Set, delete or query an attribute of a node or of the cluster."""
-    _attribute(call, _ATTRIBUTE.read(call.arguments))
+    _attribute(call, call.read_options(_ATTRIBUTE))
 
 
 def crm_master(call: Call) -> None:
     """Set, delete or query a promotion score, with the older syntax."""
-    options = _MASTER.read(call.arguments)
+    options = call.read_options(_MASTER)
     options["promotion"] = options.pop("resource", "")
     options.setdefault("lifetime", "forever")
     _attribute(call, options)
@@ -62,15 +62,12 @@ def crm_master(call: Call) -> None:
 
 def crm_standby(call: Call) -> None:
     """Set, delete or query a node's standby attribute."""
-    options = {"name": "standby", "default": "off", **_MASTER.read(call.arguments)}
+    options = {"name": "standby", "default": "off", **call.read_options(_MASTER)}
     options.setdefault("lifetime", "forever")
     _attribute(call, options)
 
 
 def _attribute(call: Call, options: "dict[str, str]") -> None:
-    if "version" in options:
-        call.write_line(VERSION)
-        return
     name, kind = _name(call, options), _kind(options)
     node = None if kind == "cluster" else call.node(options.get("node"))
     if "value" in options:
@@ -160,10 +157,7 @@ def _query(call: Call, name: str, kind: str, node: "str | None") -> "str | None"
 
 def attrd_updater(call: Call) -> None:
     """Set, delete or query a transient or private node attribute."""
-    options = _UPDATER.read(call.arguments)
-    if "version" in options:
-        call.write_line(VERSION)
-        return
+    options = call.read_options(_UPDATER)
     if "refresh" in options:
         return
     name = options.get("name")

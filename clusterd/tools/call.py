@@ -1,11 +1,13 @@
 """One invocation of a tool: its arguments, environment, API client and output."""
 
 from clusterd.tools.api_client import REQUEST_TIMEOUT, TEARDOWN_TIMEOUT, ApiClient
-from clusterd.tools.exit_codes import USAGE, ToolError
+from clusterd.tools.exit_codes import OK, USAGE, ToolError
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
+
+    from clusterd.tools.options import Options
 
 META = "OCF_RESKEY_CRM_meta_"
 VERSION = "Pacemaker 2.1.5\nWritten by the authors of clusterd"
@@ -31,6 +33,14 @@ class Call:
         timeout = TEARDOWN_TIMEOUT if self.is_teardown else REQUEST_TIMEOUT
         self.api = ApiClient(path, self.agent, timeout)
         self.lines: list[str] = []
+
+    def read_options(self, options: "Options") -> "dict[str, str]":
+        """Parse the arguments; `--version` prints the version and ends the tool."""
+        found = options.read(self.arguments)
+        if "version" in found:
+            self.write_line(VERSION)
+            raise ToolError(OK)
+        return found
 
     def write_line(self, line: str) -> None:
         """Add a line to the output, which is printed when the tool exits."""

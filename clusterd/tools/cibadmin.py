@@ -1,6 +1,6 @@
 """`cibadmin --query`: a minimal CIB of nodes and attributes, with an XPath subset."""
 
-from clusterd.tools.call import VERSION, Call
+from clusterd.tools.call import Call
 from clusterd.tools.crm_node import Member, Partition, partition
 from clusterd.tools.exit_codes import MISSING, UNIMPLEMENTED, USAGE, ToolError
 from clusterd.tools.options import Options
@@ -21,10 +21,7 @@ _NOTHING = "Call failed: No such device or address"
 
 def cibadmin(call: Call) -> None:
     """Print the nodes and their attributes as CIB XML."""
-    options = _ADMIN.read(call.arguments)
-    if "version" in options:
-        call.write_line(VERSION)
-        return
+    options = call.read_options(_ADMIN)
     if "query" not in options:
         raise ToolError(UNIMPLEMENTED, "only queries (-Q) are offered here")
     document = _cib(partition(call), rows(call.api.request("attributes")["attributes"]))

@@ -8,7 +8,7 @@ calls fast.
 import posix
 import time
 
-from clusterd.tools.call import VERSION, Call, parse_duration
+from clusterd.tools.call import Call, parse_duration
 from clusterd.tools.crm_node import Member, Partition, partition
 from clusterd.tools.exit_codes import ERROR, USAGE, ToolError
 from clusterd.tools.options import Options
@@ -35,12 +35,10 @@ _MONITOR = Options(
 
 def crm_mon(call: Call) -> None:
     """Print the cluster status once, or keep running with `--daemonize`."""
-    options = _MONITOR.read(call.arguments)
+    options = call.read_options(_MONITOR)
     if "html" in options:  # An older spelling.
         options |= {"as": "html", "file": options["html"]}
-    if "version" in options:
-        call.write_line(VERSION)
-    elif "daemon" in options:
+    if "daemon" in options:
         _run_daemon(call, options)
     elif options.get("file", "-") != "-":
         write_status_file(call, options)

@@ -55,10 +55,7 @@ def partition(call: Call) -> Partition:
 
 def crm_node(call: Call) -> None:
     """Print node names, node IDs or quorum."""
-    options = _NODE.read(call.arguments)
-    if "version" in options:
-        call.write_line(VERSION)
-        return
+    options = call.read_options(_NODE)
     here = call.node(None)
     queries = [each for each in options if each not in ("quiet", "verbose")]
     query = queries[-1] if queries else "name"  # The last option wins.

@@ -1,6 +1,6 @@
 """`crm_resource`: locate, ban and clean up resources, and read their settings."""
 
-from clusterd.tools.call import VERSION, Call
+from clusterd.tools.call import Call
 from clusterd.tools.exit_codes import MISSING, OK, UNIMPLEMENTED, USAGE, ToolError
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import Instance, instances, rows
@@ -22,10 +22,8 @@ _RESOURCE = Options(
 
 def crm_resource(call: Call) -> None:
     """Locate, list, clean up, ban or clear a resource; read and set its values."""
-    options = _RESOURCE.read(call.arguments)
-    if "version" in options:
-        call.write_line(VERSION)
-    elif "list" in options:
+    options = call.read_options(_RESOURCE)
+    if "list" in options:
         for resource in rows(call.api.request("status")["resources"]):
             for instance in instances(resource):
                 call.write_line(instance.instance)

@@ -1,6 +1,6 @@
 """`crm_simulate -L`: show the cluster status and the pending transition."""
 
-from clusterd.tools.call import VERSION, Call
+from clusterd.tools.call import Call
 from clusterd.tools.crm_mon import print_status
 from clusterd.tools.exit_codes import UNIMPLEMENTED, ToolError
 from clusterd.tools.options import Options
@@ -15,10 +15,7 @@ _SIMULATE = Options(
 
 def crm_simulate(call: Call) -> None:
     """Print the status and the actions that the scheduler would take now."""
-    options = _SIMULATE.read(call.arguments)
-    if "version" in options:
-        call.write_line(VERSION)
-        return
+    options = call.read_options(_SIMULATE)
     if "live" not in options:
         message = "only the live cluster (-L) is looked at here: clusterctl simulate"
         raise ToolError(UNIMPLEMENTED, message)

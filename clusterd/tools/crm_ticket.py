@@ -7,7 +7,7 @@ which is kept while another site holds the ticket.
 import time
 from itertools import pairwise
 
-from clusterd.tools.call import VERSION, Call
+from clusterd.tools.call import Call
 from clusterd.tools.exit_codes import MISSING, NOT_ALLOWED, USAGE, ToolError
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import rows
@@ -48,10 +48,7 @@ class Ticket:
 
 def crm_ticket(call: Call) -> None:
     """Grant, revoke and describe tickets."""
-    options = _TICKET.read(call.arguments)
-    if "version" in options:
-        call.write_line(VERSION)
-        return
+    options = call.read_options(_TICKET)
     known = _fetch_tickets(call)
     if "names" in options or "list" in options:
         for each in known.values():

@@ -5,7 +5,6 @@ from dataclasses import replace
 from clusterd.config.cib.document import Document, Element, attributes_of, line_of
 from clusterd.config.cib.legacy_schema import apply_lifetime
 from clusterd.config.cib.rules import read_rules
-from clusterd.config.diagnostic import Code
 from clusterd.model.cib import CibConstraint, ResourceSet, Rule, Tag
 
 
@@ -13,15 +12,11 @@ def read_tags(document: Document, section: Element | None) -> tuple[Tag, ...]:
     """Return the tags that have an id."""
     if section is None:
         return ()
-    found: list[Tag] = []
-    for each in section.iterchildren("tag"):
-        name = each.get("id")
-        if name:
-            found.append(Tag(id=name, members=references(each, "obj_ref")))
-        else:
-            message = "a `<tag>` has no id; it is ignored"
-            document.warn(Code.CIB_LACKS, message, each)
-    return tuple(found)
+    return tuple(
+        Tag(id=name, members=references(each, "obj_ref"))
+        for each in section.iterchildren("tag")
+        if (name := document.id_of(each))
+    )
 
 
 def references(parent: Element, tag: str) -> tuple[str, ...]:
@@ -38,14 +33,8 @@ def read_constraints(
     """Return the constraints in document order; a location has at most one rule."""
     if section is None:
         return ()
-    found: list[CibConstraint] = []
-    for each in section.iterchildren(*KINDS):
-        if each.get("id"):
-            found.extend(_normalised(document, each))
-        else:
-            message = f"a `<{each.tag}>` has no id; it is ignored"
-            document.warn(Code.CIB_LACKS, message, each)
-    return tuple(found)
+    named = filter(document.id_of, section.iterchildren(*KINDS))
+    return tuple(found for each in named for found in _normalised(document, each))
 
 
 def _normalised(document: Document, element: Element) -> list[CibConstraint]:

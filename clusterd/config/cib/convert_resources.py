@@ -138,13 +138,10 @@ class _ResourceConverter:
     def clone(self, found: CibClone) -> Clone | None:
         name = self._name(found)
         child: Primitive | Group | None = None
-        match found.child:
-            case CibPrimitive():
-                child = self.primitive(found.child)
-            case CibGroup():
-                child = self.group(found.child, is_cloned=True)
-            case None:
-                pass
+        if isinstance(found.child, CibGroup):
+            child = self.group(found.child, is_cloned=True)
+        elif found.child is not None:
+            child = self.primitive(found.child)
         if name is None or child is None:
             self.report.left_behind(
                 found.line, f"clone `{found.id}`: it contains no resource"

@@ -60,12 +60,10 @@ class Document:
             return element
         found = self._index().get((element.tag, name))
         if found is None:
-            self.diagnostics.warn(
-                Code.CIB_REFERENCE,
-                f"no `<{element.tag}>` has the id `{name}`; the reference is ignored",
-                line_of(element),
-                mark=f'id-ref="{name}"',
+            message = (
+                f"no `<{element.tag}>` has the id `{name}`; the reference is ignored"
             )
+            self.warn(Code.CIB_REFERENCE, message, element, mark=f'id-ref="{name}"')
             return None
         self._count(found)
         return found
@@ -80,9 +78,16 @@ class Document:
         hint: str = "",
     ) -> None:
         """Record a warning at `element`, underlining `mark` or else its tag."""
-        self.diagnostics.warn(
-            code, message, line_of(element), mark=mark or f"<{element.tag}", hint=hint
-        )
+        mark = mark or f"<{element.tag}"
+        self.diagnostics.warn(code, message, line_of(element), mark=mark, hint=hint)
+
+    def id_of(self, element: Element) -> str:
+        """Return the element's id; without one, warn that it is ignored."""
+        name = element.get("id", "")
+        if not name:
+            message = f"a `<{element.tag}>` has no id; it is ignored"
+            self.warn(Code.CIB_LACKS, message, element)
+        return name
 
     def _index(self) -> dict[tuple[str, str], Element]:
         if self._by_id is None:

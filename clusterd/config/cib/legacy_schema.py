@@ -104,14 +104,15 @@ def _resource(resource: CibResource) -> CibResource:
             return _primitive(resource)
         case CibGroup():
             return _group(resource)
-        case CibClone(child=CibPrimitive() as child):
+        case (
+            CibClone(child=CibPrimitive() as child)
+            | CibBundle(child=CibPrimitive() as child)
+        ):
             return replace(resource, child=_primitive(child))
         case CibClone(child=CibGroup() as child):
             return replace(resource, child=_group(child))
-        case CibClone():
+        case _:
             return resource
-        case CibBundle(child=child):
-            return replace(resource, child=None if child is None else _primitive(child))
 
 
 def _group(group: CibGroup) -> CibGroup:

@@ -39,9 +39,8 @@ def read_ping_bans(section: Element | None) -> tuple[CibConstraint, ...]:
 
 
 def _node(document: Document, element: Element) -> CibNode | None:
-    number = element.get("id")
+    number = document.id_of(element)
     if not number:
-        document.warn(Code.CIB_LACKS, "a `<node>` has no id; it is ignored", element)
         return None
     name = element.get("uname")
     if not name:

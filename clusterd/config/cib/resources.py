@@ -1,6 +1,5 @@
 """Read the `<resources>` section of a CIB: groups, clones and bundles."""
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from clusterd.config.cib.blocks import read_blocks
@@ -105,7 +104,9 @@ class _Reader:
         return None
 
     def _group(self, element: Element) -> CibGroup | None:
-        members = tuple(self._members(element))
+        members = tuple(
+            filter(None, map(self._primitive, element.iterchildren("primitive")))
+        )
         if not members and self._has_obsolete_child(element):
             self._drop_obsolete(element, "all its members were dropped")
             return None
@@ -119,12 +120,6 @@ class _Reader:
             members=members,
             line=line_of(element),
         )
-
-    def _members(self, element: Element) -> Iterator[CibPrimitive]:
-        for each in element.iterchildren("primitive"):
-            member = self._primitive(each)
-            if member is not None:
-                yield member
 
     def _clone(self, element: Element) -> CibClone | None:
         child = self._child(element)
@@ -149,11 +144,10 @@ class _Reader:
     def _child(self, element: Element) -> CibPrimitive | CibGroup | None:
         """Return the first primitive or group (INP-52)."""
         for each in element.iterchildren("primitive", "group"):
-            if each.get("id") is None:
-                continue
-            if each.tag == "group":
-                return self._group(each)
-            return self._primitive(each)
+            if each.get("id") is not None:
+                return (
+                    self._group(each) if each.tag == "group" else self._primitive(each)
+                )
         return None
 
     def _bundle(self, element: Element) -> CibBundle | None:

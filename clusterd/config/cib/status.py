@@ -2,7 +2,6 @@
 
 from clusterd.config.cib.blocks import read_blocks
 from clusterd.config.cib.document import Document, Element, all_attributes, line_of
-from clusterd.config.diagnostic import Code
 from clusterd.model.cib import Block, HistoryResource, NodeState, TicketState
 
 
@@ -32,7 +31,7 @@ def read_tickets(document: Document, status: Element | None) -> tuple[TicketStat
         TicketState(id=name, attributes=all_attributes(each))
         for tickets in status.iterchildren("tickets")
         for each in tickets.iterchildren("ticket_state")
-        if (name := _id_of(document, each))
+        if (name := document.id_of(each))
     )
 
 
@@ -59,13 +58,5 @@ def _read(
 ) -> HistoryResource | None:
     if isinstance(history, HistoryResource):
         return history
-    name = _id_of(document, history)
+    name = document.id_of(history)
     return document.packer.history(history, name) if name else None
-
-
-def _id_of(document: Document, element: Element) -> str:
-    name = element.get("id", "")
-    if not name:
-        message = f"a `<{element.tag}>` has no id; it is ignored"
-        document.warn(Code.CIB_LACKS, message, element)
-    return name

@@ -7,8 +7,7 @@ from clusterd.model.attribute import AttributeKind
 from clusterd.model.constraint import Ticket
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Meta, Resource, Role, primitives_of
-from clusterd.model.resource import names_within as names_within  # noqa: PLC0414
+from clusterd.model.resource import Meta, Resource, Role, names_within, primitives_of
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, NodeHistory
 from clusterd.state.replicated import Replicated

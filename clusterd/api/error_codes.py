@@ -1,6 +1,7 @@
 """The meaning of each API error code, for help and docs. Codes are never reused."""
 
 ERROR_CODES = {
+    "E-ADDRESS": "The node's cluster address is invalid or could not be detected.",
     "E-AGENT": "The agent or one of its parameters is invalid.",
     "E-BALANCER": "A load balancer did not accept the command.",
     "E-BUSY": "Too many requests are in progress; try again.",
@@ -11,6 +12,7 @@ ERROR_CODES = {
     "E-FORBIDDEN": "The user lacks permission for the socket or the operation.",
     "E-IN-CLUSTER": "The node is already a member of a cluster.",
     "E-INTERNAL": "The request hit a bug in the daemon; see its journal.",
+    "E-JOIN": "The join failed: the token was refused or no member was reachable.",
     "E-KEYS": "The CA rotation did not complete on every member.",
     "E-LAST-HOME": "A resource would be left without an eligible node.",
     "E-LAST-VOTER": "The remaining voters would not have quorum.",

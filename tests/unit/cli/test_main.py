@@ -42,11 +42,9 @@ def test_every_command_shows_examples(name: str, command: click.Command) -> None
 
 
 def test_every_error_code_is_documented() -> None:
-    packages = [PACKAGE / "api", PACKAGE / "cli"]
-    files = [each for package in packages for each in package.rglob("*.py")]
     used = {
         code
-        for file in files
+        for file in PACKAGE.rglob("*.py")
         for code in re.findall(r'"(E-[A-Z-]+)"', file.read_text())
     }
 

@@ -25,7 +25,7 @@ from clusterd.daemon.reload import Reloader, wait_for_predecessor
 from clusterd.daemon.systemd import notify
 from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.cgroups import create_resources_cgroup
-from clusterd.host.realtime import enable_realtime
+from clusterd.host.realtime import enable_realtime, has_realtime_priority
 from clusterd.host.storage_errors import StorageError, to_storage_error
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -86,15 +86,14 @@ async def _serve(
 ) -> int:
     gc.freeze()  # Exempt imported objects from garbage collection.
     gc.set_threshold(GC_THRESHOLD)
-    missing = enable_realtime()
-    for each in missing:
+    for each in enable_realtime():
         journal.log(Note(name="not-punctual", level=Level.WARNING, text=each))
     ended: asyncio.Future[int] = asyncio.get_running_loop().create_future()
     lifecycle = Lifecycle(
         paths,
         journal.log,
         lambda stop: _on_node_stop(ended, stop),
-        is_realtime=not any("priority" in each for each in missing),
+        is_realtime=has_realtime_priority(),
     )
     backend = DaemonBackend(lifecycle)
     local = LocalServer(backend, on_error=_log_api_error, log=journal.log)

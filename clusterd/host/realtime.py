@@ -44,6 +44,12 @@ def enable_realtime() -> tuple[str, ...]:
     return tuple(missing)
 
 
+def has_realtime_priority() -> bool:
+    """Return whether this process has the priority that `enable_realtime` sets."""
+    is_round_robin = os.sched_getscheduler(0) == os.SCHED_RR
+    return is_round_robin and os.sched_getparam(0).sched_priority == PRIORITY
+
+
 class BootTimer:
     """A timerfd on CLOCK_BOOTTIME, which keeps running during suspend.
 

@@ -3,12 +3,13 @@
 from collections.abc import Mapping
 
 from clusterd.api.errors import (
-    swapped_arguments,
+    request_error,
     unknown_node,
     unknown_resource,
     usage_error,
 )
-from clusterd.api.protocol import Json
+from clusterd.api.protocol import Exit, Json
+from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
@@ -16,6 +17,7 @@ from clusterd.state.resource_state import all_names
 NAME_MAX = 64
 MESSAGE_MAX = 500
 """Maximum length of a `-m` message, which `status` prints on one line."""
+_ORDER_HINT = "the resource comes first, then the node"
 
 
 class Arguments:
@@ -56,12 +58,9 @@ class Arguments:
         value = self._data.get(key)
         if value is None:
             return ()
-        if not isinstance(value, list):
+        if not isinstance(value, list) or not all(isinstance(e, str) for e in value):
             raise usage_error(f"`{key}` must be a list of strings")
-        texts = tuple(each for each in value if isinstance(each, str))
-        if len(texts) != len(value):
-            raise usage_error(f"`{key}` must be a list of strings")
-        return texts
+        return tuple(map(str, value))
 
     def flag(self, key: str, *, default: bool = False) -> bool:
         """Return a boolean, or `default` if it is absent."""
@@ -118,23 +117,26 @@ class Arguments:
         return None if name is None else known_resource(name, state)
 
 
+def known_member(name: str, state: Replicated) -> Member:
+    """Return the member called `name`, or raise RequestRefusedError."""
+    if (member := state.member(NodeName(name))) is not None:
+        return member
+    if state.configuration.top_of(ResourceName(name)) is not None:
+        text = f"{name} is a resource, not a node"
+        raise request_error("E-UNKNOWN-NODE", text, _ORDER_HINT, Exit.NOT_FOUND)
+    raise unknown_node(name, [each.name for each in state.members])
+
+
 def known_node(name: str, state: Replicated) -> NodeName:
     """Return `name` if it is a member; otherwise raise RequestRefusedError."""
-    if state.member(NodeName(name)) is None:
-        if state.configuration.top_of(ResourceName(name)) is not None:
-            raise swapped_arguments(
-                "E-UNKNOWN-NODE", f"{name} is a resource, not a node"
-            )
-        raise unknown_node(name, [each.name for each in state.members])
-    return NodeName(name)
+    return known_member(name, state).name
 
 
 def known_resource(name: str, state: Replicated) -> ResourceName:
     """Return `name` if it is a resource; otherwise raise RequestRefusedError."""
     if state.configuration.top_of(ResourceName(name)) is None:
         if state.member(NodeName(name)) is not None:
-            raise swapped_arguments(
-                "E-UNKNOWN-RES", f"{name} is a node, not a resource"
-            )
+            text = f"{name} is a node, not a resource"
+            raise request_error("E-UNKNOWN-RES", text, _ORDER_HINT, Exit.NOT_FOUND)
         raise unknown_resource(name, all_names(state))
     return ResourceName(name)

@@ -83,54 +83,42 @@ class Backend(Protocol):
 
     def state(self) -> Replicated:
         """Return the latest state that this node has applied."""
-        ...
 
     def live(self) -> LocalView:
         """Return this node's non-replicated state: quorum, lease and links."""
-        ...
 
     def now_wall(self) -> float:
         """Return the wall clock in seconds since 1970."""
-        ...
 
     async def changed(self, since: int) -> None:
         """Return as soon as `state().index` is greater than `since`."""
-        ...
 
     async def propose(self, command: Command, request: str = "") -> Reply:
         """Commit a command and return the result of applying it.
 
         If the request ID `request` was applied before, return the earlier result.
         """
-        ...
 
     async def plan(self, state: ClusterState) -> Transition:
         """Compute the transition for a state without executing it."""
-        ...
 
     async def load_configuration(self, text: str, file: str) -> Loaded:
         """Parse and validate a configuration against this node's agent metadata."""
-        ...
 
     async def agents(self) -> tuple[AgentMetadata, ...]:
         """Return the metadata of the agents installed on this node."""
-        ...
 
     async def metrics(self) -> bytes:
         """Return the metrics in the Prometheus text format."""
-        ...
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from every member; this node comes first."""
-        ...
 
     async def usage(self) -> tuple[Usage, ...]:
         """Return the resource usage on every reachable node."""
-        ...
 
     async def facts(self) -> dict[str, dict[str, str]]:
         """Return system information as text, by node and file name."""
-        ...
 
     async def balancers(
         self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
@@ -140,66 +128,48 @@ class Backend(Protocol):
         With `server` (`backend/name`), set that server to `state` instead: `ready`,
         `drain` or `maint`.
         """
-        ...
 
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
         """Return the IP addresses of the host names in members' addresses."""
-        ...
 
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
         """Return the known capabilities of the configured fence agents."""
-        ...
 
     async def call_fence_agent(self, call: CallAgent) -> Answer:
         """Call a fence agent on the node that `call` names."""
-        ...
 
-    async def cluster_init(self, founding: BootstrapOptions) -> ClusterMembership:
+    async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
         """Bootstrap a cluster with this node as its first member."""
-        ...
 
-    async def cluster_join(self, joining: JoinOptions) -> ClusterMembership:
+    async def cluster_join(self, options: JoinOptions) -> ClusterMembership:
         """Join the cluster that issued the token."""
-        ...
 
     async def cluster_recover(self, author: str) -> Reply:
         """Remove all other members; refused while the cluster has quorum."""
-        ...
 
     async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
-        """Destroy the cluster; return the members that did not confirm.
-
-        Raises RequestRefusedError.
-        """
-        ...
+        """Destroy the cluster; return the members that did not confirm."""
 
     async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:
         """Release all resources, leave the cluster and delete its local data.
 
         With `is_alone` there is no quorum, so the removal is not committed.
         """
-        ...
 
     async def transfer_leadership(self, node: NodeName) -> None:
         """Ask a member to take over as leader. Best effort; watch the state."""
-        ...
 
     async def kill_agent(self, node: NodeName, operation: str) -> None:
         """Kill the agent of an operation on `node`. Best effort; watch the state."""
-        ...
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Store a secret (None deletes it); return the members that missed it."""
-        ...
 
     async def rotate_ca(self) -> str:
         """Rotate the CA on all members, which must respond; return its fingerprint."""
-        ...
 
     async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
         """Create a join token for one node, valid for `valid_for` seconds."""
-        ...
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Issue a user certificate; it is valid once `SetUser` is committed."""
-        ...

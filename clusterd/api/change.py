@@ -18,7 +18,6 @@ from clusterd.api.preview import (
     state_after_move,
 )
 from clusterd.api.protocol import Json, Request
-from clusterd.model.transition import Transition
 from clusterd.state.command import Command, StartMove
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import to_data
@@ -41,7 +40,9 @@ async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
     if before is not None:
         summary = (f"already applied as log entry {before.index}",)
         is_dry = context.arguments.flag("dry_run")
-        return _response(Change(summary=summary), before.index, plan=[], is_dry=is_dry)
+        return change_response(
+            Change(summary=summary), before.index, plan=[], is_dry=is_dry
+        )
     state = context.state()
     change = build(context.request, state, context.backend.now_wall())
     return await commit_change(context, state, change)
@@ -57,7 +58,7 @@ async def commit_change(
     """
     is_dry = context.arguments.flag("dry_run")
     if not change.commands:
-        return _response(change, state.index, plan=[], is_dry=is_dry)
+        return change_response(change, state.index, plan=[], is_dry=is_dry)
     simulated = simulate_commands(state, change.commands)
     plan = await _preview(context, change, simulated, required=is_dry)
     index = state.index
@@ -65,15 +66,16 @@ async def commit_change(
         for done, command in enumerate(change.commands):
             left = len(change.commands) - done
             index = (await context.commit(command, left)).index
-    response = _response(change, index, plan=plan, is_dry=is_dry)
+    response = change_response(change, index, plan=plan, is_dry=is_dry)
     if is_dry and context.arguments.flag("with_state"):
         response["state"] = cast("Json", to_data(simulated, Replicated))
     return response
 
 
-def _response(
+def change_response(
     change: Change, index: int, *, plan: list[str] | None, is_dry: bool
 ) -> dict[str, Json]:
+    """Return the result of a change method; see `responses.ChangeAnswer`."""
     return {
         "index": index,
         "changed": bool(change.commands) and not is_dry,
@@ -99,7 +101,7 @@ async def _preview_move(
     context: RequestContext, command: StartMove, simulated: Replicated
 ) -> list[str]:
     """Plan twice: once for the move, and once to check that it would not revert."""
-    transition: Transition = await context.plan(simulated)
+    transition = await context.plan(simulated)
     node = move_destination(command.move, transition, simulated)
     later = await context.plan(state_after_move(command.move, node, simulated))
     require_stable_move(command.move, node, later, simulated)

@@ -4,7 +4,6 @@ import socket
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from types import TracebackType
 
 from clusterd.api.protocol import (
     RESPONSE_BYTES,
@@ -99,9 +98,8 @@ class Client(ABC):
             connection.sendall(line)
         except OSError as error:
             connection.close()
-            raise ApiError(
-                unreachable_error(self.place, describe_os_error(error))
-            ) from None
+            cause = describe_os_error(error)
+            raise ApiError(unreachable_error(self.place, cause)) from None
         if endless:
             connection.settimeout(_WAKE_INTERVAL)
         return Stream(connection, self.place, None if endless else timeout)
@@ -166,12 +164,7 @@ class Stream:
     def __enter__(self) -> "Stream":
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
 
     def close(self) -> None:
@@ -215,33 +208,25 @@ class Stream:
         return line
 
     def _receive(self) -> bytes:
+        daemon = f"the daemon on {self._place}"
         try:
-            chunk = self._connection.recv(_CHUNK)
+            if chunk := self._connection.recv(_CHUNK):
+                return chunk
+            text = f"{daemon} closed the connection without responding"
         except OSError as error:
             # A TimeoutError with an errno is ETIMEDOUT: the connection is dead.
             if not isinstance(error, TimeoutError) or error.errno is not None:
-                text = (
-                    f"lost the connection to {self._place} ({describe_os_error(error)})"
-                )
+                cause = describe_os_error(error)
+                text = f"lost the connection to {self._place} ({cause})"
             elif self._timeout is None:
                 return b""
             else:
-                limit = f"{self._timeout:g} s"
-                text = f"the daemon on {self._place} did not answer in {limit}"
-            raise ApiError(_no_response_error(text)) from None
-        if not chunk:
-            text = (
-                f"the daemon on {self._place} closed the connection without responding"
-            )
-            raise ApiError(_no_response_error(text))
-        return chunk
-
-
-def _no_response_error(text: str) -> Fault:
-    return Fault(
-        code="E-UNREACHABLE",
-        text=text,
-        hint=LOCAL_DAEMON_HINT,
-        exit=Exit.UNREACHABLE,
-        is_unknown=True,
-    )
+                text = f"{daemon} did not answer in {self._timeout:g} s"
+        fault = Fault(
+            code="E-UNREACHABLE",
+            text=text,
+            hint=LOCAL_DAEMON_HINT,
+            exit=Exit.UNREACHABLE,
+            is_unknown=True,
+        )
+        raise ApiError(fault)

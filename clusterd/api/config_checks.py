@@ -44,11 +44,14 @@ def check_fencing(
         locate_diagnostic(each, text, file)
         for each in _fencing_errors(configuration, traits, nodes)
     )
+    return _reject(loaded, errors)
+
+
+def _reject(loaded: Loaded, errors: Collection[Diagnostic]) -> Loaded:
     if not errors:
         return loaded
-    return replace(
-        loaded, configuration=None, diagnostics=(*loaded.diagnostics, *errors)
-    )
+    diagnostics = (*loaded.diagnostics, *errors)
+    return replace(loaded, configuration=None, diagnostics=diagnostics)
 
 
 def _fencing_errors(
@@ -60,11 +63,8 @@ def _fencing_errors(
         return
     setup = read_fencing_config(configuration, traits, nodes=nodes)
     yield from setup.errors
-    properties = configuration.properties
-    yield from configuration_errors(
-        setup.configure,
-        properties.default_fence_action,
-    )
+    action = configuration.properties.default_fence_action
+    yield from configuration_errors(setup.configure, action)
 
 
 def check_addresses(
@@ -97,10 +97,7 @@ def check_addresses(
         for ip, written in dict(_managed_addresses(primitive)).items()
         if ip in owners
     ]
-    if not errors:
-        return loaded
-    diagnostics = (*loaded.diagnostics, *errors)
-    return replace(loaded, configuration=None, diagnostics=diagnostics)
+    return _reject(loaded, errors)
 
 
 def _cluster_addresses(

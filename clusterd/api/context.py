@@ -9,18 +9,19 @@ from clusterd.api.arguments import Arguments
 from clusterd.api.authorization import Caller
 from clusterd.api.backend import Backend
 from clusterd.api.errors import (
-    from_refusal,
     no_cluster,
     no_quorum,
-    not_confirmed,
+    request_error,
+    require_accepted,
     timed_out,
 )
-from clusterd.api.protocol import Request
+from clusterd.api.protocol import Exit, Request
+from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
 from clusterd.state.command import Command
 from clusterd.state.deduplication import cached_reply, idempotency_id
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Accepted, Refused
+from clusterd.state.reply import Accepted
 
 T = TypeVar("T")
 
@@ -51,9 +52,9 @@ class RequestContext:
     def previous_reply(self) -> Accepted | None:
         """Return the earlier reply if this request ID was already applied."""
         name = self.arguments.name("request_id")
-        reply = (
-            cached_reply(self.state(), idempotency_id(name, left=1)) if name else None
-        )
+        if not name:
+            return None
+        reply = cached_reply(self.state(), idempotency_id(name, left=1))
         return reply if isinstance(reply, Accepted) else None
 
     def require_quorum(self) -> None:
@@ -75,9 +76,7 @@ class RequestContext:
         name = self.arguments.name("request_id")
         request = idempotency_id(name, left) if name else ""
         reply = await self.await_change(self.backend.propose(command, request))
-        if isinstance(reply, Refused):
-            raise from_refusal(reply)
-        return reply
+        return require_accepted(reply)
 
     async def await_change(self, change: Awaitable[T]) -> T:
         """Await a change until the deadline; on timeout its outcome is unknown."""
@@ -88,15 +87,21 @@ class RequestContext:
             live = self.backend.live()
             if not live.has_quorum:
                 raise no_quorum(live, is_unknown=True) from None
-            raise not_confirmed(self.request.timeout) from None
+            text = f"the change was not confirmed within {self.request.timeout:g} s"
+            text, hint = f"{text}; it may still be applied", "clusterctl history"
+            raise request_error(
+                "E-TIMEOUT", text, hint, Exit.TIMEOUT, is_unknown=True
+            ) from None
+
+    def view(self, state: Replicated) -> ClusterState:
+        """Return the scheduler input for a real or simulated state."""
+        has_quorum = self.backend.live().has_majority
+        return state.view(has_quorum=has_quorum, now_wall=self.backend.now_wall())
 
     async def plan(self, state: Replicated) -> Transition:
         """Compute the transition for a real or simulated state, by the deadline."""
-        has_quorum = self.backend.live().has_majority
-        view = state.view(has_quorum=has_quorum, now_wall=self.backend.now_wall())
-        return await self.await_read(
-            self.backend.plan(view), "the planner did not respond"
-        )
+        planning = self.backend.plan(self.view(state))
+        return await self.await_read(planning, "the planner did not respond")
 
     async def await_read(self, work: Awaitable[T], failed: str) -> T:
         """Await a read until the deadline; `failed` begins the timeout message."""

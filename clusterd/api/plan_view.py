@@ -3,7 +3,7 @@
 from clusterd.api.protocol import Json
 from clusterd.model.names import history_name
 from clusterd.model.reason import NodeScore, Placement, Reason, ScorePart
-from clusterd.model.resource import names_within, primitives_of
+from clusterd.model.resource import names_within
 from clusterd.model.score import score_text
 from clusterd.model.transition import Action, Summary, Transition, Verb
 from clusterd.state.replicated import Replicated
@@ -19,16 +19,12 @@ def plan_lines(transition: Transition) -> list[str]:
 def summary_line(summary: Summary) -> str:
     """Return `move vip n1 → n2: n1 is in standby`."""
     ends = [str(each) for each in (summary.source, summary.target) if each]
-    if summary.verb in _MOVING and len(ends) == 2 and _differ(ends):
+    if summary.verb in _MOVING and len(ends) == 2 and ends[0] != ends[1]:
         where = f" {ends[0]} → {ends[1]}"
     else:
         where = f" on {ends[-1]}" if ends else ""
     why = f": {summary.reasons[0].text}" if summary.reasons else ""
     return f"{summary.verb.value} {summary.subject}{where}{why}"
-
-
-def _differ(ends: list[str]) -> bool:
-    return ends[0] != ends[1]
 
 
 def plan_data(transition: Transition, resource: str | None, state: Replicated) -> Json:
@@ -46,7 +42,7 @@ def plan_data(transition: Transition, resource: str | None, state: Replicated) -
     ]
     return {
         "index": transition.index,
-        "summary": [summary_line(each) for each in transition.summary],
+        "summary": [*plan_lines(transition)],
         "actions": [_action(each) for each in actions],
         "placements": [_placement(each) for each in placements],
         "recheck_wall": transition.recheck_wall,
@@ -59,9 +55,6 @@ def _matching_names(resource: str | None, state: Replicated) -> frozenset[str] |
     for top in state.configuration.resources:
         if top.name == resource:
             return frozenset(names_within(top))
-    for part in state.configuration.primitives():
-        if part.name == resource:
-            return frozenset(each.name for each in primitives_of(part))
     return frozenset({resource})
 
 

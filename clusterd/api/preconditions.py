@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from clusterd.api.errors import RequestRefusedError
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.errors import request_error
+from clusterd.api.protocol import Exit
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource
@@ -21,13 +21,11 @@ def require_other_eligible_node(nodes: frozenset[NodeName], state: Replicated) -
         return
     where = ", ".join(sorted(nodes))
     verb = "is the only node" if len(nodes) == 1 else "are the only nodes"
-    raise RequestRefusedError(
-        Fault(
-            code="E-LAST-HOME",
-            text=f"{where} {verb} that can run {', '.join(stranded)} now",
-            hint="use --override=last-home to proceed and stop the affected resources",
-            exit=Exit.NOT_SAFE,
-        )
+    raise request_error(
+        "E-LAST-HOME",
+        f"{where} {verb} that can run {', '.join(stranded)} now",
+        "use --override=last-home to proceed and stop the affected resources",
+        Exit.NOT_SAFE,
     )
 
 
@@ -36,11 +34,8 @@ def _stranded_resources(
 ) -> Iterator[ResourceName]:
     for resource in state.configuration.resources:
         running = set(resource_document(resource, state)["nodes"])
-        if (
-            running
-            and running <= nodes
-            and not _has_eligible_node(resource, nodes, state)
-        ):
+        is_affected = running and running <= nodes
+        if is_affected and not _has_eligible_node(resource, nodes, state):
             yield resource.name
 
 
@@ -67,13 +62,11 @@ def require_quorum_after_leave(live: LocalView) -> None:
         if remaining
         else "no voter would remain"
     )
-    raise RequestRefusedError(
-        Fault(
-            code="E-LAST-VOTER",
-            text=f"cannot leave: without {live.node}, {left}",
-            hint="use --override=quorum to leave anyway",
-            exit=Exit.NOT_SAFE,
-        )
+    raise request_error(
+        "E-LAST-VOTER",
+        f"cannot leave: without {live.node}, {left}",
+        "use --override=quorum to leave anyway",
+        Exit.NOT_SAFE,
     )
 
 
@@ -82,12 +75,10 @@ def require_quorum_without(without: NodeName, state: Replicated) -> None:
     online = {e.name for e in state.members if e.state is MemberState.ONLINE}
     if without not in online or state.can_lose_one:
         return
-    raise RequestRefusedError(
-        Fault(
-            code="E-LAST-VOTER",
-            text=f"without {without} only {len(online) - 1} of {len(state.members)}"
-            " nodes would be online: the cluster would lose quorum",
-            hint="bring another node back first, or use --override=quorum",
-            exit=Exit.NOT_SAFE,
-        )
+    raise request_error(
+        "E-LAST-VOTER",
+        f"without {without} only {len(online) - 1} of {len(state.members)}"
+        " nodes would be online: the cluster would lose quorum",
+        "bring another node back first, or use --override=quorum",
+        Exit.NOT_SAFE,
     )

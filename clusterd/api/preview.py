@@ -3,9 +3,8 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clusterd.api.errors import RequestRefusedError, from_refusal
+from clusterd.api.errors import request_error, require_accepted
 from clusterd.api.plan_view import format_score
-from clusterd.api.protocol import Fault
 from clusterd.api.switchover import (
     promotion_target,
     require_stable_switchover,
@@ -19,7 +18,6 @@ from clusterd.model.transition import Transition
 from clusterd.state.apply import apply
 from clusterd.state.command import Command, Proposal
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Refused
 from clusterd.state.resource_state import parts_of
 
 
@@ -27,8 +25,7 @@ def simulate_commands(state: Replicated, commands: Iterable[Command]) -> Replica
     """Return the state after applying `commands`. Raises RequestRefusedError."""
     for command in commands:
         state, reply = apply(state, state.index, Proposal(request="", command=command))
-        if isinstance(reply, Refused):
-            raise from_refusal(reply)
+        require_accepted(reply)
     return state
 
 
@@ -39,16 +36,13 @@ def move_destination(move: Move, transition: Transition, state: Replicated) -> N
         node = promotion_target(move.resource, transition, state)
     else:
         node = placement.node if placement else None
-    fits = node is not None and node != move.source and move.node in (None, node)
-    if fits and node is not None:
+    if node is not None and node != move.source and move.node in (None, node):
         return node
-    raise RequestRefusedError(
-        Fault(
-            code="E-NO-TARGET",
-            text=f"{move.resource} cannot run on {move.node or 'any other node'} now."
-            f" {_placement_obstacle(move, placement)}".rstrip(),
-            hint=f"clusterctl explain {move.resource}",
-        )
+    raise request_error(
+        "E-NO-TARGET",
+        f"{move.resource} cannot run on {move.node or 'any other node'} now."
+        f" {_placement_obstacle(move, placement)}".rstrip(),
+        f"clusterctl explain {move.resource}",
     )
 
 
@@ -108,13 +102,11 @@ def require_stable_move(
         for each in placement.scores
         if each.node in (placement.node, node)
     ]
-    raise RequestRefusedError(
-        Fault(
-            code="E-NOT-STAY",
-            text=f"{move.resource} would return to {placement.node} at once."
-            + "".join(f"\n  {each}" for each in scores),
-            hint=_stay_hint(move, node, placement),
-        )
+    raise request_error(
+        "E-NOT-STAY",
+        f"{move.resource} would return to {placement.node} at once."
+        + "".join(f"\n  {each}" for each in scores),
+        _stay_hint(move, node, placement),
     )
 
 

@@ -68,7 +68,7 @@ class MethodGroup:
             method = Method(
                 name=name,
                 role=role,
-                description=_description(handler),
+                description=inspect.getdoc(handler) or "",
                 args=args,
                 result=result,
                 run=lambda context, _: handler(context),
@@ -87,7 +87,7 @@ class MethodGroup:
             method = Method(
                 name=name,
                 role=role,
-                description=_description(handler),
+                description=inspect.getdoc(handler) or "",
                 args=args,
                 result=result,
                 run=handler,
@@ -106,7 +106,7 @@ class MethodGroup:
             method = Method(
                 name=name,
                 role=role,
-                description=_description(build),
+                description=inspect.getdoc(build) or "",
                 args=f"{args} {_CHANGE_ARGS}",
                 result=CHANGE_RESULT,
                 run=lambda context, _: run_change(context, build),
@@ -127,7 +127,3 @@ def index_methods(groups: Iterable[MethodGroup]) -> dict[str, Method]:
                 raise ValueError(f"API method `{method.name}` is declared twice")
             methods[method.name] = method
     return methods
-
-
-def _description(handler: object) -> str:
-    return inspect.getdoc(handler) or ""

@@ -33,15 +33,12 @@ class RemoteClient(Client):
             try:
                 return self._dial(node, address, timeout)
             except ssl.SSLCertVerificationError:
-                causes.append(
-                    f"{node} {address}: the access file does not trust its CA"
-                )
-                hint = (
-                    f"create a new access file on a node: "
-                    f"clusterctl user create {self.author}"
-                )
+                cause = "the access file does not trust its CA"
+                command = f"clusterctl user create {self.author}"
+                hint = f"create a new access file on a node: {command}"
             except OSError as error:
-                causes.append(f"{node} {address}: {describe_os_error(error)}")
+                cause = describe_os_error(error)
+            causes.append(f"{node} {address}: {cause}")
         raise ApiError(unreachable_error(self.place, "; ".join(causes), hint))
 
     def _dial(self, node: str, address: str, timeout: float) -> socket.socket:

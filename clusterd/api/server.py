@@ -24,6 +24,7 @@ from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     RequestRefusedError,
     forbidden,
+    request_error,
     timed_out,
     unknown_method,
     usage_error,
@@ -82,7 +83,7 @@ class ApiServer(ABC):
 
     @property
     def open_requests(self) -> int:
-        """The number of connections being served, for metrics."""
+        """The number of connections being served."""
         return len(self._open)
 
     async def close(self) -> None:
@@ -116,7 +117,9 @@ class ApiServer(ABC):
     ) -> Response:
         try:
             self._caller(writer)  # Authenticate before reading.
-            self._check_request_limit()
+            if len(self._open) > REQUESTS_MAX:
+                text = f"too many open requests (limit {REQUESTS_MAX})"
+                raise request_error("E-BUSY", text, "look for a runaway client: ss -xp")
             request = await _read_request(reader)
             caller = self._caller(writer)  # The role may have changed meanwhile.
         except RequestRefusedError as refusal:
@@ -156,16 +159,6 @@ class ApiServer(ABC):
             hint="this is a bug; see the clusterd journal for details",
         )
 
-    def _check_request_limit(self) -> None:
-        if len(self._open) > REQUESTS_MAX:
-            raise RequestRefusedError(
-                Fault(
-                    code="E-BUSY",
-                    text=f"too many open requests (limit {REQUESTS_MAX})",
-                    hint="look for a runaway client: ss -xp",
-                )
-            )
-
     async def _dispatch(
         self,
         caller: Caller,
@@ -176,8 +169,7 @@ class ApiServer(ABC):
         method = METHODS.get(request.verb)
         if method is None:
             raise unknown_method(request.verb, METHODS)
-        now = asyncio.get_running_loop().time()
-        deadline = now + request.timeout
+        deadline = asyncio.get_running_loop().time() + request.timeout
         context = RequestContext(
             request=request, caller=caller, backend=self._backend, deadline=deadline
         )
@@ -313,12 +305,10 @@ async def _linger(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) ->
     """
     if writer.can_write_eof():  # TLS has no half-close.
         writer.write_eof()
-    try:
+    with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(LINGER_SECONDS):
             while await reader.read(REQUEST_BYTES):
                 pass
-    except TimeoutError:
-        return
 
 
 async def _send(writer: asyncio.StreamWriter, response: Response) -> None:

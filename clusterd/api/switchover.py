@@ -2,8 +2,7 @@
 
 from dataclasses import replace
 
-from clusterd.api.errors import RequestRefusedError
-from clusterd.api.protocol import Fault
+from clusterd.api.errors import request_error
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, primitives_of
@@ -102,7 +101,7 @@ def require_stable_switchover(
         return
     text = f"{other} would be promoted again at once."
     hint = f"why: clusterctl explain {move.resource}"
-    raise RequestRefusedError(Fault(code="E-NOT-STAY", text=text, hint=hint))
+    raise request_error("E-NOT-STAY", text, hint)
 
 
 def _with_last_operation(history: NodeHistory, operation: str) -> NodeHistory:

@@ -10,7 +10,7 @@ from typing import cast
 from clusterd.api.arguments import Arguments, known_node, known_resource
 from clusterd.api.change import Change, commit_change
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import not_safe, usage_error
+from clusterd.api.errors import not_finalized, usage_error
 from clusterd.api.handlers.nodes import standby
 from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
@@ -52,13 +52,14 @@ async def list_attributes(context: RequestContext) -> Json:
     arguments = context.arguments
     name = arguments.optional_text("name")
     node = arguments.optional_text("node")
-    kinds = _parse_kind_filter(arguments)
+    is_filtered = arguments.optional_text("kind") is not None
+    kind = _parse_kind(arguments).value if is_filtered else None
     found = [
         each
         for each in _attribute_documents(context, state)
         if name in (None, each["name"])
         and node in (None, each["node"])
-        and each["kind"] in kinds
+        and kind in (None, each["kind"])
     ]
     if not arguments.flag("deleted"):
         found = [each for each in found if each["value"] is not None]
@@ -74,7 +75,7 @@ def _attribute_documents(
 ) -> list[AttributeDocument]:
     """Return all attributes, plus the cluster properties as cluster attributes."""
     live = context.backend.live()
-    view = state.view(has_quorum=live.has_majority, now_wall=context.backend.now_wall())
+    view = context.view(state)
     found = attribute_documents(state, live.dampened)
     configured = {name: value for each in options(view) for name, value in each.pairs}
     return [*(option_document(*pair) for pair in configured.items()), *found]
@@ -166,11 +167,7 @@ def _check_need(arguments: Arguments, state: Replicated) -> None:
         return
     known_resource(_parse_name(arguments).partition("/")[0], state)
     if state.format < FORMAT_1:
-        text = (
-            "not supported until the upgrade is finalized: an older version may rejoin"
-        )
-        hint = "clusterctl cluster upgrade finalize"
-        raise not_safe(text, hint)
+        raise not_finalized()
 
 
 def _current_values(
@@ -195,7 +192,7 @@ def _parse_node(arguments: Arguments, state: Replicated, live: LocalView) -> Nod
 
 def _parse_name(arguments: Arguments) -> str:
     name = arguments.text("name")
-    if not name or len(name) > NAME_MAX or not name.isprintable():
+    if len(name) > NAME_MAX or not name.isprintable():
         raise usage_error(
             f"an attribute name must have 1 to {NAME_MAX} printable characters"
         )
@@ -220,12 +217,6 @@ def _parse_kind(arguments: Arguments) -> AttributeKind:
         raise usage_error(
             f'invalid attribute kind "{word}"; choose from {known}'
         ) from None
-
-
-def _parse_kind_filter(arguments: Arguments) -> frozenset[str]:
-    if arguments.optional_text("kind") is not None:
-        return frozenset({_parse_kind(arguments).value})
-    return frozenset(each.value for each in AttributeKind)
 
 
 def _parse_dampen(arguments: Arguments) -> float | None:

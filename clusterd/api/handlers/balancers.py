@@ -3,10 +3,9 @@
 from dataclasses import asdict
 
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import RequestRefusedError, usage_error
-from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.errors import request_error, usage_error
+from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup
-from clusterd.model.names import ResourceName
 from clusterd.model.user import Role
 from clusterd.state.balancers import Balancer
 from clusterd.state.resource_state import parts_of
@@ -35,7 +34,7 @@ async def set_server_state(context: RequestContext) -> Json:
     `server` is `BACKEND/SERVER`; `state` is `ready`, `drain` or `maint`.
     """
     server, state = context.arguments.text("server"), context.arguments.text("state")
-    context.arguments.text("resource")
+    resource = context.arguments.text("resource")
     backend, _, name = server.partition("/")
     if not (backend and name):
         raise usage_error(f'invalid server name "{server}"', "write BACKEND/SERVER")
@@ -45,10 +44,8 @@ async def set_server_state(context: RequestContext) -> Json:
     errors = [f"{each.node}: {each.trouble}" for each in found if each.trouble]
     if errors or not found:
         text = "; ".join(errors) or "no load balancer of that name is running"
-        hint = f"clusterctl lb show {context.arguments.text('resource')}"
-        raise RequestRefusedError(
-            Fault(code="E-BALANCER", text=text, hint=hint, exit=Exit.REFUSED)
-        )
+        hint = f"clusterctl lb show {resource}"
+        raise request_error("E-BALANCER", text, hint)
     return {"server": server, "state": state, "nodes": [each.node for each in found]}
 
 
@@ -59,8 +56,6 @@ async def _query_balancers(
     resource = context.arguments.resource("resource", known)
     tops = known.configuration.resources if resource is None else ()
     names = [resource] if resource is not None else [each.name for each in tops]
-    parts: tuple[ResourceName, ...] = tuple(
-        part for name in names for part in parts_of(name, known)
-    )
+    parts = tuple(part for name in names for part in parts_of(name, known))
     query = context.backend.balancers(parts, server, state)
     return await context.await_read(query, "no load balancer responded")

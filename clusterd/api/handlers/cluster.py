@@ -2,15 +2,15 @@
 
 import asyncio
 
-from clusterd.api.arguments import Arguments
+from clusterd.api.arguments import Arguments, known_member
 from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
-    RequestRefusedError,
-    already_member,
     from_refusal,
     no_quorum,
     not_safe,
+    request_error,
+    require_accepted,
     usage_error,
 )
 from clusterd.api.handlers.config import reload_agent_metadata
@@ -18,7 +18,7 @@ from clusterd.api.preconditions import (
     require_other_eligible_node,
     require_quorum_after_leave,
 )
-from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.protocol import Exit, Json
 from clusterd.api.registry import MethodGroup
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -27,7 +27,6 @@ from clusterd.state.command import Audit, Finalize
 from clusterd.state.destroy import destroy_refusal
 from clusterd.state.formats import FORMAT, FORMAT_2
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Refused
 from clusterd.state.resource_state import in_standby
 
 methods = MethodGroup("Cluster")
@@ -54,9 +53,8 @@ async def bootstrap(context: RequestContext) -> Json:
         timing=arguments.optional_text("timing") or "",
         author=context.request.author,
     )
-    return _membership_response(
-        await context.await_change(context.backend.cluster_init(options))
-    )
+    membership = await context.await_change(context.backend.cluster_init(options))
+    return _membership_response(membership)
 
 
 @methods.request(
@@ -92,9 +90,8 @@ async def join(context: RequestContext) -> Json:
         author=context.request.author,
         is_witness=arguments.flag("witness"),
     )
-    return _membership_response(
-        await context.await_change(context.backend.cluster_join(options))
-    )
+    membership = await context.await_change(context.backend.cluster_join(options))
+    return _membership_response(membership)
 
 
 @methods.request(
@@ -117,9 +114,7 @@ async def leave(context: RequestContext) -> Json:
     if "last-home" not in overrides and not is_alone:
         require_other_eligible_node(frozenset({live.node}), state)
     leaving = context.backend.cluster_leave(context.request.author, is_alone=is_alone)
-    reply = await context.await_change(leaving)
-    if isinstance(reply, Refused):
-        raise from_refusal(reply)
+    reply = require_accepted(await context.await_change(leaving))
     return {
         "index": reply.index,
         "node": live.node,
@@ -148,11 +143,8 @@ async def recover(context: RequestContext) -> Json:
         raise not_safe(
             text, "first run on each: clusterctl cluster leave --override quorum"
         )
-    reply = await context.await_change(
-        context.backend.cluster_recover(context.request.author)
-    )
-    if isinstance(reply, Refused):
-        raise from_refusal(reply)
+    recovery = context.backend.cluster_recover(context.request.author)
+    reply = require_accepted(await context.await_change(recovery))
     return {"index": reply.index, "node": live.node, "removed": [*map(str, others)]}
 
 
@@ -234,19 +226,18 @@ def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
     if wanted is None:
         others = [each for each in eligible if each != state.coordinator]
         if not others:
-            raise _node_error("no other node is online", "clusterctl node list")
+            raise request_error(
+                "E-NODE", "no other node is online", "clusterctl node list"
+            )
         return min(others, key=lambda node: in_standby(node, state))
     if wanted not in eligible:
-        member = state.member(wanted)
-        assert member is not None, "`node` found it"
+        member = known_member(wanted, state)
         is_off = member.state is not MemberState.ONLINE
         why = member.state.value if is_off else "a witness and cannot coordinate"
-        raise _node_error(f"{wanted} is {why}", f"clusterctl node show {wanted}")
+        raise request_error(
+            "E-NODE", f"{wanted} is {why}", f"clusterctl node show {wanted}"
+        )
     return wanted
-
-
-def _node_error(text: str, hint: str) -> RequestRefusedError:
-    return RequestRefusedError(Fault(code="E-NODE", text=text, hint=hint))
 
 
 @methods.request("upgrade", Role.READ, result="version finalized behind nodes")
@@ -273,18 +264,11 @@ async def finalize_upgrade(context: RequestContext) -> Json:
     if behind:
         hint = "upgrade these nodes, or remove dead ones: clusterctl node remove"
         text = f"not every member runs {own}: {', '.join(behind)}"
-        fault = Fault(code="E-VERSIONS", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        raise RequestRefusedError(fault)
+        raise request_error("E-VERSIONS", text, hint, Exit.NOT_SAFE)
     if context.state().format >= FORMAT:
         return {"changed": False, "version": own}
-    await context.commit(
-        Finalize(
-            format=FORMAT,
-            version=own,
-            author=context.request.author,
-            wall=context.backend.now_wall(),
-        )
-    )
+    author, wall = context.request.author, context.backend.now_wall()
+    await context.commit(Finalize(format=FORMAT, version=own, author=author, wall=wall))
     await reload_agent_metadata(context)
     return {"changed": True, "version": own}
 
@@ -328,7 +312,10 @@ async def _wait_for_election(context: RequestContext) -> None:
 def _require_no_cluster(context: RequestContext) -> None:
     state = context.backend.state()
     if state.cluster:
-        raise already_member(state.cluster)
+        text = f'this node is already a member of cluster "{state.cluster}"'
+        raise request_error(
+            "E-IN-CLUSTER", text, "clusterctl cluster leave", Exit.CONFLICT
+        )
 
 
 def _node_name(arguments: Arguments) -> NodeName | None:

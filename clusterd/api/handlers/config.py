@@ -6,10 +6,10 @@ from typing import cast
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
 from clusterd.api.config_checks import check_addresses, check_fencing, warn_unsupported
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import RequestRefusedError, usage_error
+from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import simulate_commands
-from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.protocol import Exit, Json
 from clusterd.api.registry import MethodGroup
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
@@ -67,13 +67,11 @@ def _find_version(number: int, state: Replicated) -> ConfigVersion:
     hint = "no configuration has been applied yet"
     if state.versions:
         hint = f"stored versions: v{state.versions[0].version} to v{state.version}"
-    raise RequestRefusedError(
-        Fault(
-            code="E-UNKNOWN-VERSION",
-            text=f"configuration version {number} not found",
-            hint=hint,
-            exit=Exit.NOT_FOUND,
-        )
+    raise request_error(
+        "E-UNKNOWN-VERSION",
+        f"configuration version {number} not found",
+        hint,
+        Exit.NOT_FOUND,
     )
 
 
@@ -166,12 +164,8 @@ async def apply_config(context: RequestContext) -> Json:
     if arguments.flag("dry_run"):
         return {**response, **_unchanged(state)}
     accepted = await context.commit(command)
-    return {
-        **response,
-        "version": accepted.detail,
-        "index": accepted.index,
-        "changed": True,
-    }
+    applied = {"version": accepted.detail, "index": accepted.index, "changed": True}
+    return {**response, **applied}
 
 
 async def reload_agent_metadata(context: RequestContext) -> None:
@@ -228,14 +222,11 @@ async def _load_request(context: RequestContext) -> Loaded:
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     reading = context.backend.load_configuration(text, file)
     loaded = await context.await_read(reading, f"{file} was not loaded")
-    nodes = frozenset(each.name for each in context.backend.state().members)
-    traits = context.backend.fence_traits()
-    checked = check_fencing(loaded, text, file, traits, nodes)
-    members, resolved = (
-        context.backend.state().members,
-        context.backend.resolved_hosts(),
-    )
-    checked = check_addresses(checked, text, file, members, resolved)
+    backend = context.backend
+    members = backend.state().members
+    nodes = frozenset(each.name for each in members)
+    checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
+    checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     return warn_unsupported(checked, text, file)
 
 

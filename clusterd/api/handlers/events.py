@@ -1,7 +1,8 @@
 """Streaming API methods: follow the event history, or wait for a state."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import TypeAlias, cast, get_args
 
 from clusterd.api.arguments import Arguments
@@ -11,12 +12,7 @@ from clusterd.api.protocol import Json
 from clusterd.api.registry import Emit, MethodGroup
 from clusterd.model.history import HistoryEntry
 from clusterd.model.user import Role
-from clusterd.state.documents import (
-    NodeStateName,
-    ResourceDocument,
-    ResourceStateName,
-    StatusDocument,
-)
+from clusterd.state.documents import NodeStateName, ResourceStateName, StatusDocument
 from clusterd.state.replicated import Replicated
 from clusterd.state.views.status import history_document, status_document
 
@@ -43,14 +39,19 @@ async def stream_events(context: RequestContext, emit: Emit) -> Json:
     arguments = context.arguments
     since = arguments.integer("since_index") or 0
     _check_filter_names(context.state(), arguments)
-    seen = 0
-    async for entry in _history_entries(
-        context, since, follow=arguments.flag("follow")
-    ):
-        if _matches_filters(entry, arguments):
-            await emit(cast("Json", history_document(entry)))
-        seen = entry.index
-    return {"index": max(seen, since)}
+    follow = arguments.flag("follow")
+    seen = since
+    while True:
+        state = context.state()
+        for entry in state.history:
+            if entry.index > since:
+                if _matches_filters(entry, arguments):
+                    await emit(cast("Json", history_document(entry)))
+                seen = entry.index
+        if not follow:
+            return {"index": seen}
+        since = max(since, state.index)
+        await context.backend.changed(since)
 
 
 def _check_filter_names(state: Replicated, arguments: Arguments) -> None:
@@ -68,20 +69,6 @@ def _matches_filters(entry: HistoryEntry, arguments: Arguments) -> bool:
     of_resource = resource in (None, entry.resource.partition(":")[0])
     is_late = entry.at_wall >= (arguments.number("since_wall") or 0.0)
     return is_late and of_resource and node in (None, entry.node)
-
-
-async def _history_entries(
-    context: RequestContext, since: int, *, follow: bool
-) -> AsyncIterator[HistoryEntry]:
-    while True:
-        state = context.state()
-        for entry in state.history:
-            if entry.index > since:
-                yield entry
-        since = max(since, state.index)
-        if not follow:
-            return
-        await context.backend.changed(since)
 
 
 @methods.stream(
@@ -106,7 +93,8 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
             if entry.index > since:
                 await emit(cast("Json", history_document(entry)))
         since = max(since, state.index)
-        document = _status(context, state)
+        backend = context.backend
+        document = status_document(state, backend.live(), backend.now_wall())
         if await reached(state, document):
             return {
                 "reached": True,
@@ -117,32 +105,24 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
         await _wait_for_change(context, since)
 
 
-def _status(context: RequestContext, state: Replicated) -> StatusDocument:
-    return status_document(state, context.backend.live(), context.backend.now_wall())
-
-
 async def _wait_for_change(context: RequestContext, since: int) -> None:
     left = context.deadline - asyncio.get_running_loop().time()
     if left <= 0:
         raise timed_out("the requested state was not reached", context.request.timeout)
-    try:
+    with suppress(TimeoutError):
         async with asyncio.timeout(min(left, POLL_INTERVAL)):
             await context.backend.changed(since)
-    except TimeoutError:
-        return
 
 
 def _parse_condition(context: RequestContext, state: Replicated) -> Condition:
     arguments = context.arguments
     resource = arguments.resource("resource", state)
     node = arguments.node("node", state)
-    if resource is None and node is None:
-        return _converged(context)
-    wanted = arguments.text("state")
     if resource is not None:
-        return _resource_in_state(resource, wanted)
-    assert node is not None, "either a resource or a node was given"
-    return _node_in_state(node, wanted)
+        return _resource_in_state(resource, arguments.text("state"))
+    if node is not None:
+        return _node_in_state(node, arguments.text("state"))
+    return _converged(context)
 
 
 def _converged(context: RequestContext) -> Condition:
@@ -166,20 +146,15 @@ def _resource_in_state(name: str, wanted: str) -> Condition:
         raise usage_error(f'invalid resource state "{wanted}"', ", ".join(states))
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
-        return any(each["state"] == wanted for each in _find_resources(name, document))
+        queue = list(document["resources"])
+        while queue:
+            each = queue.pop()
+            if each["name"] == name and each["state"] == wanted:
+                return True
+            queue.extend(each["members"])
+        return False
 
     return reached
-
-
-def _find_resources(name: str, document: StatusDocument) -> list[ResourceDocument]:
-    found: list[ResourceDocument] = []
-    queue = list(document["resources"])
-    while queue:
-        each = queue.pop()
-        queue.extend(each["members"])
-        if each["name"] == name:
-            found.append(each)
-    return found
 
 
 def _node_in_state(name: str, wanted: str) -> Condition:

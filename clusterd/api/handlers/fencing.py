@@ -3,12 +3,12 @@
 import asyncio
 from typing import cast
 
-from clusterd.api.arguments import Arguments, known_node
-from clusterd.api.change import Change, run_change
+from clusterd.api.arguments import Arguments, known_member, known_node
+from clusterd.api.change import Change, change_response, run_change
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import RequestRefusedError, from_refusal, no_quorum, not_safe
+from clusterd.api.errors import no_quorum, not_safe, request_error, require_accepted
 from clusterd.api.preconditions import require_quorum_without
-from clusterd.api.protocol import Exit, Fault, Json, Request
+from clusterd.api.protocol import Exit, Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.backoff import Backoff
@@ -24,7 +24,7 @@ from clusterd.fencing.views import (
     preview_target,
 )
 from clusterd.model.fencing import FenceAction, Fencing
-from clusterd.model.membership import MemberState, Proof
+from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Release as ReleaseKind
 from clusterd.model.user import Role
@@ -39,7 +39,6 @@ from clusterd.state.fencing_documents import (
     TargetDocument,
 )
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Refused
 
 methods = MethodGroup("Fencing")
 
@@ -51,24 +50,24 @@ async def get_fencing_status(context: RequestContext) -> Json:
     """Return the fence devices, the timeouts per node and the fencing history."""
     state = context.state()
     setup = _fencing_setup(context, state)
-    candidates = DeviceRegistry(setup.configure)
+    registry = DeviceRegistry(setup.configure)
     action = state.configuration.properties.default_fence_action
     now = context.backend.now_wall()
     document: FencingDocument = {
-        "enabled": candidates.settings.enabled,
-        "devices": [_device_document(each, state) for each in candidates.devices],
+        "enabled": registry.settings.enabled,
+        "devices": [_device_document(each, state) for each in registry.devices],
         "targets": [
             _target_document(each, state)
-            for each in preview_all_targets(candidates, action)
+            for each in preview_all_targets(registry, action)
         ],
         "fencings": [
             _fencing_document(
-                each, _backoff_reason(each, state, candidates.settings, now)
+                each, _backoff_reason(each, state, registry.settings, now)
             )
             for each in state.fencings
         ],
         "faults": list(setup.errors),
-        "advice": list(configuration_warnings(candidates)),
+        "advice": list(configuration_warnings(registry)),
         "now_wall": now,
     }
     return cast("Json", document)
@@ -84,14 +83,14 @@ async def test_devices(context: RequestContext) -> Json:
     """
     state = context.state()
     node = known_node(context.arguments.text("node"), state)
-    candidates = DeviceRegistry(_fencing_setup(context, state).configure)
+    registry = DeviceRegistry(_fencing_setup(context, state).configure)
     action = state.configuration.properties.default_fence_action
-    view = preview_target(candidates, node, action)
+    view = preview_target(registry, node, action)
     alive = frozenset(
         each.name for each in state.members if each.state is MemberState.ONLINE
     )
     is_dry = context.arguments.flag("dry_run")
-    calls = () if is_dry else check_calls(candidates, view, alive, f"test-{node}")
+    calls = () if is_dry else check_calls(registry, view, alive, f"test-{node}")
     results: dict[str, Answer] = {}
 
     async def ask(device: ResourceName) -> None:
@@ -128,13 +127,11 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
     action = FenceAction.OFF if arguments.flag("off") else usual
     obstacle = _fencing_obstacle(state, node, action)
     if obstacle:
-        raise RequestRefusedError(
-            Fault(
-                code="E-NO-FENCING",
-                text=f"cannot fence {node}: {obstacle}",
-                hint="clusterctl fencing status",
-                exit=Exit.NOT_SAFE,
-            )
+        raise request_error(
+            "E-NO-FENCING",
+            f"cannot fence {node}: {obstacle}",
+            "clusterctl fencing status",
+            Exit.NOT_SAFE,
         )
     if "quorum" not in arguments.texts("override"):
         require_quorum_without(node, state)
@@ -179,68 +176,46 @@ async def confirm_off(context: RequestContext) -> Json:
     live, state = context.backend.live(), context.state()
     if live.has_majority:
         return await run_change(context, build_confirm_off)
-    node = known_node(context.arguments.text("node"), state)
-    member = state.member(node)
-    if (
-        live.removal
-        or member is None
-        or len(live.voters) != _TWO_NODES
-        or node == live.node
-    ):
+    member = known_member(context.arguments.text("node"), state)
+    node = member.name
+    if live.removal or len(live.voters) != _TWO_NODES or node == live.node:
         raise no_quorum(live)
     if live.reaches(node):
-        text = f"{node} is not off: it is still sending heartbeats"
-        raise not_safe(text)
-    released = Release(
-        node=node,
-        session=member.session,
-        proof=Proof.CONFIRMED,
-        author=context.request.author,
-        wall=context.backend.now_wall(),
-    )
+        raise not_safe(f"{node} is not off: it is still sending heartbeats")
+    release = _release(member, context.request.author, context.backend.now_wall())
     is_dry, index = context.arguments.flag("dry_run"), state.index
     if not is_dry:
-        reply = await context.await_change(context.backend.propose(released))
-        if isinstance(reply, Refused):
-            raise from_refusal(reply)
-        index = reply.index
-    return {
-        "index": index,
-        "changed": not is_dry,
-        "dry_run": is_dry,
-        "would_change": True,
-        "summary": [f"{node} confirmed off: {live.node} continues alone"],
-        "plan": None,
-    }
+        reply = await context.await_change(context.backend.propose(release))
+        index = require_accepted(reply).index
+    summary = f"{node} confirmed off: {live.node} continues alone"
+    change = Change(commands=(release,), summary=(summary,))
+    return change_response(change, index, plan=None, is_dry=is_dry)
 
 
 def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> Change:
     """Build the change for `confirm-off` in a cluster that has quorum."""
-    arguments = Arguments(request.args)
-    node = known_node(arguments.text("node"), state)
-    member = state.member(node)
-    assert member is not None, "known_node found it"
+    member = known_member(Arguments(request.args).text("node"), state)
+    node = member.name
     if member.state is MemberState.OFFLINE:
         return Change(summary=(f"{node} is already offline and runs no resources",))
     if member.state is not MemberState.LOST:
-        raise RequestRefusedError(
-            Fault(
-                code="E-NOT-SAFE",
-                text=f"{node} is {member.state.value}, not lost:"
-                " confirming it off could start its resources twice",
-                hint=f"to move its resources away: clusterctl standby {node}",
-                exit=Exit.NOT_SAFE,
-            )
+        raise request_error(
+            "E-NOT-SAFE",
+            f"{node} is {member.state.value}, not lost:"
+            " confirming it off could start its resources twice",
+            f"to move its resources away: clusterctl standby {node}",
+            Exit.NOT_SAFE,
         )
-    release = Release(
-        node=node,
-        session=member.session,
-        proof=Proof.CONFIRMED,
-        author=request.author,
-        wall=now_wall,
-    )
+    release = _release(member, request.author, now_wall)
     summary = f"{node} confirmed off: its resources may start on other nodes"
     return Change(commands=(release,), summary=(summary,))
+
+
+def _release(member: Member, author: str, wall: float) -> Release:
+    node, session = member.name, member.session
+    return Release(
+        node=node, session=session, proof=Proof.CONFIRMED, author=author, wall=wall
+    )
 
 
 def _fencing_setup(context: RequestContext, state: Replicated) -> FencingConfig:

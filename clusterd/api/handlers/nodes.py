@@ -3,14 +3,14 @@
 from collections.abc import Collection, Iterator
 from dataclasses import asdict
 
-from clusterd.api.arguments import Arguments, known_node
+from clusterd.api.arguments import Arguments, known_member, known_node
 from clusterd.api.change import Change, commit_change
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import RequestRefusedError, not_safe, usage_error
+from clusterd.api.errors import not_finalized, not_safe, request_error, usage_error
 from clusterd.api.preconditions import require_other_eligible_node
-from clusterd.api.protocol import Fault, Json, Request
+from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
-from clusterd.model.membership import Member, MemberState
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Group, Primitive
 from clusterd.model.status import Hold, HoldKind
@@ -43,11 +43,7 @@ async def list_members(context: RequestContext) -> Json:
         "has_quorum": live.has_majority,
         "coordinator": state.coordinator if live.has_quorum else None,
         "members": [
-            {
-                "name": each.name,
-                "number": str(each.raft_id),
-                "state": each.state.value,
-            }
+            {"name": each.name, "number": str(each.raft_id), "state": each.state.value}
             for each in state.members
         ],
     }
@@ -71,7 +67,8 @@ def standby(request: Request, state: Replicated, now_wall: float) -> Change:
     """
     arguments = Arguments(request.args)
     nodes = _requested_nodes(arguments, state)
-    pending = [n for n in nodes if _find_hold(HoldKind.STANDBY, n, state) is None]
+    held = {h.node for h in state.status.holds if h.kind is HoldKind.STANDBY}
+    pending = [each for each in nodes if each not in held]
     if "last-home" not in arguments.texts("override"):
         require_other_eligible_node(frozenset(pending), state)
     commands = [
@@ -141,20 +138,12 @@ def online(request: Request, state: Replicated, now_wall: float) -> Change:
             words = " and ".join(sorted(each.kind.value for each in held))
             summary.append(f"{words} of {node} ends")
         elif in_standby(node, state):
-            raise _configured_standby_error(node)
+            text = f"{node} is set to standby in the configuration"
+            hint = "remove `standby` under `nodes` and apply: clusterctl config show"
+            raise request_error("E-CONFIGURED", text, hint)
         else:
             summary.append(f"{node} is neither in standby nor in maintenance")
     return Change(commands=tuple(commands), summary=tuple(summary))
-
-
-def _configured_standby_error(node: NodeName) -> RequestRefusedError:
-    return RequestRefusedError(
-        Fault(
-            code="E-CONFIGURED",
-            text=f"{node} is set to standby in the configuration",
-            hint="remove `standby` under `nodes` and apply: clusterctl config show",
-        )
-    )
 
 
 @methods.change(
@@ -170,18 +159,20 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
             "specify either a node or a resource for maintenance, not both"
         )
     where = node or resource or "the whole cluster"
-    held = next(
-        (
-            each
-            for each in state.status.holds
-            if each.kind is HoldKind.MAINTENANCE
-            and (each.node, each.resource) == (node, resource)
-        ),
-        None,
-    )
+    key = (HoldKind.MAINTENANCE, node, resource)
+    is_held = any((h.kind, h.node, h.resource) == key for h in state.status.holds)
     if not arguments.flag("on", default=True):
-        return _end_maintenance(request, held, where, now_wall)
-    if held is not None:
+        if not is_held:
+            return Change(summary=(f"{where} is not in maintenance",))
+        clear = ClearHold(
+            kind=HoldKind.MAINTENANCE,
+            node=node,
+            resource=resource,
+            author=request.author,
+            wall=now_wall,
+        )
+        return Change(commands=(clear,), summary=(f"maintenance of {where} ends",))
+    if is_held:
         return Change(summary=(f"{where} is already in maintenance",))
     hold = Hold(
         kind=HoldKind.MAINTENANCE,
@@ -196,31 +187,11 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
     return Change(commands=(SetHold(hold=hold),), summary=(words,))
 
 
-def _end_maintenance(
-    request: Request, held: Hold | None, where: str, now_wall: float
-) -> Change:
-    if held is None:
-        return Change(summary=(f"{where} is not in maintenance",))
-    clear = ClearHold(
-        kind=HoldKind.MAINTENANCE,
-        node=held.node,
-        resource=held.resource,
-        author=request.author,
-        wall=now_wall,
-    )
-    return Change(commands=(clear,), summary=(f"maintenance of {where} ends",))
-
-
 def _requested_nodes(arguments: Arguments, state: Replicated) -> tuple[NodeName, ...]:
     names = arguments.texts("nodes")
     if not names:
         raise usage_error("`nodes` is missing")
     return tuple(dict.fromkeys(known_node(each, state) for each in names))
-
-
-def _find_hold(kind: HoldKind, node: NodeName, state: Replicated) -> Hold | None:
-    holds = state.status.holds
-    return next((h for h in holds if h.kind is kind and h.node == node), None)
 
 
 @methods.change("node-remove", Role.ADMIN, args="node")
@@ -229,7 +200,7 @@ def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
 
     Refused with `E-NOT-SAFE` while the node is online or lost.
     """
-    member = _requested_member(request, state)
+    member = known_member(Arguments(request.args).text("node"), state)
     node = member.name
     if member.state is MemberState.ONLINE:
         text = f"{node} is online and may run resources"
@@ -242,26 +213,17 @@ def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
 @methods.change("vote", Role.ADMIN, args="node on?")
 def set_vote(request: Request, state: Replicated, now_wall: float) -> Change:
     """Make a member a voter, or with `on` false a non-voter."""
-    member = _requested_member(request, state)
+    member = known_member(Arguments(request.args).text("node"), state)
     wanted = Arguments(request.args).flag("on", default=True)
     word = "a vote" if wanted else "no vote"
     if member.has_vote is wanted:
         return Change(summary=(f"{member.name} already has {word}",))
     if state.format < FORMAT_1:
-        text = (
-            "not supported until the upgrade is finalized: an older version may rejoin"
-        )
-        raise not_safe(text, "clusterctl cluster upgrade finalize")
+        raise not_finalized()
     change = SetVote(
         node=member.name, has_vote=wanted, author=request.author, wall=now_wall
     )
     return Change(commands=(change,), summary=(f"{member.name} has {word}",))
-
-
-def _requested_member(request: Request, state: Replicated) -> Member:
-    member = state.member(known_node(Arguments(request.args).text("node"), state))
-    assert member is not None, "known_node found it"
-    return member
 
 
 @methods.request(
@@ -298,8 +260,7 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
             f"cannot remove the last link of {member.name}", "add another link first"
         )
     if tuple(wanted) == known:
-        same = f"{member.name} already uses {member.address}"
-        return Change(summary=(same,))
+        return Change(summary=(f"{member.name} already uses {member.address}",))
     address = ",".join(wanted)
     change = SetAddress(
         node=member.name, address=address, author=request.author, wall=now_wall
@@ -310,5 +271,5 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
 def _parse_link(text: str) -> str:
     try:
         return complete_address(text)
-    except NetworkError as fault:
-        raise usage_error(fault.text) from None
+    except NetworkError as error:
+        raise usage_error(error.text) from None

@@ -3,12 +3,12 @@
 from collections.abc import Iterable
 from typing import cast
 
-from clusterd.api.arguments import Arguments, known_node, known_resource
+from clusterd.api.arguments import Arguments, known_member, known_node, known_resource
 from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.change import Change
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import RequestRefusedError, usage_error
-from clusterd.api.protocol import Fault, Json, Request
+from clusterd.api.errors import RequestRefusedError, request_error, usage_error
+from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import MethodGroup
 from clusterd.api.resource_settings import effective_settings
 from clusterd.api.switchover import promoted_nodes
@@ -19,13 +19,7 @@ from clusterd.model.resource import Clone
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import Role
 from clusterd.state.activity import is_active
-from clusterd.state.command import (
-    CleanUp,
-    ClearHold,
-    Restart,
-    SetHold,
-    StartMove,
-)
+from clusterd.state.command import CleanUp, ClearHold, Restart, SetHold, StartMove
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.restart import can_reload
@@ -46,12 +40,9 @@ _CLEARED_KINDS = {
 )
 async def get_settings(context: RequestContext) -> Json:
     """Return the effective settings of a resource, including inherited values."""
-    state, backend = context.state(), context.backend
+    state = context.state()
     name = known_resource(context.arguments.text("resource"), state)
-    view = state.view(
-        has_quorum=backend.live().has_majority, now_wall=backend.now_wall()
-    )
-    return cast("Json", effective_settings(name, view))
+    return cast("Json", effective_settings(name, context.view(state)))
 
 
 @methods.request("agents", Role.READ, result="agents")
@@ -60,13 +51,8 @@ async def list_agents(context: RequestContext) -> Json:
     found = await context.await_read(
         context.backend.agents(), "the agent metadata was not loaded"
     )
-    return {
-        "agents": [_agent_document(each) for each in sorted(found, key=_agent_name)]
-    }
-
-
-def _agent_name(metadata: AgentMetadata) -> str:
-    return str(metadata.name)
+    ordered = sorted(found, key=lambda each: str(each.name))
+    return {"agents": [_agent_document(each) for each in ordered]}
 
 
 def _agent_document(metadata: AgentMetadata) -> Json:
@@ -187,26 +173,21 @@ def _require_unpinned(name: ResourceName, state: Replicated) -> None:
             by = f" by {hold.author}" if hold.author else ""
             text = f"{name} is pinned to {hold.node}{by}"
             hint = f"clusterctl resource unpin {name}"
-            raise RequestRefusedError(Fault(code="E-NOT-STAY", text=text, hint=hint))
+            raise request_error("E-NOT-STAY", text, hint)
 
 
 def _require_available(node: NodeName, state: Replicated) -> None:
-    member = state.member(node)
-    assert member is not None, "known_node found it"
+    member = known_member(node, state)
     if member.state is not MemberState.ONLINE:
         text = f"{node} is {member.state.value} and cannot run resources"
-        raise RequestRefusedError(
-            Fault(code="E-NODE", text=text, hint=f"clusterctl node show {node}")
-        )
+        raise request_error("E-NODE", text, f"clusterctl node show {node}")
     if in_standby(node, state):
         text = f"{node} is in standby and cannot run resources"
-        raise RequestRefusedError(
-            Fault(code="E-NODE", text=text, hint=f"clusterctl online {node}")
-        )
+        raise request_error("E-NODE", text, f"clusterctl online {node}")
 
 
 def _not_movable(text: str, hint: str) -> RequestRefusedError:
-    return RequestRefusedError(Fault(code="E-NOT-MOVABLE", text=text, hint=hint))
+    return request_error("E-NOT-MOVABLE", text, hint)
 
 
 @methods.change("cleanup", Role.OPERATE, args="resource? node?")
@@ -348,7 +329,7 @@ def _restart_or_reload(request: Request, state: Replicated, now_wall: float) -> 
         where = f" on {node}" if node else ""
         text = f"cannot {request.verb} {resource}: it is not running{where}"
         hint = f"clusterctl explain {resource}"
-        raise RequestRefusedError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
+        raise request_error("E-NOT-RUNNING", text, hint)
     command = Restart(
         resource=resource,
         node=node,
@@ -369,7 +350,7 @@ def _require_reloadable(resource: ResourceName, state: Replicated) -> None:
         return
     text = f"the agent of {resource} does not support reload"
     hint = f"clusterctl resource restart {resource}"
-    raise RequestRefusedError(Fault(code="E-NO-RELOAD", text=text, hint=hint))
+    raise request_error("E-NO-RELOAD", text, hint)
 
 
 def _active_nodes(resource: ResourceName, state: Replicated) -> list[NodeName]:
@@ -392,7 +373,7 @@ async def cancel_operations(context: RequestContext) -> Json:
         name = context.arguments.text("resource")
         text = f"no operation is in progress for {name}"
         hint = "clusterctl operation list"
-        raise RequestRefusedError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
+        raise request_error("E-NOT-RUNNING", text, hint)
     ids = {each.operation_id for each in wanted}
 
     def left(state: Replicated) -> list[Operation]:
@@ -410,9 +391,7 @@ async def cancel_operations(context: RequestContext) -> Json:
 
 def _pending_operations(context: RequestContext, state: Replicated) -> list[Operation]:
     """Return the resource's operations in progress, on one node or on all."""
-    context.arguments.text("resource")
-    resource = context.arguments.resource("resource", state)
-    assert resource is not None, "`text` found it"
+    resource = known_resource(context.arguments.text("resource"), state)
     node, names = context.arguments.node("node", state), parts_of(resource, state)
     return [
         each

@@ -68,12 +68,8 @@ async def list_users(context: RequestContext) -> Json:
 @methods.request("whoami", Role.READ, result="name role origin")
 async def whoami(context: RequestContext) -> Json:
     """Return the caller's name, role and origin."""
-    caller = context.caller
-    return {
-        "name": context.request.author,
-        "role": caller.role.value,
-        "origin": caller.origin,
-    }
+    caller, name = context.caller, context.request.author
+    return {"name": name, "role": caller.role.value, "origin": caller.origin}
 
 
 def _parse_role(arguments: Arguments) -> Role:

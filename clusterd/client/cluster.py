@@ -54,9 +54,7 @@ class Cluster:
     @classmethod
     def elsewhere(cls, access: Path, *, timeout: float = DEFAULT_TIMEOUT) -> "Cluster":
         """Connect to a remote cluster with a file from `clusterctl user create`."""
-        from clusterd.api.access_file import (  # noqa: PLC0415  # Slow import.
-            parse_access_file,
-        )
+        from clusterd.api.access_file import parse_access_file  # noqa: PLC0415  # Slow import.
         from clusterd.api.remote_client import RemoteClient  # noqa: PLC0415
 
         cluster = cls(timeout=timeout)
@@ -92,10 +90,8 @@ class Cluster:
             "since_wall": since_wall,
             "limit": limit,
         }
-        answer = cast(
-            "dict[str, list[HistoryDocument]]", self.ask("history", arguments)
-        )
-        return answer["entries"]
+        response = self.ask("history", arguments)
+        return cast("dict[str, list[HistoryDocument]]", response)["entries"]
 
     def incidents(self) -> list[IncidentDocument]:
         """Return the history grouped into incidents: a cause and its consequences."""

@@ -45,7 +45,8 @@ def _only_address() -> str:
         found = [each.address.ip for each in addresses.all()]
     finally:
         addresses.close()
-    usable = [ip for ip in found if _is_reachable(ipaddress.ip_address(ip))]
+    parsed = ((text, ipaddress.ip_address(text)) for text in found)
+    usable = [text for text, ip in parsed if not (ip.is_loopback or ip.is_link_local)]
     if len(usable) == 1:
         return usable[0]
     known = f" (candidates: {', '.join(usable)})" if usable else ""
@@ -53,7 +54,3 @@ def _only_address() -> str:
         f"cannot determine this node's address from its routes{known}; specify "
         "--address HOST[:PORT]"
     )
-
-
-def _is_reachable(ip: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bool:
-    return not (ip.is_loopback or ip.is_link_local)

@@ -88,6 +88,7 @@ class DaemonBackend:
         timing = parse_timing(engine.identity.timing)
         own = engine.local_member()
         removal = engine.removal()
+        is_recovering = facts.is_coordinator and not facts.settled
         return LocalView(
             node=engine.identity.name,
             removal=removal,
@@ -99,9 +100,7 @@ class DaemonBackend:
             is_releasing=facts.is_releasing,
             unreleased=() if facts.lease_valid else engine.unreleased(),
             enforcement=_enforcement(facts, own),
-            transition=""
-            if facts.settled or not facts.is_coordinator
-            else "recovering",
+            transition="recovering" if is_recovering else "",
             version=__version__,
             timing=timing.name,
             reachable_within=timing.loss,
@@ -130,8 +129,7 @@ class DaemonBackend:
 
     async def plan(self, state: ClusterState) -> Transition:
         """Compute the transition for a state without executing it."""
-        assert self._engine is not None, "only called inside a cluster"
-        return await self._engine.planner.plan(state)
+        return await self._lifecycle.member_engine.planner.plan(state)
 
     async def load_configuration(self, text: str, file: str) -> Loaded:
         """Parse and validate a configuration against this node's agent metadata.
@@ -213,8 +211,7 @@ class DaemonBackend:
 
     async def call_fence_agent(self, call: CallAgent) -> Answer:
         """Call a fence agent on the node that `call` names."""
-        assert self._engine is not None, "only called inside a cluster"
-        return await self._engine.fencing.call(call)
+        return await self._lifecycle.member_engine.fencing.call(call)
 
     async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
         """Bootstrap a cluster with this node as its first member."""
@@ -226,8 +223,7 @@ class DaemonBackend:
 
     async def cluster_recover(self, author: str) -> Reply:
         """Remove all other members after a permanent loss of quorum."""
-        assert self._engine is not None, "only called inside a cluster"
-        return await self._engine.force_single_member(author)
+        return await self._lifecycle.member_engine.force_single_member(author)
 
     async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
         """Destroy the cluster; return the members that did not confirm."""
@@ -239,15 +235,13 @@ class DaemonBackend:
 
     async def transfer_leadership(self, node: NodeName) -> None:
         """Ask a member to take over as leader."""
-        assert self._engine is not None, "only called inside a cluster"
-        await peer_commands.send(self._engine, node, peer_commands.CAMPAIGN)
+        engine = self._lifecycle.member_engine
+        await peer_commands.send(engine, node, peer_commands.CAMPAIGN)
 
     async def kill_agent(self, node: NodeName, operation: str) -> None:
         """Kill the agent of an operation on `node`."""
-        assert self._engine is not None, "only called inside a cluster"
-        await peer_commands.send(
-            self._engine, node, peer_commands.CANCEL + operation.encode()
-        )
+        request = peer_commands.CANCEL + operation.encode()
+        await peer_commands.send(self._lifecycle.member_engine, node, request)
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Store a secret on every member; return those that missed it."""

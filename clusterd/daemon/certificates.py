@@ -17,8 +17,7 @@ from datetime import timedelta
 from enum import Enum
 from pathlib import Path
 
-from clusterd.api.errors import RequestRefusedError
-from clusterd.api.protocol import Fault
+from clusterd.api.errors import RequestRefusedError, request_error
 from clusterd.daemon.engine import Engine
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.names import NodeName
@@ -167,15 +166,12 @@ class CertificateManager:
     async def _run_stage_everywhere(self, engine: Engine, exchange: Exchange) -> None:
         """Run one stage on every member. Raises RequestRefusedError."""
         request = PREFIX + encode(exchange, Exchange)
-        own = engine.identity.name
-        others = [m.name for m in engine.state().members if m.name != own]
+        peers = [each.name for each in engine.peers()]
         results = await asyncio.gather(
-            *(_request_stage(engine, e, request) for e in others)
+            *(_request_stage(engine, e, request) for e in peers)
         )
-        done = [
-            (own, await self._run_stage(exchange)),
-            *zip(others, results, strict=True),
-        ]
+        own = (engine.identity.name, await self._run_stage(exchange))
+        done = [own, *zip(peers, results, strict=True)]
         errors = [f"{node}: {why}" for node, why in done if why]
         if errors:
             raise _rotation_error(exchange.stage, errors)
@@ -184,12 +180,12 @@ class CertificateManager:
 async def _request_stage(engine: Engine, node: NodeName, request: bytes) -> str:
     """Run one stage on a peer; return an error message, or "" on success."""
     try:
-        answer = await engine.network.request(node, request, STAGE_TIMEOUT)
+        response = await engine.network.request(node, request, STAGE_TIMEOUT)
     except PeerUnreachableError as error:
         return error.cause
-    if answer == b"{}":
+    if response == b"{}":
         return "its clusterd version does not support CA rotation"
-    return "" if answer == DONE else answer.decode()
+    return "" if response == DONE else response.decode()
 
 
 def _rotation_error(stage: Stage, errors: list[str]) -> RequestRefusedError:
@@ -197,4 +193,4 @@ def _rotation_error(stage: Stage, errors: list[str]) -> RequestRefusedError:
     state = "the old CA remains in use" if is_harmless else "both CAs remain trusted"
     hint = "retry when all members respond; remove dead ones: clusterctl node remove"
     text = f"CA rotation incomplete, {state}: {'; '.join(errors)}"
-    return RequestRefusedError(Fault(code="E-KEYS", text=text, hint=hint))
+    return request_error("E-KEYS", text, hint)

@@ -7,7 +7,6 @@ format 2, older daemons may be members, so a peer request is sent to each.
 
 import asyncio
 import contextlib
-from collections.abc import Callable
 
 from clusterd.daemon import peer_commands
 from clusterd.daemon.engine import Engine
@@ -55,7 +54,7 @@ class DestroyProtocol:
 
         Returns who asked for it, and the members that did not confirm.
         """
-        logged = asyncio.ensure_future(self._wait_until(lambda s: bool(s.destroyed_by)))
+        logged = asyncio.ensure_future(self._engine.wait_until(_is_destroyed))
         try:
             await asyncio.wait(
                 (logged, self._legacy_result), return_when=asyncio.FIRST_COMPLETED
@@ -72,7 +71,7 @@ class DestroyProtocol:
     async def serve_applied(self, sender: NodeName) -> bytes:
         """Serve `APPLIED`. A node deletes data only on the basis of its own log."""
         self._confirmed.add(sender)
-        await self._wait_until(lambda state: bool(state.destroyed_by))
+        await self._engine.wait_until(_is_destroyed)
         return peer_commands.DONE
 
     async def serve_legacy_destroy(self, sender: NodeName, request: bytes) -> bytes:
@@ -82,15 +81,12 @@ class DestroyProtocol:
         # The sender may have applied the last stop a moment before this node.
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(peer_commands.PEER_TIMEOUT / 2):
-                await self._wait_until(lambda state: destroy_refusal(state) is None)
+                await self._engine.wait_until(lambda s: destroy_refusal(s) is None)
         refused = destroy_refusal(self._engine.state())
         if refused is not None:
             return refused.text.encode()
-        author = (
-            request.removeprefix(peer_commands.LEGACY_DESTROY)
-            .decode(errors="replace")
-            .strip()
-        )
+        payload = request.removeprefix(peer_commands.LEGACY_DESTROY)
+        author = payload.decode(errors="replace").strip()
         self._set_legacy_result(requester(author[:_AUTHOR_MAX], sender), ())
         return peer_commands.DONE
 
@@ -98,6 +94,6 @@ class DestroyProtocol:
         if not self._legacy_result.done():
             self._legacy_result.set_result((origin, missed))
 
-    async def _wait_until(self, condition: Callable[[Replicated], bool]) -> None:
-        while not condition(state := self._engine.state()):
-            await self._engine.runtime.changed(state.index)
+
+def _is_destroyed(state: Replicated) -> bool:
+    return bool(state.destroyed_by)

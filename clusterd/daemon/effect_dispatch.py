@@ -3,11 +3,12 @@
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Protocol, assert_never
+from typing import assert_never
 
 from clusterd.daemon.fence_calls import FenceCalls
 from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.planner_client import PlannerClient, PlannerError
+from clusterd.daemon.raft_storage import RaftStorage
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.host.guard_client import GuardClient
 from clusterd.host.runner_client import RunnerClient
@@ -31,27 +32,19 @@ from clusterd.node.effects import (
 from clusterd.node.inputs import Input, PlanFailed, Planned
 
 
-class Disk(Protocol):
-    """Raft log storage; reports back with `Persisted` or `PersistFailed`."""
-
-    def save(self, persist: Persist) -> None:
-        """Queue one durable transaction without blocking."""
-        ...
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Adapters:
     """The I/O components and callbacks that perform effects."""
 
     network: PeerNetwork
-    disk: Disk
+    disk: RaftStorage
     runner: RunnerClient
     guard: GuardClient
     member_addresses: MemberAddresses
     planner: PlannerClient
     fencing: FenceCalls
     log: Callable[[Note], None]
-    answer: Callable[[Respond], None]
+    respond: Callable[[Respond], None]
     stop: Callable[[Stop], None]
 
 
@@ -87,7 +80,7 @@ class EffectDispatcher:
                 adapters.network.set_peers(peers)
                 adapters.member_addresses.update(peers)
             case Respond():
-                adapters.answer(effect)
+                adapters.respond(effect)
             case LogNote(note=note):
                 adapters.log(note)
             case Stop():
@@ -106,17 +99,12 @@ class EffectDispatcher:
         task.add_done_callback(self._plans.discard)
 
     async def _run_plan(self, request: RequestPlan) -> None:
+        planner, number = self._adapters.planner, request.correlation_id
         try:
-            transition = await self._adapters.planner.plan(
-                request.state, request.transition
-            )
+            transition = await planner.plan(request.state, request.transition)
         except PlannerError as error:
             # Delay the retry: the same input would fail again immediately.
             await asyncio.sleep(1.0)
-            self._feed(
-                PlanFailed(correlation_id=request.correlation_id, error=str(error))
-            )
+            self._feed(PlanFailed(correlation_id=number, error=str(error)))
         else:
-            self._feed(
-                Planned(correlation_id=request.correlation_id, transition=transition)
-            )
+            self._feed(Planned(correlation_id=number, transition=transition))

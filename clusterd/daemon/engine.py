@@ -165,11 +165,10 @@ class Engine:
             planner=self.planner,
             fencing=self.fencing,
             log=log,
-            answer=self._resolve_reply,
+            respond=self._resolve_reply,
             stop=on_stop,
         )
-        dispatcher = EffectDispatcher(adapters, self._feed)
-        self._performer = dispatcher
+        self._dispatcher = dispatcher = EffectDispatcher(adapters, self._feed)
         self.runtime = Runtime(
             machine, dispatcher.perform, log, lambda text: on_stop(Stop(reason=text))
         )
@@ -197,7 +196,7 @@ class Engine:
     async def stop(self) -> None:
         """Stop the engine; resources, the runner and the guard keep running."""
         self.runtime.stop()
-        self._performer.close()
+        self._dispatcher.close()
         self.fencing.close()
         self.member_addresses.close()
         for waiting in self._waiting.values():
@@ -241,9 +240,18 @@ class Engine:
         """Return the latest state that this node has applied."""
         return self.machine.state
 
+    async def wait_until(self, condition: Callable[[Replicated], bool]) -> None:
+        """Return as soon as the applied state satisfies `condition`."""
+        while not condition(state := self.state()):
+            await self.runtime.changed(state.index)
+
     def local_member(self) -> Member | None:
         """Return this node's member record, or None if the log has none yet."""
         return self.machine.state.member(self.identity.name)
+
+    def peers(self) -> list[Member]:
+        """Return all members except this node."""
+        return [m for m in self.state().members if m.name != self.identity.name]
 
     def unreleased(self) -> tuple[str, ...]:
         """Return the resources the guard failed to stop when the lease expired."""
@@ -325,14 +333,8 @@ class Engine:
         self.runtime.feed(LinkReceived(sender=sender, message=message))
 
     def _standing(self, name: NodeName, raft_id: int) -> Standing:
-        state = self.state()
-        return standing_of(
-            name,
-            raft_id,
-            state.members,
-            state.next_raft_id,
-            self.machine.raft_member_ids,
-        )
+        state, raft_ids = self.state(), self.machine.raft_member_ids
+        return standing_of(name, raft_id, state.members, state.next_raft_id, raft_ids)
 
     def _on_removed(self, reporter: NodeName) -> None:
         if self._removal_reporter is None and not self.is_leaving:
@@ -342,13 +344,10 @@ class Engine:
         self._removal_reporter = reporter
 
     def _on_runner(self, event: ExecutorInput) -> None:
-        match event:
-            case AgentExited() if self._agent_calls.handle_exit(event):
-                pass
-            case AgentExited() | Noticed() | RunnerAttached() | RunnerLost():
-                self.runtime.feed(event)
-            case _:
-                pass  # The runner sends no other inputs.
+        if isinstance(event, AgentExited) and self._agent_calls.handle_exit(event):
+            return
+        if isinstance(event, AgentExited | Noticed | RunnerAttached | RunnerLost):
+            self.runtime.feed(event)
 
     def _on_guard(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
         guard = GuardAttached(

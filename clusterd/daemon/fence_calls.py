@@ -6,7 +6,6 @@ standard input, and masked in the agent's output.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from dataclasses import replace
 
 from clusterd.agents import fence
 from clusterd.daemon.agent_calls import AgentCalls
@@ -19,11 +18,7 @@ from clusterd.model.agent import AgentMetadata, AgentName, Standard
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.net.errors import PeerUnreachableError
 from clusterd.net.peer_network import PeerNetwork
-from clusterd.node.effects import (
-    CallFenceAgent,
-    DescribeFenceAgents,
-    KillFenceAgent,
-)
+from clusterd.node.effects import CallFenceAgent, DescribeFenceAgents, KillFenceAgent
 from clusterd.node.inputs import FenceAgentAnswered, FenceAgentsDescribed, Input
 from clusterd.wire.codec import Codec
 
@@ -129,9 +124,7 @@ class FenceCalls:
             return Answer(
                 error=f"the runner on {self._node} did not respond", timed_out=True
             )
-        return _redacted_result(
-            exited, sorted(instruction.secrets(), key=len, reverse=True)
-        )
+        return _redacted_result(exited, instruction.secrets())
 
     async def _load_traits(self, agents: frozenset[AgentName]) -> None:
         described = await self._describe(agents)
@@ -140,19 +133,14 @@ class FenceCalls:
 
 
 def _redacted_result(exited: AgentExited, secrets: Iterable[str]) -> Answer:
-    error = exited.error if exited.errno is not None else ""
-    result = Answer(
+    stdout, stderr = exited.stdout, exited.stderr
+    for each in sorted(secrets, key=len, reverse=True):
+        stdout, stderr = stdout.replace(each, "***"), stderr.replace(each, "***")
+    return Answer(
         status=exited.status,
         timed_out=exited.timed_out,
-        error=error,
-        stdout=exited.stdout,
-        stderr=exited.stderr,
+        error=exited.error if exited.errno is not None else "",
+        stdout=stdout,
+        stderr=stderr,
         duration=exited.duration,
     )
-    for each in secrets:
-        result = replace(
-            result,
-            stdout=result.stdout.replace(each, "***"),
-            stderr=result.stderr.replace(each, "***"),
-        )
-    return result

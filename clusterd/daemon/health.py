@@ -46,17 +46,13 @@ async def collect_vitals(
     if engine is None:
         node = NodeName(socket.gethostname().partition(".")[0])
         return (VitalsResponse(node=node, vitals=_machine_vitals(node, paths)),)
-    names = [m.name for m in engine.state().members if m.name != engine.identity.name]
-    own, *others = await asyncio.gather(
-        _query_local(engine, paths), *(_query_peer(engine, name) for name in names)
-    )
-    return (own, *others)
+    queries = (_query_peer(engine, each.name) for each in engine.peers())
+    return tuple(await asyncio.gather(_query_local(engine, paths), *queries))
 
 
 async def _query_local(engine: Engine, paths: Paths) -> VitalsResponse:
-    return VitalsResponse(
-        node=engine.identity.name, vitals=await _member_vitals(engine, paths)
-    )
+    vitals = await _member_vitals(engine, paths)
+    return VitalsResponse(node=engine.identity.name, vitals=vitals)
 
 
 async def serve(engine: Engine, paths: Paths, request: bytes) -> bytes:
@@ -108,7 +104,7 @@ def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:
 async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
     certificate = load_certificate(load_credentials(paths.keys).certificate)
     state = engine.state()
-    peers = {m.name: m.address for m in state.members if m.name != engine.identity.name}
+    peers = {m.name: m.address for m in engine.peers()}
     known = engine.network.statistics()
     sizes = await asyncio.gather(*map(_lost_size, peers.values()))
     missing = {

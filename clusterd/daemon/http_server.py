@@ -118,13 +118,10 @@ class HttpServer:
     async def _route(self, head: bytes) -> bytes:
         words = head.split(b" ", 2)
         path = words[1].decode("latin-1") if len(words) > 1 else ""
-        if words[0] == b"GET" and path == "/metrics":
+        is_get = words[0] == b"GET"
+        if is_get and path == "/metrics":
             return _page("200 OK", CONTENT_TYPE_LATEST, await self._metrics.get())
-        found = (
-            check_readiness(path, await self._status.get())
-            if words[0] == b"GET"
-            else None
-        )
+        found = check_readiness(path, await self._status.get()) if is_get else None
         if found is None:
             return _page("404 Not Found", "text/plain", _PAGES)
         code = "200 OK" if found[0] else "503 Service Unavailable"

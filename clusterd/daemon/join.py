@@ -65,11 +65,7 @@ class JoinHandler:
             return JoinRefused(reason=reply.text, hint=reply.hint)
         authority = load_ca(self._keys)
         certificate = tls.issue_certificate(
-            authority,
-            request.request,
-            request.node,
-            links_of(request.address),
-            now,
+            authority, request.request, request.node, links_of(request.address), now
         )
         members = self._engine.state().members
         return JoinReply(

@@ -28,7 +28,7 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
     is cancelled, the node stays in standby, as `status` shows.
     """
     name = engine.identity.name
-    left = [each for each in engine.state().members if each.name != name]
+    left = engine.peers()
     refused = _check_remaining_voters(f"without {name}", left) if left else None
     if refused is not None:
         return refused
@@ -42,17 +42,15 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
     reply = await engine.propose(SetHold(hold=hold))
     if isinstance(reply, Refused):
         return reply
-    while not _is_drained(engine.state(), name):
-        await engine.runtime.changed(engine.state().index)
+    await engine.wait_until(lambda state: _is_drained(state, name))
     engine.release_exclusive()
     reply = await engine.propose(
         RemoveMember(node=name, author=author, wall=wall_time())
     )
     if not isinstance(reply, Refused):
+        grace = parse_timing(engine.identity.timing).removal_grace
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(
-                parse_timing(engine.identity.timing).removal_grace
-            ):
+            async with asyncio.timeout(grace):
                 await _wait_until_removed(engine)
     return reply
 
@@ -73,8 +71,7 @@ async def step_down(engine: Engine) -> None:
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(TRANSFER_TIMEOUT):
             await peer_commands.send(engine, candidates[0], peer_commands.CAMPAIGN)
-            while engine.state().coordinator == own:
-                await engine.runtime.changed(engine.state().index)
+            await engine.wait_until(lambda state: state.coordinator != own)
 
 
 async def release_lease(engine: Engine) -> None:

@@ -15,8 +15,7 @@ from clusterd.api.backend import (
     JoinOptions,
     UserCredentials,
 )
-from clusterd.api.errors import RequestRefusedError, from_refusal
-from clusterd.api.protocol import Exit, Fault
+from clusterd.api.errors import from_refusal, request_error
 from clusterd.api.remote_server import RemoteServer
 from clusterd.daemon import peer_commands
 from clusterd.daemon.advertised_address import AddressError, advertised_address
@@ -84,9 +83,8 @@ class LogLostError(Exception):
         data: Path,
     ) -> None:
         name = identity.name
-        mount = "if its file system is not mounted, mount it. Otherwise " * isinstance(
-            error, MissingLogError
-        )
+        is_missing = isinstance(error, MissingLogError)
+        mount = "if its file system is not mounted, mount it. Otherwise " * is_missing
         super().__init__(
             f"{error.path}: {error.cause}; {name} may have lost acknowledged entries "
             f"and must not vote; hint: {mount}rejoin to copy the log: on another "
@@ -114,7 +112,7 @@ class Lifecycle:
         self._on_stop = on_stop
         self._is_realtime = is_realtime
         self._busy = asyncio.Lock()
-        self._enrol: JoinServer | None = None
+        self._join_server: JoinServer | None = None
         self._remote: RemoteServer | None = None
         self._certificates: CertificateManager | None = None
         self._renewal: asyncio.Task[None] | None = None
@@ -122,6 +120,12 @@ class Lifecycle:
         self._destruction: DestroyProtocol | None = None
         self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
         self.engine: Engine | None = None
+
+    @property
+    def member_engine(self) -> Engine:
+        """The engine, for operations that are only called inside a cluster."""
+        assert self.engine is not None, "only called inside a cluster"
+        return self.engine
 
     async def start(self, remote: RemoteServer) -> None:
         """Resume this node's membership, if it has one. Raises LogLostError.
@@ -154,9 +158,9 @@ class Lifecycle:
             self._renewal.cancel()
         if self._boot_blocks is not None:
             self._boot_blocks.cancel()
-        if self._enrol is not None:
-            await self._enrol.stop()
-            self._enrol = None
+        if self._join_server is not None:
+            await self._join_server.stop()
+            self._join_server = None
         if self._remote is not None:
             await self._remote.stop_listening()
         if self.engine is not None:
@@ -205,13 +209,13 @@ class Lifecycle:
             try:
                 return await self._join(options)
             except NetworkError as error:
-                raise _request_error("E-JOIN", str(error)) from error
+                raise request_error("E-JOIN", str(error)) from error
 
     async def _join(self, options: JoinOptions) -> ClusterMembership:
         token = parse_token(options.token)
         name = options.node or _host_name()
         address = _address(options.address, token.addresses[0])
-        enrolled = await join(
+        joined = await join(
             token,
             name,
             address,
@@ -219,12 +223,12 @@ class Lifecycle:
             version=__version__,
             is_witness=options.is_witness,
         )
-        reply = enrolled.reply
+        reply = joined.reply
         authority = tls.CertificateAuthority(
             certificate=reply.authority_certificate, key=reply.authority_key
         )
         save_ca(self._paths.keys, authority)
-        save_credentials(self._paths.keys, enrolled.credentials)
+        save_credentials(self._paths.keys, joined.credentials)
         create_log(self._paths.log, None)
         identity = NodeIdentity(
             cluster=reply.cluster,
@@ -245,8 +249,7 @@ class Lifecycle:
         With `is_alone` there is no quorum, so the removal is not committed.
         """
         async with self._busy:
-            engine = self.engine
-            assert engine is not None, "only called inside a cluster"
+            engine = self.member_engine
             reply: Reply = Accepted(index=engine.state().index)
             if is_alone:
                 await release_lease(engine)
@@ -256,9 +259,8 @@ class Lifecycle:
                     reply = await leave_cluster(engine, author)
                 finally:
                     engine.is_leaving = engine.local_member() is None
-            if isinstance(reply, Refused):
-                return reply
-            await self._end_membership(engine)
+            if not isinstance(reply, Refused):
+                await self._end_membership(engine)
             return reply
 
     async def destroy(self, author: str) -> tuple[NodeName, ...]:
@@ -298,7 +300,8 @@ class Lifecycle:
         paths = self._paths
         self._delete(_all_files(paths.transitions))
         paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
-        self._delete([*_all_files(paths.keys), *_log_files(paths.log)])
+        log_files = paths.log.parent.glob(paths.log.name + "*")
+        self._delete([*_all_files(paths.keys), *log_files])
         shutil.rmtree(paths.boot_blocks, ignore_errors=True)
 
     def _delete(self, files: list[Path]) -> None:
@@ -311,8 +314,7 @@ class Lifecycle:
 
     async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
         """Create a join token; the log stores only the hash of its secret."""
-        engine = self.engine
-        assert engine is not None, "only called inside a cluster"
+        engine = self.member_engine
         secret = create_secret()
         now = wall_time()
         command = IssueToken(
@@ -323,7 +325,7 @@ class Lifecycle:
         )
         reply = await engine.propose(command)
         if isinstance(reply, Refused):
-            raise _request_error(reply.why.value, reply.text)
+            raise request_error(reply.why.value, reply.text)
         own = engine.identity.name
         members = sorted(engine.state().members, key=lambda m: m.name != own)
         token = Token(
@@ -335,8 +337,7 @@ class Lifecycle:
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Issue a user certificate; it is valid once `SetUser` is committed."""
-        engine = self.engine
-        assert engine is not None, "only called inside a cluster"
+        engine = self.member_engine
         authority = load_ca(self._paths.keys)
         issued = tls.issue_user_credentials(authority, user, valid_for, wall_time())
         return UserCredentials(
@@ -354,10 +355,10 @@ class Lifecycle:
         )
         certificates.renew()
 
-        async def answer(sender: NodeName, request: bytes) -> bytes:
+        async def serve_peer(sender: NodeName, request: bytes) -> bytes:
             return await dispatcher.serve(sender, request)
 
-        engine = Engine(self._paths, identity, self._log, self._on_stop, answer)
+        engine = Engine(self._paths, identity, self._log, self._on_stop, serve_peer)
         self._destruction = destruction = DestroyProtocol(engine)
         dispatcher = PeerRpcDispatcher(
             engine, self._paths, certificates, destruction, self._log
@@ -365,18 +366,18 @@ class Lifecycle:
         await engine.start()
         self.engine = engine
         join_handler = JoinHandler(engine, self._paths.keys)
-        self._enrol = JoinServer(
+        self._join_server = JoinServer(
             load_credentials(self._paths.keys),
             join_service_address(identity.address),
             on_join=join_handler.on_join,
             log=self._log,
         )
-        await self._enrol.start()
+        await self._join_server.start()
         context = remote_api_context(self._paths.keys)
         await self._start_remote_api(remote_api_address(identity.address), context)
         certificates.subscribe(
             engine.network.set_credentials,
-            self._enrol.set_credentials,
+            self._join_server.set_credentials,
             lambda _: reload_context(context, self._paths.keys),
             reconnect=engine.network.reconnect_all,
         )
@@ -401,22 +402,19 @@ class Lifecycle:
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Store a secret on every member; return those that missed it."""
-        assert self.engine is not None, "only called inside a cluster"
+        engine = self.member_engine
         write_secret(self._paths.secrets, name, value)
-        payload = encode(
-            peer_commands.Secret(name=name, value=value), peer_commands.Secret
-        )
-        request = peer_commands.SECRET + payload
+        secret = peer_commands.Secret(name=name, value=value)
+        request = peer_commands.SECRET + encode(secret, peer_commands.Secret)
         return await peer_commands.broadcast(
-            self.engine, request, peer_commands.SECRET_TIMEOUT
+            engine, request, peer_commands.SECRET_TIMEOUT
         )
 
     async def rotate_ca(self) -> str:
         """Rotate the cluster CA and return its fingerprint."""
         async with self._busy:
-            assert self.engine is not None, "only called inside a cluster"
             assert self._certificates is not None, "created with the engine"
-            return await self._certificates.rotate_ca(self.engine)
+            return await self._certificates.rotate_ca(self.member_engine)
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from all members, or only this node if it has none."""
@@ -425,7 +423,7 @@ class Lifecycle:
     def _require_no_cluster(self) -> None:
         if self.engine is not None:
             cluster = self.engine.identity.cluster
-            raise _request_error(
+            raise request_error(
                 "E-IN-CLUSTER", f"this node is already a member of {cluster}"
             )
 
@@ -435,7 +433,7 @@ class Lifecycle:
         try:
             return parse_timing(requested).name
         except ValueError as error:
-            raise _request_error("E-USAGE", str(error)) from None
+            raise request_error("E-USAGE", str(error)) from None
 
     def _membership(
         self, identity: NodeIdentity, members: tuple[NodeName, ...]
@@ -461,20 +459,12 @@ def _address(requested: str, peer_address: str | None) -> str:
     try:
         return advertised_address(requested, peer_address)
     except AddressError as error:
-        raise _request_error("E-ADDRESS", str(error)) from error
+        raise request_error("E-ADDRESS", str(error)) from error
 
 
 def _host_name() -> NodeName:
     return NodeName(socket.gethostname().partition(".")[0])
 
 
-def _request_error(code: str, text: str) -> RequestRefusedError:
-    return RequestRefusedError(Fault(code=code, text=text, hint="", exit=Exit.REFUSED))
-
-
 def _all_files(directory: Path) -> list[Path]:
     return [each for each in directory.glob("*") if each.is_file()]
-
-
-def _log_files(log: Path) -> list[Path]:
-    return list(log.parent.glob(log.name + "*"))

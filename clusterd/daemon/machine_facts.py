@@ -25,13 +25,9 @@ Facts = dict[str, str]
 async def collect_facts(engine: Engine) -> dict[str, Facts]:
     """Return each node's system information, or an `error.txt` if it has none."""
     own = engine.identity.name
-    others = [
-        each.name
-        for each in engine.state().members
-        if each.state is not MemberState.OFFLINE and each.name != own
-    ]
+    others = [m.name for m in engine.peers() if m.state is not MemberState.OFFLINE]
     found = await asyncio.gather(
-        serve(engine, PREFIX), *(_query_peer(engine, name) for name in others)
+        serve(), *(_query_peer(engine, name) for name in others)
     )
     return {
         name: json.loads(zlib.decompress(response))
@@ -41,7 +37,7 @@ async def collect_facts(engine: Engine) -> dict[str, Facts]:
     }
 
 
-async def serve(_: Engine, __: bytes) -> bytes:
+async def serve() -> bytes:
     """Return this machine's system information as compressed JSON."""
     done = await asyncio.to_thread(
         subprocess.run,

@@ -88,7 +88,8 @@ async def _serve(
     gc.set_threshold(GC_THRESHOLD)
     for each in enable_realtime():
         journal.log(Note(name="not-punctual", level=Level.WARNING, text=each))
-    ended: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+    loop = asyncio.get_running_loop()
+    ended: asyncio.Future[int] = loop.create_future()
     lifecycle = Lifecycle(
         paths,
         journal.log,
@@ -102,7 +103,9 @@ async def _serve(
     reloader = Reloader(
         lambda: local.descriptor, journal.log, lambda: _finish(ended, 0)
     )
-    _install_signal_handlers(ended, reloader)
+    loop.add_signal_handler(signal.SIGHUP, reloader.begin)
+    for number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(number, _stop, ended, reloader)
     await lifecycle.start(remote)
     await local.start(str(paths.api_socket), listening)
     if options.metrics:
@@ -171,13 +174,6 @@ def _startup_message(lifecycle: Lifecycle) -> str:
         )
     identity = engine.identity
     return f"{identity.name} of cluster {identity.cluster} at {identity.address}"
-
-
-def _install_signal_handlers(ended: "asyncio.Future[int]", reloader: Reloader) -> None:
-    loop = asyncio.get_running_loop()
-    loop.add_signal_handler(signal.SIGHUP, reloader.begin)
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, _stop, ended, reloader)
 
 
 def _stop(ended: "asyncio.Future[int]", reloader: Reloader) -> None:

@@ -36,7 +36,7 @@ class Secret:
 async def send(engine: Engine, node: NodeName, request: bytes) -> None:
     """Send a command to one member. Best effort: the caller watches the state."""
     if node == engine.identity.name:
-        execute(engine, request)
+        await serve(engine, request)
         return
     with contextlib.suppress(PeerUnreachableError):
         await engine.network.request(node, request, PEER_TIMEOUT)
@@ -46,7 +46,7 @@ async def broadcast(
     engine: Engine, request: bytes, peer_timeout: float = PEER_TIMEOUT
 ) -> tuple[NodeName, ...]:
     """Send a command to all other members; return those that did not confirm."""
-    others = [m.name for m in engine.state().members if m.name != engine.identity.name]
+    others = [each.name for each in engine.peers()]
 
     async def is_missed(node: NodeName) -> bool:
         try:
@@ -59,14 +59,9 @@ async def broadcast(
 
 
 async def serve(engine: Engine, request: bytes) -> bytes:
-    """Execute a peer's CAMPAIGN or CANCEL command."""
-    execute(engine, request)
-    return DONE
-
-
-def execute(engine: Engine, request: bytes) -> None:
     """Execute a CAMPAIGN or CANCEL command on this node."""
     if request == CAMPAIGN:
         engine.request_leadership()
     elif request.startswith(CANCEL):
         engine.kill_agent(request.removeprefix(CANCEL).decode())
+    return DONE

@@ -62,8 +62,8 @@ class PeerRpcDispatcher:
         self._paths = paths
         self._log = log
         self._handlers: dict[bytes, Handler] = {
-            usage.PREFIX: lambda _, body: usage.serve(engine, body),
-            machine_facts.PREFIX: lambda _, body: machine_facts.serve(engine, body),
+            usage.PREFIX: lambda *_: usage.serve(engine),
+            machine_facts.PREFIX: lambda *_: machine_facts.serve(),
             health.PREFIX: lambda _, body: health.serve(engine, paths, body),
             balancers.PREFIX: lambda _, body: balancers.serve(engine, body),
             fence_calls.PREFIX: lambda _, body: engine.fencing.serve(body),

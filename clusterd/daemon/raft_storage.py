@@ -74,7 +74,7 @@ def open_log(path: Path) -> OpenLog:
 
 
 class RaftStorage:
-    """Implements `effect_dispatch.Disk`. Create it inside the running event loop."""
+    """Performs `Persist` effects. Create it inside the running event loop."""
 
     def __init__(
         self,
@@ -107,8 +107,8 @@ class RaftStorage:
         """Flush the queue and close the store."""
         await self._writer.close()
 
-    def _saved(self, tickets: tuple[int, ...]) -> None:
-        self._on_saved(max(tickets))  # Implies all earlier saves.
+    def _saved(self, correlation_ids: tuple[int, ...]) -> None:
+        self._on_saved(max(correlation_ids))  # Implies all earlier saves.
 
 
 def _save(

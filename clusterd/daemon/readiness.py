@@ -13,17 +13,17 @@ from clusterd.model.names import NodeName
 from clusterd.state.documents import ResourceDocument, StatusDocument
 from clusterd.state.replicated import Replicated
 
-_AGENT = "node "
-_GONE = (MemberState.LOST, MemberState.OFFLINE)
+_AGENT_CHECK_PREFIX = "node "
+_DOWN_STATES = (MemberState.LOST, MemberState.OFFLINE)
 _READY = "/ready"
-_SERVES = "/lb/"
+_RESOURCE_PATH = "/lb/"
 
 
 def check_readiness(
     path: str, status: StatusDocument | None
 ) -> tuple[bool, str] | None:
     """Return whether the check at `path` passes and why, or None for another path."""
-    if path != _READY and not path.startswith(_SERVES):
+    if path != _READY and not path.startswith(_RESOURCE_PATH):
         return None
     if status is None:
         return False, "this node belongs to no cluster"
@@ -34,7 +34,7 @@ def check_readiness(
         return False, f"{node} has no quorum or no valid lease"
     if path == _READY:
         return True, f"{node} is ready"
-    return _check_resource(unquote(path.removeprefix(_SERVES)), node, status)
+    return _check_resource(unquote(path.removeprefix(_RESOURCE_PATH)), node, status)
 
 
 def agent_check_response(line: str, state: Replicated) -> str | None:
@@ -42,12 +42,12 @@ def agent_check_response(line: str, state: Replicated) -> str | None:
 
     An unknown node gets an empty response, which leaves it to HAProxy's own checks.
     """
-    if not line.startswith(_AGENT):
+    if not line.startswith(_AGENT_CHECK_PREFIX):
         return None
-    member = state.member(NodeName(line.removeprefix(_AGENT).strip()))
+    member = state.member(NodeName(line.removeprefix(_AGENT_CHECK_PREFIX).strip()))
     if member is None:
         return ""
-    word = f"down #{member.state.value}" if member.state in _GONE else "up"
+    word = f"down #{member.state.value}" if member.state in _DOWN_STATES else "up"
     return f"{word}\n"
 
 

@@ -19,18 +19,14 @@ _RESPONSE = Codec[tuple[Usage, ...]](tuple[Usage, ...])
 
 async def collect_usage(engine: Engine) -> tuple[Usage, ...]:
     """Return the resource usage on every node that responds."""
-    others = [
-        each.name
-        for each in engine.state().members
-        if each.state is MemberState.ONLINE and each.name != engine.identity.name
-    ]
+    others = [m.name for m in engine.peers() if m.state is MemberState.ONLINE]
     found = await asyncio.gather(
         engine.usage(), *(_query_peer(engine, name) for name in others)
     )
     return tuple(each for usage in found for each in usage)
 
 
-async def serve(engine: Engine, _: bytes) -> bytes:
+async def serve(engine: Engine) -> bytes:
     """Return this node's resource usage to a peer."""
     return _RESPONSE.encode(await engine.usage())
 

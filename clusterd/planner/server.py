@@ -43,10 +43,10 @@ def serve(descriptor: int, directory: Path | None = None) -> None:
     gc.freeze()
     store = TransitionStore(directory) if directory is not None else None
     planned: Planned | None = None
-    with socket.socket(fileno=descriptor) as channel, channel.makefile("rb") as lines:
-        while header := lines.read(LENGTH.size):
+    with socket.socket(fileno=descriptor) as channel, channel.makefile("rb") as stream:
+        while header := stream.read(LENGTH.size):
             (size,) = LENGTH.unpack(header)
-            request, layout = read_request(lines.read(size))
+            request, layout = read_request(stream.read(size))
             response, planned = _handle_request(request, planned)
             channel.sendall(response_frame(request, response, layout))
             if store is not None and isinstance(response.result, Transition):
@@ -66,8 +66,7 @@ def _handle_request(
     except Exception:  # noqa: BLE001  # A scheduler bug must not kill the planner.
         error = traceback.format_exc()
         return PlanAnswer(number=request.number, result=None, fault=error), None
-    response = PlanAnswer(number=request.number, result=planned.transition)
-    return response, planned
+    return PlanAnswer(number=request.number, result=planned.transition), planned
 
 
 def _load(request: LoadRequest) -> Loaded:

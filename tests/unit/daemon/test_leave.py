@@ -56,6 +56,8 @@ class FakeEngine:
     leases: list[bool] = field(default_factory=lambda: [False])
     """The lease validity returned by successive calls of `facts`."""
     identity: Name = Name()
+    peers = Engine.peers
+    wait_until = Engine.wait_until
 
     @property
     def runtime(self) -> "FakeEngine":

@@ -9,6 +9,7 @@ import pytest
 from clusterd.daemon import certificates, destroy, peer_commands
 from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.destroy import DestroyProtocol
+from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peer_rpc import PeerRpcDispatcher
 from clusterd.state.formats import FORMAT_1, FORMAT_2
@@ -23,6 +24,8 @@ SECRET = peer_commands.SECRET + encode(
 
 class IdleEngine:
     """An engine whose log does not advance."""
+
+    wait_until = Engine.wait_until
 
     def __init__(self, state, leader):
         self.state = lambda: state

@@ -2,11 +2,9 @@
 
 from collections.abc import Iterator
 
-from google.protobuf.message import DecodeError
-
 from clusterd.raft.message import Message
 from clusterd.wire.errors import DecodingError
-from clusterd.wire.raft import message_from_wire, message_to_wire
+from clusterd.wire.raft import message_from_wire, message_to_wire, parse_protobuf
 from clusterd.wire.v1 import peers_pb2, raft_pb2
 
 CHUNK_BYTES = 256 * 1024
@@ -37,7 +35,7 @@ class ChunkAssembler:
 
     def add(self, data: bytes) -> None:
         """Add the next chunk. Raises DecodingError if the size is exceeded."""
-        chunk = _parse_chunk(data)
+        chunk = parse_protobuf(peers_pb2.Chunk(), data, "chunk")
         if not self._pieces:
             self._total = chunk.total
         self.size += len(chunk.data)
@@ -49,18 +47,9 @@ class ChunkAssembler:
         """Return the message. Raises DecodingError if it is incomplete."""
         if self.size < self._total or not self._pieces:
             raise DecodingError(f"only {self.size} of {self._total} bytes arrived")
-        try:
-            wire = raft_pb2.RaftMessage.FromString(b"".join(self._pieces))
-        except DecodeError as error:
-            raise DecodingError(f"invalid Raft message: {error}") from None
+        data = b"".join(self._pieces)
+        wire = parse_protobuf(raft_pb2.RaftMessage(), data, "Raft message")
         return message_from_wire(wire)
-
-
-def _parse_chunk(data: bytes) -> peers_pb2.Chunk:
-    try:
-        return peers_pb2.Chunk.FromString(data)
-    except DecodeError as error:
-        raise DecodingError(f"invalid chunk: {error}") from None
 
 
 def request_to_bytes(body: bytes) -> bytes:
@@ -70,10 +59,7 @@ def request_to_bytes(body: bytes) -> bytes:
 
 def request_from_bytes(data: bytes) -> bytes:
     """Return the body of the request. Raises DecodingError."""
-    try:
-        return peers_pb2.Question.FromString(data).body
-    except DecodeError as error:
-        raise DecodingError(f"invalid peer request: {error}") from None
+    return parse_protobuf(peers_pb2.Question(), data, "peer request").body
 
 
 def response_to_bytes(body: bytes) -> bytes:
@@ -83,7 +69,4 @@ def response_to_bytes(body: bytes) -> bytes:
 
 def response_from_bytes(data: bytes) -> bytes:
     """Return the body of the response. Raises DecodingError."""
-    try:
-        return peers_pb2.Answer.FromString(data).body
-    except DecodeError as error:
-        raise DecodingError(f"invalid peer response: {error}") from None
+    return parse_protobuf(peers_pb2.Answer(), data, "peer response").body

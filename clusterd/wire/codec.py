@@ -31,28 +31,23 @@ class Codec(Generic[T]):
     def __init__(self, kind: object) -> None:
         self._write = encoder_for(kind)
         self._read = decoder_for(kind)
-        self._read_tolerant = decoder_for(kind, tolerant=True)
 
     def to_data(self, value: T) -> Json:
         """Convert a value to JSON-compatible dicts, lists and scalars."""
         return self._write(value)
 
-    def from_data(self, data: Json, *, tolerant: bool = False) -> T:
-        """Build a value from JSON-compatible data. Raises DecodingError.
-
-        With `tolerant`, skip unknown fields, as written by a newer minor version.
-        """
-        read = self._read_tolerant if tolerant else self._read
-        value: T = read(data)
+    def from_data(self, data: Json) -> T:
+        """Build a value from JSON-compatible data. Raises DecodingError."""
+        value: T = self._read(data)
         return value
 
     def encode(self, value: T) -> bytes:
         """Return the canonical bytes. Raises ValueError for NaN and infinity."""
         return json_bytes(self._write(value))
 
-    def decode(self, data: bytes, *, tolerant: bool = False) -> T:
+    def decode(self, data: bytes) -> T:
         """Decode a value from JSON bytes. Raises DecodingError."""
-        return self.from_data(json_data(data), tolerant=tolerant)
+        return self.from_data(json_data(data))
 
 
 def json_bytes(data: Json) -> bytes:
@@ -77,10 +72,9 @@ _CODECS: dict[object, Codec[Any]] = {}
 
 
 def _codec_of(kind: type[T]) -> Codec[T]:
-    codec = _CODECS.get(kind)
-    if codec is None:
-        codec = _CODECS[kind] = Codec(kind)
-    return codec
+    if kind not in _CODECS:
+        _CODECS[kind] = Codec(kind)
+    return _CODECS[kind]
 
 
 def encode(value: T, kind: type[T]) -> bytes:

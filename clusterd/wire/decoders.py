@@ -1,12 +1,10 @@
 """Build decoders from JSON data to typed values, one closure per type.
 
 Decoding is strict. A wrong type, a missing required field, an unknown enum value and an
-unknown field each raise DecodingError with the location. `tolerant` skips unknown
-fields, for data known to come from a newer minor version.
+unknown field each raise DecodingError with the location.
 """
 
 import base64
-import binascii
 import functools
 from collections.abc import Callable
 from enum import Enum
@@ -24,10 +22,9 @@ _JSON_TYPE_NAMES = {dict: "an object", list: "a list", type(None): "null"}
 
 
 @functools.cache
-def decoder_for(kind: object, *, tolerant: bool = False) -> Decoder:
+def decoder_for(kind: object) -> Decoder:
     """Return the function that builds a value of this type from JSON-able data."""
     shape = shape_of(kind)
-    part = functools.partial(decoder_for, tolerant=tolerant)
     match shape:
         case reflect.Scalar(type):
             return _float if type is float else _scalar(type)
@@ -36,19 +33,21 @@ def decoder_for(kind: object, *, tolerant: bool = False) -> Decoder:
         case reflect.Choice(type):
             return _choice(type)
         case reflect.Sequence(element):
-            return _sequence(part(element))
+            return _sequence(decoder_for(element))
         case reflect.Row(elements):
-            return _row([part(each) for each in elements])
+            return _row([decoder_for(each) for each in elements])
         case reflect.Collection(element):
-            read_all = _sequence(part(element))
+            read_all = _sequence(decoder_for(element))
             return lambda data: frozenset(read_all(data))
         case reflect.Table(key, value):
-            read = part(value)
-            return _table(read) if is_text(key) else _pairs(part(key), read)
+            if is_text(key):
+                return _table(decoder_for(value))
+            read_pairs = _sequence(_row([decoder_for(key), decoder_for(value)]))
+            return lambda data: dict(read_pairs(data))
         case reflect.Alternatives():
-            return _alternatives(shape, tolerant=tolerant)
+            return _alternatives(shape)
         case reflect.Record():
-            return _record(shape, tolerant=tolerant)
+            return _record(shape)
         case _:
             assert_never(shape)
 
@@ -60,16 +59,16 @@ def _type_error(data: Json, wanted: str) -> DecodingError:
     )
 
 
-def _lazy(kind: object, *, tolerant: bool) -> Decoder:
+def _lazy(kind: object) -> Decoder:
     # Records are looked up at first use: one may contain itself.
     if isinstance(shape_of(kind), _LEAVES):
-        return decoder_for(kind, tolerant=tolerant)
+        return decoder_for(kind)
     read: Decoder | None = None
 
     def deferred(data: Json) -> Any:
         nonlocal read
         if read is None:
-            read = decoder_for(kind, tolerant=tolerant)
+            read = decoder_for(kind)
         return read(data)
 
     return deferred
@@ -98,7 +97,7 @@ def _binary(data: Json) -> bytes:
         raise _type_error(data, "base64 text")
     try:
         return base64.b64decode(data, validate=True)
-    except (binascii.Error, ValueError) as error:
+    except ValueError as error:
         raise DecodingError(f"not base64: {error}") from None
 
 
@@ -135,10 +134,7 @@ def _at(step: str | int, read: Decoder, data: Json) -> Any:
 
 
 def _sequence(read: Decoder) -> Decoder:
-    def sequence(data: Json) -> Any:
-        return tuple(_at(i, read, each) for i, each in enumerate(_list(data)))
-
-    return sequence
+    return lambda data: tuple(_at(i, read, each) for i, each in enumerate(_list(data)))
 
 
 def _row(readers: list[Decoder]) -> Decoder:
@@ -160,29 +156,16 @@ def _object(data: Json) -> dict[str, Json]:
 
 
 def _table(read: Decoder) -> Decoder:
-    def table(data: Json) -> Any:
-        return {name: _at(name, read, each) for name, each in _object(data).items()}
-
-    return table
+    return lambda data: {k: _at(k, read, each) for k, each in _object(data).items()}
 
 
-def _pairs(read_key: Decoder, read: Decoder) -> Decoder:
-    read_pair = _row([read_key, read])
-
-    def pairs(data: Json) -> Any:
-        return dict(_at(i, read_pair, each) for i, each in enumerate(_list(data)))
-
-    return pairs
-
-
-def _alternatives(shape: reflect.Alternatives, *, tolerant: bool) -> Decoder:
+def _alternatives(shape: reflect.Alternatives) -> Decoder:
     if len(shape.members) == 1:
-        return _optional(_lazy(shape.members[0], tolerant=tolerant), shape)
+        return _optional(_lazy(shape.members[0]), shape)
     tagged: dict[str, Decoder] = {}
     plain: dict[type, Decoder] = {}
     for each in shape.members:
-        read = _lazy(each, tolerant=tolerant)
-        _register_member(each, read, tagged, plain)
+        _register_member(each, _lazy(each), tagged, plain)
 
     def alternative(data: Json) -> Any:
         if data.__class__ is dict and tagged:
@@ -208,10 +191,9 @@ def _register_member(
     shape = shape_of(kind)
     match shape:
         case reflect.Record(type):
-            name, place = type.__name__, tagged
-            if name in place:
-                raise TypeError(f"two members of a union are called {name}")
-            place[name] = read
+            if type.__name__ in tagged:
+                raise TypeError(f"two members of a union are called {type.__name__}")
+            tagged[type.__name__] = read
         case reflect.Scalar(type) if type not in plain:
             plain[type] = read
         case _:
@@ -228,9 +210,9 @@ def _tagged(data: dict[str, Json], tagged: dict[str, Decoder]) -> Any:
     return read({key: value for key, value in data.items() if key != TAG})
 
 
-def _record(shape: reflect.Record, *, tolerant: bool) -> Decoder:
+def _record(shape: reflect.Record) -> Decoder:
     build = shape.type
-    readers = {e.name: _lazy(e.type, tolerant=tolerant) for e in shape.fields}
+    readers = {e.name: _lazy(e.type) for e in shape.fields}
     required = frozenset(each.name for each in shape.fields if each.required)
 
     def record(data: Json) -> Any:
@@ -238,9 +220,7 @@ def _record(shape: reflect.Record, *, tolerant: bool) -> Decoder:
         for name, item in _object(data).items():
             read = readers.get(name)
             if read is None:
-                if not tolerant:
-                    raise DecodingError(f"{build.__name__} has no field `{name}`")
-                continue
+                raise DecodingError(f"{build.__name__} has no field `{name}`")
             try:  # Not through `_at`: this is the hot loop.
                 arguments[name] = read(item)
             except DecodingError as error:

@@ -27,15 +27,17 @@ def encoder_for(kind: object) -> Encoder:
         case reflect.Scalar(type):
             return float if type is float else _identity
         case reflect.Binary():
-            return _binary
+            return lambda value: base64.b64encode(value).decode("ascii")
         case reflect.Choice():
-            return _choice
+            return lambda value: value.value
         case reflect.Sequence(element):
             return _sequence(encoder_for(element))
         case reflect.Row(elements):
-            return _row([encoder_for(each) for each in elements])
+            writers = [encoder_for(each) for each in elements]
+            return lambda row: [w(each) for w, each in zip(writers, row, strict=True)]
         case reflect.Collection(element):
-            return _collection(encoder_for(element))
+            write = encoder_for(element)
+            return lambda value: sorted(map(write, value), key=sort_key)
         case reflect.Table(key, value):
             return _table(key, encoder_for(value))
         case reflect.Alternatives():
@@ -61,14 +63,6 @@ def _identity(value: Any) -> Json:
     return value
 
 
-def _binary(value: bytes) -> Json:
-    return base64.b64encode(value).decode("ascii")
-
-
-def _choice(value: Any) -> Json:
-    return value.value
-
-
 def _lazy(kind: object) -> Encoder:
     # Fields are looked up at first use: a record may contain itself.
     write: Encoder | None = None
@@ -86,17 +80,6 @@ def _sequence(write: Encoder) -> Encoder:
     if write is _identity:
         return list
     return lambda value: [write(each) for each in value]
-
-
-def _row(writers: list[Encoder]) -> Encoder:
-    def row(value: Any) -> Json:
-        return [write(each) for write, each in zip(writers, value, strict=True)]
-
-    return row
-
-
-def _collection(write: Encoder) -> Encoder:
-    return lambda value: sorted((write(each) for each in value), key=sort_key)
 
 
 def _table(key: object, write: Encoder) -> Encoder:

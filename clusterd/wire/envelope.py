@@ -31,19 +31,14 @@ class Version:
 class Envelope(Generic[T]):
     """Encodes values of one type with a version prefix.
 
-    `tolerant` skips fields added by a newer minor version. Use it only where losing a
-    field is harmless, such as output for users, and never for replicated data: replicas
-    that skip different fields diverge. There an unknown field is an error, and newer
-    versions write none until the upgrade is finalized.
+    An unknown field is an error, because replicas that skipped different fields would
+    diverge. Newer versions write none until the upgrade is finalized.
     """
 
-    def __init__(
-        self, kind: object, *, subject: str, version: Version, tolerant: bool = False
-    ) -> None:
+    def __init__(self, kind: object, *, subject: str, version: Version) -> None:
         self._codec = Codec[T](kind)
         self._subject = subject
         self._version = version
-        self._tolerant = tolerant
         self._head = f"{version} ".encode()
 
     def pack(self, value: T) -> bytes:
@@ -58,13 +53,10 @@ class Envelope(Generic[T]):
         found = Version(int(head[1]), int(head[2]))
         if found.major != self._version.major:
             raise self._unsupported(found)
-        is_newer = found > self._version
         try:
-            return self._codec.decode(
-                data[head.end() :], tolerant=is_newer and self._tolerant
-            )
+            return self._codec.decode(data[head.end() :])
         except DecodingError as error:
-            if is_newer:
+            if found > self._version:
                 raise self._unsupported(found) from error
             raise
 

@@ -3,10 +3,8 @@
 The protobuf schema is proto/clusterd/wire/v1/peers.proto.
 """
 
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import TypeAlias, assert_never
-
-from google.protobuf.message import DecodeError
 
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
@@ -18,7 +16,7 @@ from clusterd.wire.heartbeat import (
     renew_from_wire,
     renew_to_wire,
 )
-from clusterd.wire.raft import message_from_wire, message_to_wire
+from clusterd.wire.raft import message_from_wire, message_to_wire, parse_protobuf
 from clusterd.wire.v1 import peers_pb2
 
 PROTOCOL_MIN = 1
@@ -94,38 +92,16 @@ def _to_wire(frame: Frame) -> peers_pb2.Frame:
         case Pong(stamp):
             return peers_pb2.Frame(pong=peers_pb2.Pong(stamp=stamp))
         case Hello():
-            return peers_pb2.Frame(hello=_hello_to_wire(frame))
+            return peers_pb2.Frame(hello=peers_pb2.Hello(**asdict(frame)))
         case Welcome():
-            return peers_pb2.Frame(welcome=_welcome_to_wire(frame))
+            return peers_pb2.Frame(welcome=peers_pb2.Welcome(**asdict(frame)))
         case _:
             assert_never(frame)
 
 
-def _hello_to_wire(hello: Hello) -> peers_pb2.Hello:
-    return peers_pb2.Hello(
-        node=hello.node,
-        instance=hello.instance,
-        protocol_min=hello.protocol_min,
-        protocol_max=hello.protocol_max,
-    )
-
-
-def _welcome_to_wire(welcome: Welcome) -> peers_pb2.Welcome:
-    return peers_pb2.Welcome(
-        node=welcome.node, instance=welcome.instance, protocol=welcome.protocol
-    )
-
-
 def frame_from_bytes(data: bytes) -> Frame:
     """Return the frame. Raises DecodingError."""
-    try:
-        wire = peers_pb2.Frame.FromString(data)
-    except DecodeError as error:
-        raise DecodingError(f"invalid frame: {error}") from None
-    return _from_wire(wire)
-
-
-def _from_wire(wire: peers_pb2.Frame) -> Frame:
+    wire = parse_protobuf(peers_pb2.Frame(), data, "frame")
     match wire.WhichOneof("kind"):
         case "renew":
             return renew_from_wire(wire.renew)
@@ -138,23 +114,14 @@ def _from_wire(wire: peers_pb2.Frame) -> Frame:
         case "pong":
             return Pong(wire.pong.stamp)
         case "hello":
-            return _hello_from_wire(wire.hello)
+            return Hello(
+                node=NodeName(wire.hello.node),
+                instance=wire.hello.instance,
+                protocol_min=wire.hello.protocol_min,
+                protocol_max=wire.hello.protocol_max,
+            )
         case "welcome":
-            return _welcome_from_wire(wire.welcome)
+            node, instance = NodeName(wire.welcome.node), wire.welcome.instance
+            return Welcome(node=node, instance=instance, protocol=wire.welcome.protocol)
         case _:
             raise DecodingError("unknown kind of frame")
-
-
-def _hello_from_wire(wire: peers_pb2.Hello) -> Hello:
-    return Hello(
-        node=NodeName(wire.node),
-        instance=wire.instance,
-        protocol_min=wire.protocol_min,
-        protocol_max=wire.protocol_max,
-    )
-
-
-def _welcome_from_wire(wire: peers_pb2.Welcome) -> Welcome:
-    return Welcome(
-        node=NodeName(wire.node), instance=wire.instance, protocol=wire.protocol
-    )

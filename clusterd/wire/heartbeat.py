@@ -62,15 +62,14 @@ def ack_to_wire(ack: RenewAck) -> peers_pb2.RenewAck:
 
 def ack_from_wire(wire: peers_pb2.RenewAck) -> RenewAck:
     """Return the acknowledgement in a protobuf message."""
+    has_saved = wire.HasField("remembered")
     return RenewAck(
         sender=NodeName(wire.sender),
         session=wire.session,
         sequence=wire.sequence,
         sent_at=wire.sent_at,
         granted=wire.granted,
-        remembered=_saved_from_wire(wire.remembered)
-        if wire.HasField("remembered")
-        else None,
+        remembered=_saved_from_wire(wire.remembered) if has_saved else None,
         raft_id=wire.raft_id,
     )
 

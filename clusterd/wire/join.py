@@ -1,13 +1,12 @@
 """The messages of the join protocol, and their protobuf encoding."""
 
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import TypeAlias
-
-from google.protobuf.message import DecodeError
 
 from clusterd.model.names import NodeName
 from clusterd.wire.errors import DecodingError
 from clusterd.wire.frame import PROTOCOL_MAX, PROTOCOL_MIN
+from clusterd.wire.raft import parse_protobuf
 from clusterd.wire.v1 import enrol_pb2
 
 
@@ -63,24 +62,12 @@ JoinResponse: TypeAlias = JoinReply | JoinRefused
 
 def request_to_bytes(request: JoinRequest) -> bytes:
     """Encode a join request."""
-    return enrol_pb2.JoinRequest(
-        node=request.node,
-        address=request.address,
-        request=request.request,
-        secret=request.secret,
-        protocol_min=request.protocol_min,
-        protocol_max=request.protocol_max,
-        version=request.version,
-        is_witness=request.is_witness,
-    ).SerializeToString()
+    return enrol_pb2.JoinRequest(**asdict(request)).SerializeToString()
 
 
 def request_from_bytes(data: bytes) -> JoinRequest:
     """Decode a join request. Raises DecodingError."""
-    try:
-        wire = enrol_pb2.JoinRequest.FromString(data)
-    except DecodeError as error:
-        raise DecodingError(f"invalid join request: {error}") from None
+    wire = parse_protobuf(enrol_pb2.JoinRequest(), data, "join request")
     return JoinRequest(
         node=NodeName(wire.node),
         address=wire.address,
@@ -95,40 +82,16 @@ def request_from_bytes(data: bytes) -> JoinRequest:
 
 def response_to_bytes(response: JoinResponse) -> bytes:
     """Encode a join response."""
-    return _response_to_wire(response).SerializeToString()
-
-
-def _response_to_wire(response: JoinResponse) -> enrol_pb2.JoinAnswer:
-    match response:
-        case JoinReply():
-            return enrol_pb2.JoinAnswer(joined=_joined(response))
-        case JoinRefused(reason=reason, hint=hint):
-            refused = enrol_pb2.JoinRefused(reason=reason, hint=hint)
-            return enrol_pb2.JoinAnswer(refused=refused)
-
-
-def _joined(reply: JoinReply) -> enrol_pb2.Joined:
-    members = [
-        enrol_pb2.Neighbour(node=m.node, raft_id=m.raft_id, address=m.address)
-        for m in reply.members
-    ]
-    return enrol_pb2.Joined(
-        cluster=reply.cluster,
-        timing=reply.timing,
-        raft_id=reply.raft_id,
-        certificate=reply.certificate,
-        authority_certificate=reply.authority_certificate,
-        authority_key=reply.authority_key,
-        members=members,
-    )
+    if isinstance(response, JoinReply):
+        wire = enrol_pb2.JoinAnswer(joined=enrol_pb2.Joined(**asdict(response)))
+    else:
+        wire = enrol_pb2.JoinAnswer(refused=enrol_pb2.JoinRefused(**asdict(response)))
+    return wire.SerializeToString()
 
 
 def response_from_bytes(data: bytes) -> JoinResponse:
     """Decode a join response. Raises DecodingError."""
-    try:
-        wire = enrol_pb2.JoinAnswer.FromString(data)
-    except DecodeError as error:
-        raise DecodingError(f"invalid join response: {error}") from None
+    wire = parse_protobuf(enrol_pb2.JoinAnswer(), data, "join response")
     match wire.WhichOneof("kind"):
         case "joined":
             return _reply(wire.joined)

@@ -4,6 +4,7 @@ The records have no version of their own: fields are only ever added, and both t
 stream (in Hello) and the log store are versioned.
 """
 
+from dataclasses import asdict
 from typing import TypeVar
 
 from google.protobuf.message import DecodeError
@@ -113,7 +114,7 @@ def entry_to_bytes(entry: Entry) -> bytes:
 
 def entry_from_bytes(data: bytes) -> Entry:
     """Return the entry. Raises DecodingError."""
-    return _entry_from_wire(_parse(raft_pb2.Entry(), data))
+    return _entry_from_wire(parse_protobuf(raft_pb2.Entry(), data, "Entry record"))
 
 
 def hard_state_to_bytes(state: HardState) -> bytes:
@@ -125,7 +126,7 @@ def hard_state_to_bytes(state: HardState) -> bytes:
 
 def hard_state_from_bytes(data: bytes) -> HardState:
     """Return the hard state. Raises DecodingError."""
-    wire = _parse(raft_pb2.HardState(), data)
+    wire = parse_protobuf(raft_pb2.HardState(), data, "HardState record")
     return HardState(term=wire.term, vote=wire.vote, commit=wire.commit)
 
 
@@ -136,15 +137,16 @@ def snapshot_to_bytes(snapshot: Snapshot) -> bytes:
 
 def snapshot_from_bytes(data: bytes) -> Snapshot:
     """Return the snapshot. Raises DecodingError."""
-    return _snapshot_from_wire(_parse(raft_pb2.Snapshot(), data))
+    wire = parse_protobuf(raft_pb2.Snapshot(), data, "Snapshot record")
+    return _snapshot_from_wire(wire)
 
 
-def _parse(wire: W, data: bytes) -> W:
+def parse_protobuf(wire: W, data: bytes, subject: str) -> W:
+    """Fill the empty message `wire` from `data`. Raises DecodingError."""
     try:
         wire.ParseFromString(data)
     except DecodeError as error:
-        name = type(wire).__name__
-        raise DecodingError(f"invalid {name} record: {error}") from None
+        raise DecodingError(f"invalid {subject}: {error}") from None
     return wire
 
 
@@ -168,7 +170,7 @@ def _snapshot_to_wire(snapshot: Snapshot) -> raft_pb2.Snapshot:
     return raft_pb2.Snapshot(
         index=snapshot.index,
         term=snapshot.term,
-        conf_state=_conf_state_to_wire(snapshot.conf_state),
+        conf_state=raft_pb2.ConfState(**asdict(snapshot.conf_state)),
         data=snapshot.data,
     )
 
@@ -179,16 +181,6 @@ def _snapshot_from_wire(wire: raft_pb2.Snapshot) -> Snapshot:
         term=wire.term,
         conf_state=_conf_state_from_wire(wire.conf_state),
         data=wire.data,
-    )
-
-
-def _conf_state_to_wire(state: ConfState) -> raft_pb2.ConfState:
-    return raft_pb2.ConfState(
-        voters=state.voters,
-        learners=state.learners,
-        voters_outgoing=state.voters_outgoing,
-        learners_next=state.learners_next,
-        auto_leave=state.auto_leave,
     )
 
 

@@ -104,9 +104,10 @@ def shape_of(kind: object) -> Shape:
     origin = typing.get_origin(kind)
     arguments = typing.get_args(kind)
     if origin in (typing.Union, types.UnionType):
-        return _alternatives(arguments)
+        members = tuple(_plain(each) for each in arguments if each is not type(None))
+        return Alternatives(members, optional=len(members) < len(arguments))
     if origin is tuple:
-        return _tuple(arguments)
+        return Sequence(arguments[0]) if arguments[1:] == (...,) else Row(arguments)
     if origin is frozenset:
         return Collection(arguments[0])
     if isinstance(origin, type) and issubclass(origin, Mapping):
@@ -120,17 +121,6 @@ def _plain(kind: object) -> object:
     while isinstance(kind, typing.NewType):
         kind = kind.__supertype__
     return kind
-
-
-def _alternatives(arguments: tuple[object, ...]) -> Alternatives:
-    members = tuple(_plain(each) for each in arguments if each is not type(None))
-    return Alternatives(members, optional=len(members) < len(arguments))
-
-
-def _tuple(arguments: tuple[object, ...]) -> Shape:
-    if len(arguments) == 2 and arguments[1] is Ellipsis:
-        return Sequence(arguments[0])
-    return Row(arguments)
 
 
 def _class(kind: type) -> Shape:

@@ -233,15 +233,9 @@ def test_deeply_nested_json_raises_decoding_error() -> None:
         decode(Everything, b"[" * 100_000)
 
 
-def test_unknown_fields_are_skipped_only_when_tolerant() -> None:
-    codec = Codec[Leaf](Leaf)
-    data = b'{"colour":"red","shade":3}'
-
-    tolerated = codec.decode(data, tolerant=True)
-
-    assert tolerated == Leaf(Colour.RED)
+def test_unknown_field_raises_decoding_error() -> None:
     with pytest.raises(DecodingError, match="no field `shade`"):
-        codec.decode(data)
+        Codec[Leaf](Leaf).decode(b'{"colour":"red","shade":3}')
 
 
 @pytest.mark.parametrize("kind", [dict, list[int], object, tuple[object, ...]])

@@ -23,10 +23,10 @@ class New:
     b: int = 0
 
 
-def envelope(kind: type, minor: int = 0, *, tolerant: bool = False) -> Envelope[object]:
+def envelope(kind: type, minor: int = 0) -> Envelope[object]:
     """Make the envelope of version 1.`minor`."""
     version = Version(1, minor)
-    return Envelope(kind, subject="a thing", version=version, tolerant=tolerant)
+    return Envelope(kind, subject="a thing", version=version)
 
 
 def test_version_precedes_the_json() -> None:
@@ -52,15 +52,9 @@ def test_used_new_field_raises_unsupported_version() -> None:
         envelope(Old).unpack(packed)
 
 
-def test_used_new_field_is_skipped_when_tolerant() -> None:
-    packed = envelope(New, 1).pack(New(1, 2))
-
-    assert envelope(Old, tolerant=True).unpack(packed) == Old(1)
-
-
 def test_unknown_field_in_the_same_version_raises_decoding_error() -> None:
     with pytest.raises(DecodingError, match="no field `b`"):
-        envelope(Old, tolerant=True).unpack(b'1.0 {"a":1,"b":2}')
+        envelope(Old).unpack(b'1.0 {"a":1,"b":2}')
 
 
 def test_other_major_version_is_rejected_with_a_hint() -> None:

@@ -11,11 +11,6 @@ from clusterd.net.errors import NetworkError
 PEER_PORT = 7447
 """The default port for traffic between members."""
 
-JOIN_PORT_OFFSET = 1
-"""The join service listens on the peer port plus one."""
-API_PORT_OFFSET = 2
-"""The remote API listens on the peer port plus two."""
-
 
 def split_address(address: str) -> tuple[str, int]:
     """Return host and port of `host:port` or `[v6]:port`. Raises NetworkError."""
@@ -72,12 +67,12 @@ def hosts_of(address: str) -> tuple[str, ...]:
 
 
 def join_service_address(peer_address: str) -> str:
-    """Return the address of a member's join service."""
+    """Return the address of a member's join service: its peer port plus one."""
     host, port = split_address(links_of(peer_address)[0])
-    return format_address(host, port + JOIN_PORT_OFFSET)
+    return format_address(host, port + 1)
 
 
 def remote_api_address(peer_address: str) -> str:
-    """Return the address of a member's remote API."""
+    """Return the address of a member's remote API: its peer port plus two."""
     host, port = split_address(links_of(peer_address)[0])
-    return format_address(host, port + API_PORT_OFFSET)
+    return format_address(host, port + 2)

@@ -32,9 +32,7 @@ class BulkSender:
         self, local: LocalNode, target: LinkTarget, counters: TrafficCounters
     ) -> None:
         self._local = local
-        self._peer = target.peer
-        self._address = target.address
-        self._quality = target.quality
+        self._target = target
         self._counters = counters
         self._sending: asyncio.Task[None] | None = None
 
@@ -52,23 +50,20 @@ class BulkSender:
             await asyncio.gather(self._sending, return_exceptions=True)
 
     async def _send(self, message: Message) -> None:
+        address, quality = self._target.address, self._target.quality
         try:
             async with asyncio.timeout(TRANSFER_TIMEOUT):
                 await self._transfer(message)
         except grpc.aio.AioRpcError as error:
             self._counters.dropped += 1
-            self._quality.last_error = describe_rpc_error(
-                error, self._address, self._local
-            )
+            quality.last_error = describe_rpc_error(error, address, self._local)
         except (TimeoutError, asyncio.InvalidStateError):
             self._counters.dropped += 1
-            self._quality.last_error = (
-                f"{self._address}: bulk transfer of a Raft message stalled"
-            )
+            quality.last_error = f"{address}: bulk transfer of a Raft message stalled"
 
     async def _transfer(self, message: Message) -> None:
-        channel = open_channel(self._address, self._peer, self._local.credentials)
-        async with channel:
+        address, peer = self._target.address, self._target.peer
+        async with open_channel(address, peer, self._local.credentials) as channel:
             start = channel.stream_unary(f"/{SERVICE}/Bulk", None, None)
             call = start(None, metadata=self._local.metadata)
             size = 0

@@ -135,11 +135,5 @@ def _check_key(credentials: Credentials) -> None:
         key = serialization.load_pem_private_key(credentials.key, password=None)
     except (ValueError, TypeError) as error:
         raise CertificateError(f"unreadable private key: {error}") from None
-    ours = key.public_key().public_bytes(
-        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
-    )
-    certified = load_certificate(credentials.certificate).public_key()
-    if ours != certified.public_bytes(
-        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
-    ):
+    if key.public_key() != load_certificate(credentials.certificate).public_key():
         raise CertificateError("the private key does not match the certificate")

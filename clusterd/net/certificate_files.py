@@ -16,7 +16,7 @@ _PUBLIC = 0o644
 
 def save_credentials(directory: Path, credentials: Credentials) -> None:
     """Durably write the node's certificate, its key and the trusted CAs."""
-    _create_directory(directory)
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     _write(directory / "ca.crt", credentials.trusted_cas, _PUBLIC)
     _write(directory / "node.key", credentials.key, _PRIVATE)
     _write(directory / "node.crt", credentials.certificate, _PUBLIC)
@@ -24,7 +24,7 @@ def save_credentials(directory: Path, credentials: Credentials) -> None:
 
 def save_ca(directory: Path, ca: CertificateAuthority) -> None:
     """Durably write the CA certificate and key."""
-    _create_directory(directory)
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     _write(directory / "ca.key", ca.key, _PRIVATE)
     _write(directory / "ca.crt", ca.certificate, _PUBLIC)
 
@@ -69,10 +69,6 @@ def reload_context(context: ssl.SSLContext, directory: Path) -> None:
     context.load_verify_locations(directory / "ca.crt")
 
 
-def _create_directory(directory: Path) -> None:
-    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-
-
 def _write(path: Path, content: bytes, mode: int) -> None:
     # Atomic replacement: a crash leaves the old file or the new one.
     fresh = path.with_name(f".{path.name}.new")
@@ -84,11 +80,7 @@ def _write(path: Path, content: bytes, mode: int) -> None:
         file.flush()
         os.fsync(file.fileno())
     fresh.replace(path)
-    _sync_directory(path.parent)
-
-
-def _sync_directory(directory: Path) -> None:
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    descriptor = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
     finally:

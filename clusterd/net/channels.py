@@ -6,6 +6,7 @@ from collections.abc import Callable
 import grpc
 
 from clusterd.model.names import NodeName
+from clusterd.net.errors import NetworkError
 from clusterd.net.tls import Credentials
 
 CONNECT_DEADLINE = 2.0
@@ -42,10 +43,19 @@ def open_channel(
         private_key=credentials.key,
         certificate_chain=credentials.certificate,
     )
-    return grpc.aio.secure_channel(address, current, options=_options(peer))
+    options = [
+        *client_options(peer),
+        ("grpc.min_reconnect_backoff_ms", int(CONNECT_DEADLINE * 1000)),
+        # By default the back-off grows to two minutes.
+        ("grpc.initial_reconnect_backoff_ms", 200),
+        ("grpc.max_reconnect_backoff_ms", 1000),
+        ("grpc.max_send_message_length", MESSAGE_MAX),
+    ]
+    return grpc.aio.secure_channel(address, current, options=options)
 
 
-def _options(peer: NodeName) -> list[tuple[str, str | int]]:
+def client_options(peer: NodeName) -> list[tuple[str, str | int]]:
+    """Return the options of every channel; the server must be named `peer`."""
     return [
         ("grpc.ssl_target_name_override", peer),
         # Channels to one address would otherwise share a connection, and
@@ -53,12 +63,7 @@ def _options(peer: NodeName) -> list[tuple[str, str | int]]:
         ("grpc.use_local_subchannel_pool", 1),
         # Cluster traffic must not use an HTTP proxy from the environment.
         ("grpc.enable_http_proxy", 0),
-        ("grpc.min_reconnect_backoff_ms", int(CONNECT_DEADLINE * 1000)),
-        # By default the back-off grows to two minutes.
-        ("grpc.initial_reconnect_backoff_ms", 200),
-        ("grpc.max_reconnect_backoff_ms", 1000),
         ("grpc.max_receive_message_length", MESSAGE_MAX),
-        ("grpc.max_send_message_length", MESSAGE_MAX),
     ]
 
 
@@ -83,6 +88,15 @@ def server_credentials(
     )
 
 
+def bind_port(server: grpc.aio.Server, bind: str, tls: grpc.ServerCredentials) -> int:
+    """Bind the address and return the port. Raises NetworkError."""
+    try:
+        return server.add_secure_port(bind, tls)
+    except RuntimeError as error:
+        hint = "check that the port is free and the address belongs to this node"
+        raise NetworkError(f"cannot listen on {bind}: {error}", hint) from None
+
+
 def _server_side(current: Credentials) -> grpc.ServerCertificateConfiguration:
     return grpc.ssl_server_certificate_configuration(
         [(current.key, current.certificate)], root_certificates=current.trusted_cas
@@ -95,11 +109,9 @@ def server_options(
     """Return the options of a gRPC server; the defaults are for the peer port."""
     # Unauthenticated clients must not exhaust the daemon's file descriptors.
     descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    connections = min(connections_max, descriptors // 4)
     return [
-        (
-            "grpc.max_allowed_incoming_connections",
-            min(connections_max, descriptors // 4),
-        ),
+        ("grpc.max_allowed_incoming_connections", connections),
         ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_TIMEOUT * 1000)),
         ("grpc.absolute_max_metadata_size", METADATA_MAX),
         # A second daemon on this port must fail rather than share its connections.

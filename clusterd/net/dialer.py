@@ -80,7 +80,8 @@ class Dialer:
         self._queue = create_queue(kind)
         self._redial_now = asyncio.Event()
         self._reset = asyncio.Event()
-        self._on_lost: Callable[[], None] = _nothing
+        self.on_lost: Callable[[], None] = lambda: None
+        """Called when an established stream is lost."""
         self.received_at = self._sent_at = 0.0
         self._logged_cause = ""
         self.connected = False
@@ -93,10 +94,6 @@ class Dialer:
         self._sent_at = asyncio.get_running_loop().time()
         if isinstance(item, Renew) and self.connected:
             self._quality.record_renewal(item.sequence, self._sent_at)
-
-    def set_on_lost(self, call: Callable[[], None]) -> None:
-        """Set the callback for the loss of an established stream."""
-        self._on_lost = call
 
     def skip_backoff(self) -> None:
         """Reconnect without delay, because the peer has just connected to us."""
@@ -159,7 +156,7 @@ class Dialer:
                 )
             finally:
                 self._set_connected(is_up=False)
-                self._on_lost()
+                self.on_lost()
 
     def reset(self) -> None:
         """Close the current stream and reconnect."""
@@ -203,14 +200,12 @@ class Dialer:
     def _handle_frame(self, data: bytes) -> None:
         frame = frame_from_bytes(data)
         self._counters.count_received(len(data))
-        match frame:
-            case Pong(stamp):
-                if self._kind is StreamKind.LINK:
-                    self._quality.rtt = self.received_at - stamp
-            case _:
-                if isinstance(frame, RenewAck):
-                    self._quality.record_ack(frame.sequence, self.received_at)
-                self._on_frame(self._peer, frame)
+        if isinstance(frame, RenewAck):
+            self._quality.record_ack(frame.sequence, self.received_at)
+        if not isinstance(frame, Pong):
+            self._on_frame(self._peer, frame)
+        elif self._kind is StreamKind.LINK:
+            self._quality.rtt = self.received_at - frame.stamp
 
     async def _ping(self) -> None:
         # Renewals and acks keep a heartbeat stream busy, so there pings only measure
@@ -248,10 +243,6 @@ class Dialer:
     def _log(self, name: str, level: Level, text: str) -> None:
         fields = {"peer": self._peer, "address": self._address}
         self._local.log(Note(name=name, level=level, text=text, fields=fields))
-
-
-def _nothing() -> None:
-    pass
 
 
 async def _read_bytes(call: Call) -> bytes:

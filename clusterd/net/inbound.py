@@ -64,8 +64,8 @@ class InboundStreams:
         """Register a stream, closing the streams of the node's previous instance."""
         daemon = self._daemons.get(node)
         if daemon is None or daemon.instance != instance:
-            for outlived in daemon.streams if daemon is not None else ():
-                outlived.close()
+            for stale in daemon.streams if daemon is not None else ():
+                stale.close()
             daemon = _RemoteDaemon(instance, stream.address, now)
             self._daemons[node] = daemon
         daemon.received_at = now

@@ -1,9 +1,7 @@
 """The client side of joining a cluster: exchange a token for a node certificate.
 
 1. Fetch the join service's certificate chain and check its CA against the token.
-
 2. Reconnect, trusting only that CA.
-
 3. Send the token's secret and a certificate signing request; the key stays here.
 """
 
@@ -21,7 +19,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import split_address
 from clusterd.net.certificate_checks import check_credentials, check_dates, check_issuer
-from clusterd.net.channels import CONNECT_DEADLINE, MESSAGE_MAX
+from clusterd.net.channels import CONNECT_DEADLINE, client_options
 from clusterd.net.errors import (
     CertificateError,
     FingerprintMismatchError,
@@ -105,9 +103,9 @@ async def _try_members(
             causes[address] = "no response"
         except OSError as error:
             causes[address] = _describe_connect_error(error)
+        except (FingerprintMismatchError, CertificateError):
+            raise
         except NetworkError as error:
-            if isinstance(error, (FingerprintMismatchError, CertificateError)):
-                raise
             causes[address] = error.text
         else:
             return await _send_join_request(address, chain, request)
@@ -140,16 +138,9 @@ async def _fetch_verified_chain(
 async def _send_join_request(
     address: str, chain: Sequence[bytes], request: JoinRequest
 ) -> JoinReply:
-    options: list[tuple[str, str | int]] = [
-        ("grpc.ssl_target_name_override", common_name(chain[0])),
-        ("grpc.use_local_subchannel_pool", 1),
-        ("grpc.enable_http_proxy", 0),
-        ("grpc.max_receive_message_length", MESSAGE_MAX),
-    ]
-    channel_credentials = grpc.ssl_channel_credentials(root_certificates=chain[-1])
-    async with grpc.aio.secure_channel(
-        address, channel_credentials, options=options
-    ) as channel:
+    options = client_options(common_name(chain[0]))
+    tls = grpc.ssl_channel_credentials(root_certificates=chain[-1])
+    async with grpc.aio.secure_channel(address, tls, options=options) as channel:
         call = channel.unary_unary(f"/{JOIN_SERVICE}/Join", None, None)
         try:
             data = await call(request_to_bytes(request), timeout=JOIN_DEADLINE)
@@ -203,7 +194,8 @@ async def fetch_chain(address: str, seconds: float) -> tuple[bytes, ...]:
             f"{address} did not present a cluster CA certificate",
             "check that this is a member's join port (peer port + 1)",
         )
-    return tuple(_pem(each) for each in chain)
+    certificates = map(x509.load_der_x509_certificate, chain)
+    return tuple(each.public_bytes(Encoding.PEM) for each in certificates)
 
 
 def _unverified_chain(tls: ssl.SSLObject) -> list[bytes]:
@@ -212,7 +204,3 @@ def _unverified_chain(tls: ssl.SSLObject) -> list[bytes]:
     # Before Python 3.13 this method is private.
     inner = tls._sslobj  # type: ignore[attr-defined]  # noqa: SLF001
     return [each.public_bytes(_DER) for each in inner.get_unverified_chain()]
-
-
-def _pem(der: bytes) -> bytes:
-    return x509.load_der_x509_certificate(der).public_bytes(Encoding.PEM)

@@ -7,8 +7,12 @@ import grpc
 
 from clusterd.model.note import Level, Note
 from clusterd.net.certificate_checks import with_issuer
-from clusterd.net.channels import CONNECT_DEADLINE, server_credentials, server_options
-from clusterd.net.errors import NetworkError
+from clusterd.net.channels import (
+    CONNECT_DEADLINE,
+    bind_port,
+    server_credentials,
+    server_options,
+)
 from clusterd.net.streams import ServerContext
 from clusterd.net.tls import Credentials
 from clusterd.wire.errors import WireError
@@ -77,16 +81,8 @@ class JoinServer:
         self._server.add_generic_rpc_handlers(
             (grpc.method_handlers_generic_handler(JOIN_SERVICE, {"Join": method}),)
         )
-        credentials = server_credentials(
-            lambda: self._credentials, wants_certificate=False
-        )
-        try:
-            self.port = self._server.add_secure_port(self._bind, credentials)
-        except RuntimeError as error:
-            raise NetworkError(
-                f"cannot listen on {self._bind}: {error}",
-                "check that the port is free and the address belongs to this node",
-            ) from None
+        tls = server_credentials(lambda: self._credentials, wants_certificate=False)
+        self.port = bind_port(self._server, self._bind, tls)
         await self._server.start()
 
     async def stop(self, grace: float = 0.2) -> None:

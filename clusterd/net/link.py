@@ -43,11 +43,11 @@ class Link:
         self._name = name
         self._counters = counters
         self.quality = LinkQuality()
-        where = LinkTarget(name, address, self.quality)
-        self._heartbeats = Dialer(local, where, StreamKind.LINK, counters, on_frame)
-        self._raft = Dialer(local, where, StreamKind.RAFT, counters, on_frame)
-        self._heartbeats.set_on_lost(self._reset_other_connections)
-        self._bulk = BulkSender(local, where, counters)
+        target = LinkTarget(name, address, self.quality)
+        self._heartbeats = Dialer(local, target, StreamKind.LINK, counters, on_frame)
+        self._raft = Dialer(local, target, StreamKind.RAFT, counters, on_frame)
+        self._heartbeats.on_lost = self._reset_other_connections
+        self._bulk = BulkSender(local, target, counters)
         self._request_channel: grpc.aio.Channel | None = None
         self._closing: set[asyncio.Task[None]] = set()
         self._tasks = [
@@ -110,7 +110,7 @@ class Link:
             response: bytes = await call(request, timeout=timeout, metadata=metadata)
         except asyncio.CancelledError:
             # gRPC also raises this if the channel is closed during the call.
-            if _is_being_cancelled():
+            if (task := asyncio.current_task()) and task.cancelling():
                 raise
             raise PeerUnreachableError(self._name, "the connection was lost") from None
         self._counters.count_sent(len(request))
@@ -136,11 +136,6 @@ class Link:
         await asyncio.gather(*self._closing, return_exceptions=True)
         if self._request_channel is not None:
             await self._request_channel.close(None)
-
-
-def _is_being_cancelled() -> bool:
-    task = asyncio.current_task()
-    return task is not None and task.cancelling() > 0
 
 
 def _report_failure(task: asyncio.Task[None]) -> None:

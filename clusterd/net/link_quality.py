@@ -58,22 +58,18 @@ class LinkQuality:
     def loss(self, now: float) -> float:
         """Return the fraction of recent renewals not acknowledged in time."""
         self._expire_pending(now)
-        return (
-            self._outcomes.count(False) / len(self._outcomes) if self._outcomes else 0.0
-        )
+        return self._outcomes.count(False) / max(1, len(self._outcomes))
 
     def is_flapping(self, now: float) -> bool:
         """Return whether the link has disconnected too often recently."""
-        breaks = self._disconnects
-        return len(breaks) == FLAP_THRESHOLD and now - breaks[0] < FLAP_WINDOW
+        times = self._disconnects
+        return len(times) == FLAP_THRESHOLD and now - times[0] < FLAP_WINDOW
 
     def _expire_pending(self, now: float) -> None:
-        late = [
-            number for number, sent in self._pending.items() if now - sent > ACK_TIMEOUT
-        ]
-        for number in late:
-            del self._pending[number]
-            self._outcomes.append(False)
+        for number, sent in list(self._pending.items()):
+            if now - sent > ACK_TIMEOUT:
+                del self._pending[number]
+                self._outcomes.append(False)
 
 
 @dataclass(frozen=True, slots=True)

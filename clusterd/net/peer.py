@@ -14,7 +14,6 @@ from clusterd.net.addresses import links_of
 from clusterd.net.link import Link
 from clusterd.net.local_node import LocalNode
 from clusterd.net.statistics import TrafficCounters
-from clusterd.raft.message import Message
 from clusterd.wire.frame import Frame
 
 _FAILOVER_HEARTBEATS = 2.5
@@ -67,14 +66,6 @@ class Peer:
         """Send a heartbeat on every link."""
         for each in self.links:
             each.send_link(message)
-
-    def send_raft(self, message: Message) -> None:
-        """Send a Raft message on the active link."""
-        self.active_link.send_raft(message)
-
-    async def request(self, body: bytes, timeout: float) -> bytes:  # noqa: ASYNC109  # A gRPC deadline.
-        """Send a request on the active link; see `Link.request`."""
-        return await self.active_link.request(body, timeout)
 
     async def stop(self) -> None:
         """Close all links."""

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import secrets
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 import grpc
 
@@ -84,9 +84,6 @@ class PeerNetwork:
         self._inbound = InboundStreams(self._local.silence_timeout)
         self._handlers = PeerHandlers(
             on_frame=self._handle_frame,
-            on_large=lambda sender, message: self._handle_frame(
-                sender, RaftBatch((message,))
-            ),
             on_request=on_request,
             on_connect=self._skip_backoff,
             counters=self._counters_of,
@@ -148,9 +145,7 @@ class PeerNetwork:
 
     async def _reconnect(self, name: NodeName) -> None:
         old = self._peers[name]
-        fresh = Peer(
-            self._local, name, old.address, self._counters_of(name), self._handle_frame
-        )
+        fresh = self._connect(name, old.address)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(CONNECT_DEADLINE):
                 await fresh.wait_connected()
@@ -183,10 +178,11 @@ class PeerNetwork:
                 self._run_in_background(peer.stop())
         for name, address in wanted.items():
             if name not in self._peers:
-                counters = self._counters_of(name)
-                self._peers[name] = Peer(
-                    self._local, name, address, counters, self._handle_frame
-                )
+                self._peers[name] = self._connect(name, address)
+
+    def _connect(self, name: NodeName, address: str) -> Peer:
+        counters = self._counters_of(name)
+        return Peer(self._local, name, address, counters, self._handle_frame)
 
     def send_raft(self, to: NodeName, message: Message) -> None:
         """Send a Raft message, or drop it.
@@ -196,7 +192,7 @@ class PeerNetwork:
         """
         peer = self._peers.get(to)
         if peer is not None:
-            peer.send_raft(message)
+            peer.active_link.send_raft(message)
             return
         queue = self._inbound.reply_queue(to, StreamKind.RAFT)
         lost = 1 if queue is None else queue.put(message, estimate_size(message))
@@ -214,8 +210,7 @@ class PeerNetwork:
             queue = self._inbound.reply_queue(to, StreamKind.LINK)
         if queue is not None:
             self._counters_of(to).dropped += queue.put(message)
-            return
-        if peer is None:
+        elif peer is None:
             self._counters_of(to).dropped += 1
         else:
             peer.send_link(message)
@@ -228,7 +223,7 @@ class PeerNetwork:
                 to, "not a member, or not yet known to this node"
             )
         try:
-            return await peer.request(body, timeout)
+            return await peer.active_link.request(body, timeout)
         except grpc.aio.AioRpcError as error:
             cause = describe_rpc_error(error, peer.address, self._local)
             raise PeerUnreachableError(to, cause) from None
@@ -240,7 +235,7 @@ class PeerNetwork:
         found = {}
         for name, counters in self._peer_counters.items():
             peer = self._peers.get(name)
-            found[name] = counters.snapshot()
+            found[name] = PeerStatistics(**asdict(counters))
             if peer is not None:
                 quality = peer.active_link.quality
                 found[name] = replace(
@@ -288,7 +283,7 @@ class PeerNetwork:
     def _counters_of(self, node: NodeName) -> TrafficCounters:
         return self._peer_counters.setdefault(node, TrafficCounters())
 
-    def _run_in_background(self, ending: Coroutine[object, object, None]) -> None:
-        task = asyncio.create_task(ending)
+    def _run_in_background(self, work: Coroutine[object, object, None]) -> None:
+        task = asyncio.create_task(work)
         self._background_tasks.add(task)
         task.add_done_callback(self._background_tasks.discard)

@@ -21,10 +21,10 @@ from clusterd.net.channels import (
     CONNECT_DEADLINE,
     INSTANCE_KEY,
     RAFT_ID_KEY,
+    bind_port,
     server_credentials,
     server_options,
 )
-from clusterd.net.errors import NetworkError
 from clusterd.net.grpc_errors import sender_mismatch_message
 from clusterd.net.inbound import InboundStream, InboundStreams
 from clusterd.net.local_node import LocalNode
@@ -41,7 +41,6 @@ from clusterd.net.streams import (
     silence_timeout_for,
 )
 from clusterd.net.tls import USER_PREFIX
-from clusterd.raft.message import Message
 from clusterd.wire.bulk import RECEIPT, request_from_bytes, response_to_bytes
 from clusterd.wire.errors import WireError
 from clusterd.wire.frame import (
@@ -51,6 +50,7 @@ from clusterd.wire.frame import (
     Hello,
     Ping,
     Pong,
+    RaftBatch,
     Welcome,
     common_protocol,
     frame_from_bytes,
@@ -61,6 +61,7 @@ _LOG_INTERVAL = 60.0
 """Seconds before the same refusal is logged again; a refused peer keeps redialling."""
 _LOGGED_MAX = 256
 _RAFT_ID_DIGITS = 20
+_INVALID = grpc.StatusCode.INVALID_ARGUMENT
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,7 +69,6 @@ class PeerHandlers:
     """Callbacks for inbound traffic; `on_connect` reports a new inbound stream."""
 
     on_frame: Callable[[NodeName, Frame], None]
-    on_large: Callable[[NodeName, Message], None]
     on_request: Callable[[NodeName, bytes], Awaitable[bytes]]
     on_connect: Callable[[NodeName], None]
     counters: Callable[[NodeName], TrafficCounters]
@@ -94,16 +94,10 @@ class PeerServer:
 
     def listen(self, bind: str) -> int:
         """Bind the address and return the port. Raises NetworkError."""
-        current = server_credentials(
+        tls = server_credentials(
             lambda: self._local.credentials, wants_certificate=True
         )
-        try:
-            return self._server.add_secure_port(bind, current)
-        except RuntimeError as error:
-            raise NetworkError(
-                f"cannot listen on {bind}: {error}",
-                "check that the port is free and the address belongs to this node",
-            ) from None
+        return bind_port(self._server, bind, tls)
 
     async def start(self) -> None:
         """Start serving."""
@@ -133,7 +127,7 @@ class PeerServer:
         try:
             await self._run_stream(context, kind)
         except WireError as error:
-            await self._refuse(context, str(error), grpc.StatusCode.INVALID_ARGUMENT)
+            await self._refuse(context, str(error), _INVALID)
         except TimeoutError:
             await context.abort(grpc.StatusCode.ABORTED, "stream timed out")
 
@@ -156,7 +150,7 @@ class PeerServer:
                 self._read(context, caller, stream),
                 drain(stream.queue, context, self._handlers.counters(node)),
                 self._await_silence(stream),
-                _until(ended),
+                ended.wait(),
             )
         finally:
             self._inbound.remove(node, stream)
@@ -188,49 +182,42 @@ class PeerServer:
                 return
             frame = frame_from_bytes(data)
             counters.count_received(len(data), messages_in(frame))
-            await self._check_sender(context, frame, node)
+            if isinstance(frame, (Renew, RenewAck)) and frame.sender != node:
+                await self._refuse(context, sender_mismatch_message(frame.sender, node))
             self._authorizer.learn(caller, frame)
             if refusal := self._authorizer.stream_refusal(caller):
                 await self._refuse(context, refusal)  # Removed since it connected.
-            self._handle_frame(node, stream, frame)
+            if isinstance(frame, Renew):
+                stream.pending_renewal = frame.sequence
+            if isinstance(frame, Ping):
+                stream.queue.put(Pong(frame.stamp))
+            else:
+                self._handlers.on_frame(node, frame)
 
     async def _await_silence(self, stream: InboundStream) -> None:
         silence = silence_timeout_for(stream.kind, self._local)
         await await_silence(lambda: stream.received_at, silence)
         raise TimeoutError
 
-    def _handle_frame(
-        self, node: NodeName, stream: InboundStream, frame: Frame
-    ) -> None:
-        match frame:
-            case Ping(stamp):
-                stream.queue.put(Pong(stamp))
-            case _:
-                if isinstance(frame, Renew):
-                    stream.pending_renewal = frame.sequence
-                self._handlers.on_frame(node, frame)
-
     async def _bulk(self, _: AsyncIterator[bytes], context: ServerContext) -> bytes:
         node = (await self._authorize(context, is_replication=True)).node
         try:
             message, size = await receive_bulk_message(context)
         except WireError as error:
-            await self._refuse(context, str(error), grpc.StatusCode.INVALID_ARGUMENT)
+            await self._refuse(context, str(error), _INVALID)
         self._handlers.counters(node).count_received(size)
-        self._handlers.on_large(node, message)
+        self._handlers.on_frame(node, RaftBatch((message,)))
         return RECEIPT
 
     async def _ask(self, _: AsyncIterator[bytes], context: ServerContext) -> bytes:
         node = (await self._authorize(context)).node
         data = await context.read()
         if not isinstance(data, bytes):
-            await self._refuse(
-                context, "no request received", grpc.StatusCode.INVALID_ARGUMENT
-            )
+            await self._refuse(context, "no request received", _INVALID)
         try:
             body = request_from_bytes(data)
         except WireError as error:
-            await self._refuse(context, str(error), grpc.StatusCode.INVALID_ARGUMENT)
+            await self._refuse(context, str(error), _INVALID)
         counters = self._handlers.counters(node)
         counters.count_received(len(data))
         response = response_to_bytes(await self._handlers.on_request(node, body))
@@ -267,21 +254,13 @@ class PeerServer:
     async def _authenticate(self, context: ServerContext) -> NodeName:
         # TLS verified the certificate at connect time, but the CA may have been rotated
         # since.
-        if not is_trusted(
-            _client_certificate(context), self._local.credentials.trusted_cas
-        ):
+        certificate = _client_certificate(context)
+        if not is_trusted(certificate, self._local.credentials.trusted_cas):
             await self._refuse(context, "client certificate is from a retired CA")
         (name,) = context.auth_context()["x509_common_name"]
         if name.startswith(USER_PREFIX.encode()):
             await self._refuse(context, f"`{name.decode()}` is a user, not a node")
         return NodeName(name.decode())
-
-    async def _check_sender(
-        self, context: ServerContext, frame: Frame, node: NodeName
-    ) -> None:
-        match frame:
-            case Renew(sender=claimed) | RenewAck(sender=claimed) if claimed != node:
-                await self._refuse(context, sender_mismatch_message(claimed, node))
 
     async def _refuse_duplicate(
         self, context: ServerContext, node: NodeName, instance: str
@@ -321,10 +300,6 @@ class PeerServer:
 def _client_certificate(context: ServerContext) -> bytes:
     (certificate,) = context.auth_context()["x509_pem_cert"]
     return certificate
-
-
-async def _until(ended: asyncio.Event) -> None:
-    await ended.wait()
 
 
 def _protocol_mismatch_message(hello: Hello) -> str:

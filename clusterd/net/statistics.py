@@ -41,15 +41,15 @@ class LinkStatistics:
     last_error: str = ""
 
 
+@dataclass(slots=True)
 class TrafficCounters:
     """Mutable message and byte counters for one peer."""
 
-    def __init__(self) -> None:
-        self.sent = 0
-        self.received = 0
-        self.dropped = 0
-        self.bytes_sent = 0
-        self.bytes_received = 0
+    sent: int = 0
+    received: int = 0
+    dropped: int = 0
+    bytes_sent: int = 0
+    bytes_received: int = 0
 
     def count_sent(self, size: int, messages: int = 1) -> None:
         """Count a sent frame of `size` bytes."""
@@ -60,13 +60,3 @@ class TrafficCounters:
         """Count a received frame of `size` bytes."""
         self.received += messages
         self.bytes_received += size
-
-    def snapshot(self) -> PeerStatistics:
-        """Return an immutable copy of the counters."""
-        return PeerStatistics(
-            sent=self.sent,
-            received=self.received,
-            dropped=self.dropped,
-            bytes_sent=self.bytes_sent,
-            bytes_received=self.bytes_received,
-        )

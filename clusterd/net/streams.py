@@ -44,11 +44,8 @@ def silence_timeout_for(kind: StreamKind, local: LocalNode) -> float:
     A Raft stream is reset together with its heartbeat stream, so it can have a longer
     timeout and send fewer pings, which cost as much as heartbeats.
     """
-    match kind:
-        case StreamKind.LINK:
-            return local.silence_timeout
-        case StreamKind.RAFT:
-            return _RAFT_TIMEOUT_FACTOR * local.silence_timeout
+    factor = _RAFT_TIMEOUT_FACTOR if kind is StreamKind.RAFT else 1
+    return factor * local.silence_timeout
 
 
 class Stream(Protocol):
@@ -79,15 +76,11 @@ class ServerContext(Stream, Protocol):
 
 def create_queue(kind: StreamKind) -> StreamQueue:
     """Return a send queue with the limits and overflow policy for this kind."""
-    match kind:
-        case StreamKind.LINK:
-            return SendQueue(
-                items=_LINK_ITEMS, weight=_BATCH_BYTES, overflow=Overflow.OLDEST
-            )
-        case StreamKind.RAFT:
-            return SendQueue(
-                items=_RAFT_ITEMS, weight=_RAFT_BYTES, overflow=Overflow.NEWEST
-            )
+    if kind is StreamKind.RAFT:
+        return SendQueue(
+            items=_RAFT_ITEMS, weight=_RAFT_BYTES, overflow=Overflow.NEWEST
+        )
+    return SendQueue(items=_LINK_ITEMS, weight=_BATCH_BYTES, overflow=Overflow.OLDEST)
 
 
 async def drain(queue: StreamQueue, stream: Stream, counters: TrafficCounters) -> None:
@@ -115,11 +108,7 @@ def frames_of(items: Iterable[Outgoing]) -> list[Frame]:
 
 def messages_in(frame: Frame) -> int:
     """Return the size of a Raft batch, or 1 for any other frame."""
-    match frame:
-        case RaftBatch(messages):
-            return len(messages)
-        case _:
-            return 1
+    return len(frame.messages) if isinstance(frame, RaftBatch) else 1
 
 
 async def await_silence(received_at: Callable[[], float], silence: float) -> None:
@@ -138,7 +127,7 @@ async def await_silence(received_at: Callable[[], float], silence: float) -> Non
             return
 
 
-async def first_of(*coroutines: Coroutine[object, object, None]) -> None:
+async def first_of(*coroutines: Coroutine[object, object, object]) -> None:
     """Run coroutines until one ends, cancel the rest, and propagate its error.
 
     If several fail at once, the error of the earliest argument is raised.

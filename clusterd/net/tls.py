@@ -53,7 +53,7 @@ def create_ca(cluster: str, now_wall: float) -> CertificateAuthority:
     certificate = (
         _builder(name, name, key.public_key(), now_wall, CA_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(_usage(is_authority=True), critical=True)
+        .add_extension(_usage(is_ca=True), critical=True)
         .sign(key, hashes.SHA256())
     )
     return CertificateAuthority(certificate=_pem(certificate), key=_key_pem(key))
@@ -102,10 +102,7 @@ def issue_certificate(
 
 
 def issue_node_credentials(
-    ca: CertificateAuthority,
-    node: NodeName,
-    addresses: Sequence[str],
-    now_wall: float,
+    ca: CertificateAuthority, node: NodeName, addresses: Sequence[str], now_wall: float
 ) -> Credentials:
     """Generate a key and its certificate, for the node that creates a cluster."""
     key = create_key()
@@ -122,11 +119,9 @@ def issue_user_credentials(
     The certificate is never accepted as a node's.
     """
     key = ec.generate_private_key(ec.SECP256R1())
-    subject, lasting = (
-        _x509_name(USER_PREFIX + user),
-        datetime.timedelta(seconds=lifetime),
-    )
-    builder = _leaf(ca, subject, key.public_key(), now_wall, lasting)
+    subject = _x509_name(USER_PREFIX + user)
+    valid_for = datetime.timedelta(seconds=lifetime)
+    builder = _leaf(ca, subject, key.public_key(), now_wall, valid_for)
     return Credentials(
         certificate=_sign(ca, builder, [ExtendedKeyUsageOID.CLIENT_AUTH]),
         key=_key_pem(key),
@@ -202,7 +197,7 @@ def _leaf(
         _builder(subject, issuer.subject, key, now_wall, lifetime)
         .add_extension(_issuer_key(issuer), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(_usage(is_authority=False), critical=True)
+        .add_extension(_usage(is_ca=False), critical=True)
     )
 
 
@@ -241,11 +236,11 @@ def _issuer_key(issuer: x509.Certificate) -> x509.AuthorityKeyIdentifier:
     return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(found.value)
 
 
-def _usage(*, is_authority: bool) -> x509.KeyUsage:
+def _usage(*, is_ca: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
-        digital_signature=not is_authority,
-        key_cert_sign=is_authority,
-        crl_sign=is_authority,
+        digital_signature=not is_ca,
+        key_cert_sign=is_ca,
+        crl_sign=is_ca,
         content_commitment=False,
         key_encipherment=False,
         data_encipherment=False,

@@ -6,7 +6,6 @@ distinguishes a truncated or mistyped token from one for another cluster.
 """
 
 import base64
-import binascii
 import hashlib
 import secrets
 import zlib
@@ -79,13 +78,12 @@ def parse_token(text: str) -> Token:
 
 
 def _decode_base64(text: str) -> bytes:
+    """Return the decoded bytes; empty if the text is not base64."""
     padding = "=" * (-len(text) % 4)
     try:
         return base64.b64decode(text + padding, altchars=b"-_", validate=True)
-    except (binascii.Error, ValueError):
-        raise InvalidTokenError(
-            "the join token is truncated or corrupted", _HINT
-        ) from None
+    except ValueError:
+        return b""
 
 
 def _checksum(body: bytes) -> bytes:

@@ -121,8 +121,7 @@ class LeasedAddresses:
         return (
             known is not None
             and known.resource == wanted.resource
-            and _interface_and_prefix(known.address)
-            == _interface_and_prefix(wanted.address)
+            and _placement(known.address) == _placement(wanted.address)
             and wanted.address.ip not in self._expected
         )
 
@@ -146,9 +145,7 @@ class LeasedAddresses:
         """Raise AddressRefusedError if `wanted` may not be held now."""
         self._check(wanted.address.ip, until)
         known = self._held.get(wanted.address.ip)
-        if known is not None and _interface_and_prefix(
-            known.address
-        ) != _interface_and_prefix(wanted.address):
+        if known and _placement(known.address) != _placement(wanted.address):
             raise AddressRefusedError(
                 f"{known.address.ip}/{known.address.prefix} is already held on"
                 f" {known.address.nic} for `{known.resource}`"
@@ -386,9 +383,8 @@ class LeasedAddresses:
                 self._filter.renew((), 0.0, ())
             return
         timed = self._timed()
-        time_limit = _MAX_REQUEST_TIME + _REQUEST_TIME_PER_ADDRESS * (
-            len(timed) + len(self._expected)
-        )
+        count = len(timed) + len(self._expected)
+        time_limit = _MAX_REQUEST_TIME + _REQUEST_TIME_PER_ADDRESS * count
         for _ in range(_ATTEMPTS):
             started = self._clock()
             if not self._filter.renew(timed, until - started, self._expected):
@@ -442,5 +438,5 @@ class LeasedAddresses:
         return max(1, rounded(remaining))
 
 
-def _interface_and_prefix(address: Address) -> tuple[str, int]:
+def _placement(address: Address) -> tuple[str, int]:
     return address.nic, address.prefix

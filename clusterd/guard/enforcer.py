@@ -162,11 +162,8 @@ class LeaseEnforcer:
     def deadline(self) -> float | None:
         """Return when `tick` must be called next (boot-time seconds)."""
         if self._in_force:
-            return (
-                self._final_renewal_at
-                if self._final_renewal_at is not None
-                else self._lease.until
-            )
+            final = self._final_renewal_at
+            return self._lease.until if final is None else final
         due = None if self._release is None else self._release.deadline()
         if self._stuck_addresses:
             return min(due or self._retry_at, self._retry_at)
@@ -293,9 +290,8 @@ class LeaseEnforcer:
         self.track_lease(lease)
         now = self._clock()
         before, was_in_force = self._lease, self._in_force
-        changed = lease.session != before.session or not has_same_resources(
-            lease, before
-        )
+        is_new_session = lease.session != before.session
+        changed = is_new_session or not has_same_resources(lease, before)
         was_late = was_in_force and now >= before.until
         if lease.until <= now and was_in_force:
             lease = _merge_running_resources(lease, self._leased, before)
@@ -338,10 +334,8 @@ class LeaseEnforcer:
     def _hold(self, wanted: Hold | Expect) -> JsonObject:
         if wanted.session is not None and wanted.session != self._lease.session:
             # The agent hung since an earlier session; the address may have moved.
-            reason = (
-                f"the operation belongs to session {wanted.session}, which has ended"
-            )
-            return {"ok": False, "reason": reason}
+            reason = f"the operation belongs to session {wanted.session}"
+            return {"ok": False, "reason": f"{reason}, which has ended"}
         try:
             if isinstance(wanted, Expect):
                 self._addresses.expect(wanted, self._until)
@@ -400,9 +394,7 @@ class LeaseEnforcer:
             self._try_save(self._save_state)
 
     def _remove_addresses(self) -> None:
-        self._stuck_addresses = [
-            each.resource for each in self._addresses.release_all()
-        ]
+        self._stuck_addresses = [e.resource for e in self._addresses.release_all()]
         self._retry_at = self._clock() + KILL_RETRY_INTERVAL
 
     def _advance(self) -> None:
@@ -431,10 +423,8 @@ class LeaseEnforcer:
 
     def _save_state(self, *wanted: Hold) -> None:
         held = {each.address.ip: each for each in (*self._addresses.held, *wanted)}
-        come = {each.address.ip for each in wanted}
-        expected = {
-            ip: of for ip, of in self._addresses.expected.items() if ip not in come
-        }
+        added = {each.address.ip for each in wanted}
+        expected = {k: v for k, v in self._addresses.expected.items() if k not in added}
         release = None if self._is_release_reported else self._release
         self._store.save(
             GuardState(
@@ -465,6 +455,7 @@ class LeaseEnforcer:
 
     def _status(self, only: str) -> JsonObject:
         statistics = self._statistics
+        surviving = () if self._is_release_reported else self._reported_stuck
         rules = self._lease.exclusive
         return {
             "ok": True,
@@ -485,9 +476,7 @@ class LeaseEnforcer:
                 if only in ("", each.resource)
             ],
             "exclusive": {n: r for n, r in rules.items() if only in ("", n)},
-            "surviving": []
-            if self._is_release_reported
-            else list(self._reported_stuck),
+            "surviving": list(surviving),
             "renewals": statistics.renewals,
             "late_renewals": statistics.late_renewals,
             "releases": statistics.releases,

@@ -18,13 +18,13 @@ class LocalHost:
     def __init__(self, socket: Path, cgroups: Path | None) -> None:
         self._socket = socket.absolute()
         self._cgroups = cgroups
-        self._belongings = OwnedObjects.beside(socket)
+        self._owned_objects = OwnedObjects.beside(socket)
         self._records = StopRecords.beside(socket)
         self._teardown: int | None = None
 
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
         """Send SIGKILL; return the instances that still had something."""
-        return kill_pass(instances, self._cgroups, self._belongings)
+        return kill_pass(instances, self._cgroups, self._owned_objects)
 
     def unstopped(self, resources: Iterable[str]) -> Mapping[str, int]:
         """Return the version of the stop record of each resource that has one."""

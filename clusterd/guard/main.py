@@ -6,7 +6,7 @@ import os
 import signal
 import socket
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
@@ -33,11 +33,8 @@ def main(arguments: Sequence[str]) -> int:
     options = _parse_arguments(arguments)
     path: Path = options.socket
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o755)
-    lock = os.open(
-        path.with_name(f"{path.name}.lock"),
-        os.O_RDWR | os.O_CREAT | os.O_CLOEXEC,
-        0o600,
-    )
+    lock_file = path.with_name(f"{path.name}.lock")
+    lock = os.open(lock_file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -45,10 +42,7 @@ def main(arguments: Sequence[str]) -> int:
         return EXIT_ALREADY_RUNNING
     stop = _stop_socket()
     lease_filter = None if options.without_nft else _open_filter()
-    open_device = partial(_open_watchdog, options.watchdog, options.timeout)
-    server = _build_server(
-        path, options.cgroup, lease_filter, open_device, options.patience
-    )
+    server = _build_server(options, lease_filter)
     for message in enable_realtime():
         _log(message)
     server.run(stop)
@@ -56,13 +50,11 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def _build_server(
-    path: Path,
-    cgroups: Path | None,
-    lease_filter: LeaseFilter | None,
-    open_device: Callable[[], Watchdog | None],
-    idle_timeout: float,
+    options: argparse.Namespace, lease_filter: LeaseFilter | None
 ) -> Server:
     """Connect the components and resume from the previous guard's state."""
+    path: Path = options.socket
+    open_device = partial(_open_watchdog, options.watchdog, options.timeout)
     network = HostNetwork(path)  # First, so that no removal is missed.
     enforcement = (
         Enforcement.KERNEL_LIFETIME if lease_filter is None else Enforcement.NFT
@@ -75,7 +67,7 @@ def _build_server(
         addresses=addresses,
         store=store,
         enforcement=enforcement,
-        host=LocalHost(path, cgroups),
+        host=LocalHost(path, options.cgroup),
         clock=boot_time,
         watchdog=feeder.timeout,
     )
@@ -88,7 +80,7 @@ def _build_server(
         addresses=addresses,
         network=network,
         feeder=feeder,
-        idle_timeout=idle_timeout,
+        idle_timeout=options.idle_timeout,
     )
 
 
@@ -158,6 +150,8 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     )
     parser.add_argument(
         "--patience",
+        dest="idle_timeout",
+        metavar="SECONDS",
         type=float,
         default=IDLE_TIMEOUT,
         help="seconds without a client or a lease after which the guard exits",

@@ -98,13 +98,11 @@ class Server:
     def run(self, stop: socket.socket) -> None:
         """Serve until `stop` becomes readable."""
         self._selector.register(stop, selectors.EVENT_READ)
-        while (
-            not self._is_shutting_down or self._enforcer.is_releasing
-        ) and self._step(stop):
-            pass
-        self._feeder.stop(
-            is_holding=self._enforcer.is_holding or self._enforcer.is_overdue
-        )
+        enforcer = self._enforcer
+        while not self._is_shutting_down or enforcer.is_releasing:
+            if not self._step(stop):
+                break
+        self._feeder.stop(is_holding=enforcer.is_holding or enforcer.is_overdue)
 
     def _step(self, stop: socket.socket) -> bool:
         """Run one loop iteration; return False if the guard should exit."""

@@ -56,11 +56,8 @@ class StateFile:
     def __init__(self, socket_path: Path) -> None:
         self._held = socket_path.with_name(f"{socket_path.name}.held")
         self._boot = _BOOT.read_text(encoding="ascii").strip()
-        self._until = os.open(
-            socket_path.with_name(f"{socket_path.name}.until"),
-            os.O_RDWR | os.O_CREAT | os.O_CLOEXEC,
-            0o600,
-        )
+        until = socket_path.with_name(f"{socket_path.name}.until")
+        self._until = os.open(until, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
 
     def load(self) -> GuardState:
         """Return the previous guard's state; an empty one if it is unreadable."""
@@ -111,7 +108,13 @@ class StateFile:
                 request = parse_request(json.dumps(each).encode())
                 if isinstance(request, Hold):
                     held.append(request)
-        left = content.get("unreleased")
+        unreleased = None
+        if (left := content.get("unreleased")) is not None:
+            unreleased = Unreleased(
+                ended=float(left["ended"]),
+                exclusive=dict(left["exclusive"]),
+                stops=parse_stops(left["stops"]),
+            )
         return GuardState(
             held=tuple(held),
             expected=dict(content.get("expected", {})),
@@ -123,13 +126,7 @@ class StateFile:
             ),
             forfeited=int(content["forfeited"]),
             released=int(content["released"]),
-            unreleased=None
-            if left is None
-            else Unreleased(
-                ended=float(left["ended"]),
-                exclusive=dict(left["exclusive"]),
-                stops=parse_stops(left["stops"]),
-            ),
+            unreleased=unreleased,
             needs_reset=bool(content.get("needs_reset")),
             watchdog=float(content.get("watchdog", 0.0)),
         )

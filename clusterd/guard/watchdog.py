@@ -56,9 +56,7 @@ class WatchdogFeeder:
             return
         if self._open is not None:
             self._device, self._open = self._open(), None
-            self.timeout = (
-                float(self._device.timeout) if self._device is not None else 0.0
-            )
+            self.timeout = 0.0 if self._device is None else float(self._device.timeout)
         now = self._clock()
         if self._device is not None and now >= self._next_feed:
             self._next_feed = now + self._device.timeout / FEEDS_PER_TIMEOUT

@@ -44,7 +44,7 @@ def find_agent(name: AgentName, directories: Sequence[Path]) -> Path | None:
 
     `directories` is the OCF search path. For a systemd unit, return its unit file.
     """
-    if not _is_safe_file_name(name.provider, name.type):
+    if any("/" in each or each.startswith(".") for each in (name.provider, name.type)):
         return None
     if name.standard == "systemd":
         return find_unit(name.type)
@@ -79,10 +79,9 @@ def not_found_message(name: AgentName, directories: Sequence[Path]) -> str:
         if not is_systemd_running():
             return "not found: systemd is not running on this node"
         return "not found: no such systemd unit"
-    if name.standard == "ocf":
-        return f"not found in {', '.join(map(str, directories))}"
-    candidates = [str(each.parent) for each in candidate_paths(name, directories)]
-    return f"not found in {', '.join(candidates)}"
+    if name.standard != "ocf":
+        directories = [each.parent for each in candidate_paths(name, directories)]
+    return f"not found in {', '.join(map(str, directories))}"
 
 
 def agent_argv(
@@ -152,10 +151,9 @@ def read_metadata(
         raise AgentUnreadableError(name, f"{file} is not executable")
     is_fence = name.standard == "fence"
     command = (str(file),) if is_fence else command_line(file, "meta-data")
+    stdin = fence.METADATA_REQUEST.encode() if is_fence else b""
     try:
-        return _run_metadata_action(
-            name, command, timeout, fence.METADATA_REQUEST.encode() if is_fence else b""
-        )
+        return _run_metadata_action(name, command, timeout, stdin)
     except OSError as error:
         raise AgentUnreadableError(name, f"{file}: {error.strerror}") from error
 
@@ -193,7 +191,3 @@ def _run_metadata_action(
         reason = f"`meta-data` failed with exit code {agent.returncode}: {lines[-1]}"
         raise AgentUnreadableError(name, reason)
     return xml.decode(errors="replace")
-
-
-def _is_safe_file_name(*names: str) -> bool:
-    return not any("/" in each or each.startswith(".") for each in names)

@@ -63,9 +63,8 @@ def metadata_from_file(name: AgentName, file: Path) -> AgentMetadata:
 def list_all_agents(directories: Sequence[Path]) -> tuple[AgentName, ...]:
     """Return the agents of all standards installed on this node, sorted."""
     found = set(list_agents(directories))
-    found |= {
-        AgentName("lsb", "", each) for each in _list_executables(Path(lsb.DIRECTORY))
-    }
+    scripts = _list_executables(Path(lsb.DIRECTORY))
+    found |= {AgentName("lsb", "", each) for each in scripts}
     found |= {
         AgentName("fence", "", each)
         for directory in fence.DIRECTORIES
@@ -74,11 +73,7 @@ def list_all_agents(directories: Sequence[Path]) -> tuple[AgentName, ...]:
     }
     found |= {AgentName("systemd", "", each) for each in list_units()}
     services = {each.type for each in found if each.standard in ("lsb", "systemd")}
-    found |= {
-        AgentName("service", "", each)
-        for each in services
-        if not each.endswith(SUFFIXES)
-    }
+    found |= {AgentName("service", "", e) for e in services if not e.endswith(SUFFIXES)}
     return tuple(sorted(found))
 
 

@@ -5,6 +5,7 @@ processes itself, so systemd could not restart the daemon in the service's cgrou
 """
 
 import contextlib
+import errno
 import os
 import signal
 from collections.abc import Iterator
@@ -66,11 +67,20 @@ def kill_cgroup(cgroup: Path) -> None:
                 os.kill(pid, signal.SIGKILL)
 
 
+def signal_cgroup(cgroup: Path, number: int) -> None:
+    """Send a signal to every process in a cgroup and below it. Raises OSError."""
+    for pid in cgroup_members(cgroup):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
 def is_populated(cgroup: Path) -> bool:
-    """Return whether a cgroup exists and has a live process in or below it."""
+    """Return whether a cgroup or one below it has a process. Raises OSError."""
     try:
         return b"populated 1" in (cgroup / "cgroup.events").read_bytes()
-    except OSError:
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.ENODEV):  # It has been removed.
+            raise
         return False
 
 

@@ -153,7 +153,7 @@ class GuardClient:
         if silence > self._stall_timeout and not self._is_stalled:
             self._is_stalled = True
             text = f"the guard has not acknowledged a lease for {silence:.1f} s"
-            self._log(Level.ERROR, "guard-stalled", text)
+            self._log("guard-stalled", text)
             self._on_stalled()
 
     def _unanswered_seconds(self) -> float:
@@ -172,6 +172,7 @@ class GuardClient:
 
     def _connect(self) -> None:
         self._retry = None
+        loop = asyncio.get_running_loop()
         connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         connection.settimeout(0)
         try:
@@ -179,15 +180,11 @@ class GuardClient:
         except OSError:
             connection.close()
             self._spawn()
-            self._connect_later(CONNECT_INTERVAL)
+            self._retry = loop.call_later(CONNECT_INTERVAL, self._connect)
             return
         self._socket = connection
-        asyncio.get_running_loop().add_reader(connection, self._on_readable)
+        loop.add_reader(connection, self._on_readable)
         self._send(encode({"verb": "attach"}))
-
-    def _connect_later(self, delay: float) -> None:
-        loop = asyncio.get_running_loop()
-        self._retry = loop.call_later(delay, self._connect)
 
     def _spawn(self) -> None:
         """Spawn a guard in its own session; it inherits our priority.
@@ -212,13 +209,10 @@ class GuardClient:
                 setsigmask=(),
             )
         except OSError as error:
-            self._log(
-                Level.ERROR, "guard-not-started", f"cannot start the guard: {error}"
-            )
+            self._log("guard-not-started", f"cannot start the guard: {error}")
         else:
-            self._log(
-                Level.INFO, "guard-started", f"started the guard (pid {self._process})"
-            )
+            text = f"started the guard (pid {self._process})"
+            self._log("guard-started", text, Level.INFO)
 
     def _reap(self) -> None:
         """Collect the exit status if the guard that we spawned has exited."""
@@ -231,9 +225,7 @@ class GuardClient:
         if ended:
             self._process = None
             code = os.waitstatus_to_exitcode(status)
-            self._log(
-                Level.WARNING, "guard-ended", f"the guard exited with status {code}"
-            )
+            self._warn("guard-ended", f"the guard exited with status {code}")
 
     def _flush(self) -> None:
         """Send the newest lease; if that fails, the next renewal follows soon."""
@@ -273,9 +265,7 @@ class GuardClient:
                 self._handle_event(parse_object(datagram))
             except (GuardProtocolError, ValueError) as error:
                 self._log(
-                    Level.ERROR,
-                    "guard-misunderstood",
-                    f"invalid message from the guard: {error}",
+                    "guard-misunderstood", f"invalid message from the guard: {error}"
                 )
 
     def _handle_event(self, event: JsonObject) -> None:
@@ -291,9 +281,8 @@ class GuardClient:
             }:
                 asked = event.get("asked")
                 self.unreleased = _names(event.get("left"))
-                self._on_released(
-                    at, session, asked if isinstance(asked, float) else 0.0
-                )
+                asked = asked if isinstance(asked, float) else 0.0
+                self._on_released(at, session, asked)
             case {
                 "event": "attached",
                 "enforcement": name,
@@ -310,39 +299,28 @@ class GuardClient:
                 )
             case {"event": "stuck", "resources": resources}:
                 self.unreleased = _names(resources)
-                self._log(
-                    Level.ERROR, "guard-stuck", f"the guard cannot stop {resources}"
-                )
+                self._log("guard-stuck", f"the guard cannot stop {resources}")
             case {"event": "lost", "resource": name, "address": ip}:
-                self._log(
-                    Level.WARNING,
-                    "address-lost",
-                    f"address {ip} of `{name}` vanished",
-                )
+                self._warn("address-lost", f"address {ip} of `{name}` vanished")
             case {"event": "trouble", "text": str() as text}:
-                self._log(Level.WARNING, "guard-trouble", text)
+                self._warn("guard-trouble", text)
             case {"event": "superseded"}:
-                self._log(
-                    Level.ERROR, "guard-taken", "another daemon took over the guard"
-                )
+                self._log("guard-taken", "another daemon took over the guard")
             case _:
-                self._log(
-                    Level.WARNING, "guard-answer", f"unknown guard message: {event}"
-                )
+                self._warn("guard-answer", f"unknown guard message: {event}")
 
     def _on_connection_lost(self) -> None:
         """Close the connection and schedule a reconnect."""
         self._disconnect()
-        self._log(
-            Level.WARNING,
-            "guard-lost",
-            "lost the connection to the guard; reconnecting",
-        )
+        self._warn("guard-lost", "lost the connection to the guard; reconnecting")
         # Not synchronously: an exiting guard still accepts, so this could recurse.
-        self._connect_later(0.0)
+        self._retry = asyncio.get_running_loop().call_later(0.0, self._connect)
 
-    def _log(self, level: Level, name: str, text: str) -> None:
+    def _log(self, name: str, text: str, level: Level = Level.ERROR) -> None:
         self._on_note(Note(name=name, level=level, text=text))
+
+    def _warn(self, name: str, text: str) -> None:
+        self._log(name, text, Level.WARNING)
 
 
 def _names(found: object) -> tuple[str, ...]:

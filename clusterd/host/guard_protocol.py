@@ -169,9 +169,8 @@ def parse_request(datagram: bytes, previous: Lease | None = None) -> Request:
         case "hold" | "expect" | "release":
             return _parse_address_request(found)
         case "status":
-            return StatusRequest(
-                _parse_string(found, "resource") if "resource" in found else ""
-            )
+            only = _parse_string(found, "resource") if "resource" in found else ""
+            return StatusRequest(only)
         case _:
             raise GuardProtocolError(
                 f"unknown verb {json.dumps(verb)};"
@@ -297,19 +296,14 @@ def _parse_rules(found: object) -> Mapping[str, str]:
 
 
 def _parse_seconds(value: object, name: str) -> float:
-    is_number = isinstance(value, int | float) and not isinstance(value, bool)
     # NaN compares false with every time, so such a lease would never expire.
-    if not is_number or not abs(value) < 1e12:  # type: ignore[arg-type]
+    if not (type(value) is int or type(value) is float) or not abs(value) < 1e12:
         raise GuardProtocolError(f"`{name}` is not a number of seconds")
-    return float(value)  # type: ignore[arg-type]
+    return float(value)
 
 
 def _parse_integer(value: object, name: str, maximum: float = float("inf")) -> int:
-    if (
-        not isinstance(value, int)
-        or isinstance(value, bool)
-        or not 0 <= value <= maximum
-    ):
+    if type(value) is not int or not 0 <= value <= maximum:
         upper = "" if maximum == float("inf") else f" to {maximum}"
         raise GuardProtocolError(f"`{name}` is not an integer from 0{upper}")
     return value

@@ -41,7 +41,10 @@ def kill_pass(
         kill_cgroup(group)
     remaining = owned_objects.remove_all(names)
     remaining |= _kill_processes(names, owned_objects)
-    remaining |= {name for name, group in groups.items() if is_populated(group)}
+    for name, group in groups.items():
+        with contextlib.suppress(OSError):
+            if is_populated(group):
+                remaining.add(name)
     return tuple(name for name in names if name in remaining)
 
 
@@ -77,9 +80,7 @@ def _kill(pid: int, instance: str, owners: ProcessOwners) -> bool:
         poller.register(pidfd, select.POLLIN)
         if poller.poll(0):
             return False
-        if (
-            owners.instance_of(pid) == instance
-        ):  # The pid may have been reused meanwhile.
+        if owners.instance_of(pid) == instance:  # The pid may have been reused.
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 signal.pidfd_send_signal(pidfd, signal.SIGKILL)
     finally:

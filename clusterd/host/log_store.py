@@ -17,7 +17,7 @@ import sqlite3
 import struct
 import zlib
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeAlias
 
@@ -36,19 +36,15 @@ FORMAT = 1
 _APPLICATION = 0x636C7573
 _WAL_LIMIT_BYTES = 4 << 20
 _BOUNDS = struct.Struct(">QQQ")
-_LAYOUT = (
-    "CREATE TABLE head (id INTEGER PRIMARY KEY, data BLOB NOT NULL, sum INTEGER)",
-    "CREATE TABLE entries (id INTEGER PRIMARY KEY, data BLOB NOT NULL, sum INTEGER)",
-    "CREATE TABLE snapshot (id INTEGER PRIMARY KEY, data BLOB NOT NULL, sum INTEGER)",
-    "CREATE TABLE identity (id INTEGER PRIMARY KEY, data BLOB NOT NULL, sum INTEGER)",
-)
+_TABLES = ("head", "entries", "snapshot", "identity")
+_COLUMNS = "id INTEGER PRIMARY KEY, data BLOB NOT NULL, sum INTEGER"
 _PUT = {
     table: f"INSERT OR REPLACE INTO {table} (id, data, sum) VALUES (?, ?, ?)"  # noqa: S608  # Names from this list.
-    for table in ("head", "entries", "snapshot", "identity")
+    for table in _TABLES
 }
 _GET = {
     table: f"SELECT id, data, sum FROM {table} WHERE id > ? AND id <= ? ORDER BY id"  # noqa: S608  # Names from this list.
-    for table in ("head", "entries", "snapshot", "identity")
+    for table in _TABLES
 }
 
 _Row: TypeAlias = tuple[object, object, object]
@@ -124,12 +120,8 @@ class _Head:
     def unpack(cls, data: bytes) -> "_Head":
         snapshot, compacted, last = _BOUNDS.unpack_from(data)
         rest = data[_BOUNDS.size :]
-        return cls(
-            hard_state=rest[1:] if rest[:1] == b"\1" else None,
-            snapshot=snapshot,
-            compacted=compacted,
-            last=last,
-        )
+        state = rest[1:] if rest[:1] == b"\1" else None
+        return cls(hard_state=state, snapshot=snapshot, compacted=compacted, last=last)
 
 
 class LogStore:
@@ -137,7 +129,7 @@ class LogStore:
 
     def __init__(self, path: Path, *, create: bool = True) -> None:
         """Open `path`; raise MissingLogError if it is missing and not `create`."""
-        self._path = path
+        self.path = path
         self._head = _Head()
         with self._translate_errors():
             if not create and not (path.exists() and path.stat().st_size):
@@ -156,11 +148,6 @@ class LogStore:
         except BaseException:
             self._database.close()
             raise
-
-    @property
-    def path(self) -> Path:
-        """The path of the database file."""
-        return self._path
 
     def close(self) -> None:
         """Close the database."""
@@ -184,7 +171,7 @@ class LogStore:
                 hard_state=self._head.hard_state,
                 snapshot=snapshot,
                 entries=entries,
-                identity=self._read_identity(),
+                identity=self._read_row("identity", 1),
                 truncated=truncated,
             )
 
@@ -255,13 +242,13 @@ class LogStore:
         output = self._database.execute("PRAGMA quick_check(1)").fetchone()
         if output != ("ok",):
             raise CorruptedLogError(
-                self._path, "database", str(output[0] if output else output)
+                self.path, "database", str(output[0] if output else output)
             )
 
     def _read_head(self) -> _Head:
         data = self._read_row("head", 1)
         if data is None:
-            raise CorruptedLogError(self._path, "head", "the row is missing")
+            raise CorruptedLogError(self.path, "head", "the row is missing")
         return _Head.unpack(data)
 
     def _read_snapshot(self) -> Record | None:
@@ -271,12 +258,9 @@ class LogStore:
         data = self._read_row("snapshot", index)
         if data is None:
             raise CorruptedLogError(
-                self._path, f"snapshot {index}", "the row is missing"
+                self.path, f"snapshot {index}", "the row is missing"
             )
         return Record(index=index, data=data)
-
-    def _read_identity(self) -> bytes | None:
-        return self._read_row("identity", 1)
 
     def _read_row(self, table: str, index: int) -> bytes | None:
         row = self._database.execute(_GET[table], (index - 1, index)).fetchone()
@@ -285,7 +269,7 @@ class LogStore:
         record = _verify_row(table, row)
         if record is None or record.index != index:
             location = table if table in {"head", "identity"} else f"{table} {index}"
-            raise CorruptedLogError(self._path, location, "the checksum does not match")
+            raise CorruptedLogError(self.path, location, "the checksum does not match")
         return record.data
 
     def _read_entries(self) -> Iterator[Record]:
@@ -302,7 +286,7 @@ class LogStore:
                 broken = True
             if record is not None and broken:
                 raise CorruptedLogError(
-                    self._path,
+                    self.path,
                     f"entry {expected}",
                     f"damaged or missing, but the later entry {record.index} is valid",
                 )
@@ -315,12 +299,7 @@ class LogStore:
         if last >= self._head.last:
             return None
         truncated = TruncatedTail(first=last + 1, last=self._head.last)
-        head = _Head(
-            hard_state=self._head.hard_state,
-            snapshot=self._head.snapshot,
-            compacted=min(self._head.compacted, last),
-            last=last,
-        )
+        head = replace(self._head, compacted=min(self._head.compacted, last), last=last)
         with self._transaction():
             self._database.execute("DELETE FROM entries WHERE id > ?", (last,))
             self._put("head", 1, head.pack())
@@ -348,23 +327,20 @@ class LogStore:
                 self._create()
                 return
         if application != _APPLICATION:
-            raise NotADatabaseError(
-                self._path, "an SQLite file, but not a clusterd log"
-            )
+            raise NotADatabaseError(self.path, "an SQLite file, but not a clusterd log")
         if found != FORMAT:
             raise UnknownFormatError(
-                self._path,
-                f"log has format {found}; this version reads format {FORMAT}",
+                self.path, f"log has format {found}; this version reads format {FORMAT}"
             )
         self._head = self._read_head()
 
     def _create(self) -> None:
-        for statement in _LAYOUT:
-            self._database.execute(statement)
+        for table in _TABLES:
+            self._database.execute(f"CREATE TABLE {table} ({_COLUMNS})")
         self._database.execute(f"PRAGMA application_id = {_APPLICATION}")
         self._database.execute(f"PRAGMA user_version = {FORMAT}")
         self._put("head", 1, self._head.pack())
-        sync_directory(self._path.parent)
+        sync_directory(self.path.parent)
 
     @contextlib.contextmanager
     def _transaction(self) -> Iterator[None]:
@@ -384,7 +360,7 @@ class LogStore:
             yield
         except (sqlite3.Error, OSError, struct.error, UnicodeError) as error:
             # UnicodeError: SQLite's message may quote bytes of a damaged schema.
-            raise to_storage_error(self._path, error) from error
+            raise to_storage_error(self.path, error) from error
 
 
 def _checksum(table: str, index: int, data: bytes) -> int:

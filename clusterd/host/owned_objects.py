@@ -69,12 +69,10 @@ class OwnedObjects:
         local_ips = cache(_local_ips)  # One dump, however many addresses are gone.
         for instance in instances:
             try:
-                record = self._read_record(instance)
+                record = _read(self._directory / file_name(instance))
                 if record.startswith(_ADDRESS):
                     ip = record.removeprefix(_ADDRESS)
-                    is_gone = ip not in local_ips() or self._remove_address(
-                        instance, ip
-                    )
+                    is_gone = ip not in local_ips() or self._remove_ip(instance, ip)
                 else:
                     unit = _unit_in(record)
                     is_gone = unit is None or unit.kill()
@@ -84,10 +82,7 @@ class OwnedObjects:
                 remaining.add(instance)
         return remaining
 
-    def _read_record(self, instance: str) -> str:
-        return _read(self._directory / file_name(instance))
-
-    def _remove_address(self, instance: str, ip: str) -> bool:
+    def _remove_ip(self, instance: str, ip: str) -> bool:
         details = _read(self._directory / f"{file_name(instance)}{_DETAILS}")
         # An older runner changes the record without updating the details.
         return remove_address(details if details.startswith(f"{ip} ") else ip)

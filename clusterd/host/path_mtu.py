@@ -13,8 +13,10 @@ import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-_IP_MTU_DISCOVER, _IP_PMTUDISC_PROBE, _IP_MTU = 10, 3, 14
-_IPV6_MTU_DISCOVER, _IPV6_PMTUDISC_PROBE, _IPV6_MTU = 23, 3, 24
+_LEVELS = {4: socket.IPPROTO_IP, 6: socket.IPPROTO_IPV6}
+_MTU_DISCOVER, _MTU = {4: 10, 6: 23}, {4: 14, 6: 24}
+"""The socket options IP_MTU_DISCOVER and IP_MTU, by IP version."""
+_PMTUDISC_PROBE = 3
 _HEADERS = {4: 20 + 8, 6: 40 + 8}
 """Bytes of IP and ICMP headers before the echo payload, by IP version."""
 _REQUESTS = {4: 8, 6: 128}
@@ -31,23 +33,18 @@ async def find_dropped_packet_size(host: str, seconds: float) -> int | None:
     `seconds` is the timeout for each of two pings. Raises PingUnavailableError.
     """
     try:
-        address = ipaddress.ip_address(await _resolve(host))
-        with _socket(address.version, str(address)) as connection:
-            full = _mtu(connection, address.version)
-            if not await _echo(connection, address.version, 0, seconds):
+        loop = asyncio.get_running_loop()
+        found = await loop.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        address = ipaddress.ip_address(found[0][4][0])
+        version = address.version
+        with _socket(version, str(address)) as connection:
+            mtu = connection.getsockopt(_LEVELS[version], _MTU[version])
+            if not await _echo(connection, version, 0, seconds):
                 raise PingUnavailableError(f"{host} does not answer ICMP echo requests")
-            carried = full - _HEADERS[address.version]
-            if await _echo(connection, address.version, carried, seconds):
-                return None
-            return full
+            payload = mtu - _HEADERS[version]
+            return None if await _echo(connection, version, payload, seconds) else mtu
     except OSError as error:
         raise PingUnavailableError(str(error)) from None
-
-
-async def _resolve(host: str) -> str:
-    loop = asyncio.get_running_loop()
-    found = await loop.getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    return str(found[0][4][0])
 
 
 @contextmanager
@@ -56,22 +53,9 @@ def _socket(version: int, address: str) -> Iterator[socket.socket]:
     protocol = socket.IPPROTO_ICMP if version == 4 else socket.IPPROTO_ICMPV6
     with socket.socket(family, socket.SOCK_RAW, protocol) as connection:
         connection.settimeout(0)  # Non-blocking.
-        if version == 4:
-            connection.setsockopt(
-                socket.IPPROTO_IP, _IP_MTU_DISCOVER, _IP_PMTUDISC_PROBE
-            )
-        else:
-            connection.setsockopt(
-                socket.IPPROTO_IPV6, _IPV6_MTU_DISCOVER, _IPV6_PMTUDISC_PROBE
-            )
+        connection.setsockopt(_LEVELS[version], _MTU_DISCOVER[version], _PMTUDISC_PROBE)
         connection.connect((address, 0))
         yield connection
-
-
-def _mtu(connection: socket.socket, version: int) -> int:
-    if version == 4:
-        return connection.getsockopt(socket.IPPROTO_IP, _IP_MTU)
-    return connection.getsockopt(socket.IPPROTO_IPV6, _IPV6_MTU)
 
 
 async def _echo(

@@ -63,9 +63,7 @@ def launch(
     try:
         opened += os.pipe()
         opened += os.pipe()
-        opened.append(
-            _stdin_memfd(stdin) if stdin else os.open(os.devnull, os.O_RDONLY)
-        )
+        opened += [_stdin_memfd(stdin) if stdin else os.open(os.devnull, os.O_RDONLY)]
         stdout, their_stdout, stderr, their_stderr, their_stdin = opened
         started = subprocess.Popen(  # noqa: S603  # No shell involved.
             argv,
@@ -132,12 +130,10 @@ def read_startup_error(child: Child) -> OSError | None:
     if child.error_pipe is None:
         return None
     try:
-        text_from_child = os.read(child.error_pipe, _MAX_ERROR_BYTES).decode(
-            errors="replace"
-        )
+        report = os.read(child.error_pipe, _MAX_ERROR_BYTES).decode(errors="replace")
     except BlockingIOError:  # A descendant still holds the other end: it did run.
         return None
-    number, _, text = text_from_child.partition(" ")
+    number, _, text = report.partition(" ")
     return OSError(int(number), text) if number.isdigit() else None
 
 
@@ -200,8 +196,8 @@ def _run_child(
         os.closerange(max(3, keep + 1), highest + 1)
         body()
     except OSError as error:
-        text_from_child = f"{error.errno} {error.strerror}".encode()[:_MAX_ERROR_BYTES]
-        os.write(error_pipe, text_from_child)
+        report = f"{error.errno} {error.strerror}".encode()[:_MAX_ERROR_BYTES]
+        os.write(error_pipe, report)
     finally:  # The child must never return into the caller's code.
         os._exit(127)
 

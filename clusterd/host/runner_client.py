@@ -194,11 +194,7 @@ class RunnerClient:
             return
         self._writer.write(protocol.encode(request))
         if self._writer.transport.get_write_buffer_size() > UNSENT_MAX:
-            self._log(
-                "runner-deaf",
-                Level.ERROR,
-                "the runner is not reading requests; reconnecting",
-            )
+            self._log("runner-deaf", "the runner is not reading requests; reconnecting")
             self._writer.transport.abort()
 
     async def _stay_connected(self) -> None:
@@ -233,24 +229,19 @@ class RunnerClient:
             try:
                 self._handle_message(protocol.decode(line))
             except protocol.RunnerProtocolError as error:
-                self._log(
-                    "runner-garbled",
-                    Level.ERROR,
-                    f"invalid message from the runner: {error}",
-                )
+                self._log("runner-garbled", f"invalid message from the runner: {error}")
                 return
 
     def _handle_message(self, message: protocol.Message) -> None:
         match message:
             case protocol.Hello():
                 self.is_outdated = message.version < protocol.VERSION
-                self._on_input(
-                    RunnerAttached(
-                        boot=message.boot,
-                        running=message.running,
-                        finished=message.finished,
-                    )
+                attached = RunnerAttached(
+                    boot=message.boot,
+                    running=message.running,
+                    finished=message.finished,
                 )
+                self._on_input(attached)
             case protocol.Exited():
                 self._on_input(_exited(message))
             case protocol.Noticed(instance=instance, what=what):
@@ -262,7 +253,7 @@ class RunnerClient:
                     self._measured.set_result(tuple(self._used))
                     self._measured = None
             case protocol.Trouble(text=text):
-                self._log("runner-trouble", Level.WARNING, text)
+                self._log("runner-trouble", text, Level.WARNING)
             case _:
                 raise protocol.RunnerProtocolError(
                     f"expected a response, got a request: {message}"
@@ -279,10 +270,9 @@ class RunnerClient:
         try:
             self._pid = _start_runner(self._settings)
         except OSError as error:
-            text = f"cannot start the runner: {error}"
-            self._log("runner-unstarted", Level.ERROR, text)
+            self._log("runner-unstarted", f"cannot start the runner: {error}")
             return
-        self._log("runner-started", Level.INFO, f"started the runner (pid {self._pid})")
+        self._log("runner-started", f"started the runner (pid {self._pid})", Level.INFO)
 
     def _reap(self) -> None:
         """Collect the exit status if the runner that we spawned has exited."""
@@ -296,11 +286,9 @@ class RunnerClient:
         if pid:
             self._pid = None
             ended = os.waitstatus_to_exitcode(status)
-            self._log(
-                "runner-died", Level.ERROR, f"the runner exited with status {ended}"
-            )
+            self._log("runner-died", f"the runner exited with status {ended}")
 
-    def _log(self, name: str, level: Level, text: str) -> None:
+    def _log(self, name: str, text: str, level: Level = Level.ERROR) -> None:
         self._on_note(Note(name=name, level=level, text=text))
 
 

@@ -136,17 +136,17 @@ class _StandaloneRun:
             notes=tuple(self._notes),
         )
 
-    def _handle_input(self, what: Input) -> None:
-        if isinstance(what, AgentExited):
-            self._exited = what
-        for effect in self._machine.handle(what, boot_time()):
+    def _handle_input(self, event: Input) -> None:
+        if isinstance(event, AgentExited):
+            self._exited = event
+        for effect in self._machine.handle(event, boot_time()):
             self._perform(effect)
 
     def _perform(self, effect: Effect) -> None:
         match effect:
             case RunAgent():
-                whole = {**effect.environment, **self._extra}
-                self._run_agent = replace(effect, environment=whole)
+                merged = {**effect.environment, **self._extra}
+                self._run_agent = replace(effect, environment=merged)
                 self._client.perform(self._run_agent)
             case KillAgent() | CollectedAgent() | Unwatch():
                 self._client.perform(effect)

@@ -15,9 +15,8 @@ class StorageError(Exception):
         self.path = path
         self.cause = cause
         self.hint = hint if hint is not None else type(self).hint
-        super().__init__(
-            f"{path}: {cause}" + (f"\nhint: {self.hint}" * bool(self.hint))
-        )
+        suffix = f"\nhint: {self.hint}" if self.hint else ""
+        super().__init__(f"{path}: {cause}{suffix}")
 
 
 class MissingLogError(StorageError):
@@ -106,8 +105,6 @@ def to_storage_error(path: Path, error: Exception) -> StorageError:
 
     SQLite errors that have no more specific class become `CorruptedLogError`.
     """
-    if isinstance(error, StorageError):
-        return error
     if isinstance(error, OSError):
         kind = _ERRNO.get(error.errno, StorageIOError)
         return kind(path, error.strerror or str(error))

@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 from clusterd.agents.cluster_commands import CLUSTER_COMMANDS
+from clusterd.host.files import write_atomically
 
 _PROGRAM = "clusterd-tool"
 
@@ -18,11 +19,8 @@ def write_tool_directory(directory: Path, socket_path: Path) -> None:
     Raises OSError.
     """
     directory.mkdir(mode=0o755, parents=True, exist_ok=True)
-    program = directory / _PROGRAM
-    draft = directory / f".{_PROGRAM}"
-    draft.write_text(_wrapper_script(socket_path), encoding="utf-8")
-    draft.chmod(0o755)
-    draft.replace(program)
+    script = _wrapper_script(socket_path).encode()
+    write_atomically(directory / _PROGRAM, script, mode=0o755, durable=False)
     for name in CLUSTER_COMMANDS:
         link = directory / name
         if not link.is_symlink():

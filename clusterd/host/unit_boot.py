@@ -19,6 +19,7 @@ from clusterd.host.unit_files import (
     RUNTIME_UNIT_DIRECTORY,
     TRIGGER_KINDS,
     UNIT_DIRECTORIES,
+    drop_in_directory,
     find_unit,
     is_systemd_running,
     real_name,
@@ -36,11 +37,8 @@ def exclusive_units(configuration: Configuration) -> dict[ResourceName, str]:
     """Return the unit of each managed exclusive resource that has one on this node."""
     if not is_systemd_running():
         return {}
-    leased = {
-        n
-        for n, each in lease_loss_policies(configuration).items()
-        if each and each.is_leased
-    }
+    policies = lease_loss_policies(configuration)
+    leased = {name for name, each in policies.items() if each and each.is_leased}
     found = {}
     for top in configuration.resources:
         for each in primitives_of(top):
@@ -101,13 +99,10 @@ def boot_blocks(configuration: Configuration) -> dict[Path, str]:
             text = drop_in_text(
                 name, lease.block_file, is_worker=index > 0, ordered=False
             )
-            (workers if index else resources)[
-                RUNTIME_UNIT_DIRECTORY / f"{name}.d" / DROP_IN
-            ] = text
-    return {
-        path.relative_to(RUNTIME_UNIT_DIRECTORY): e
-        for path, e in (workers | resources).items()
-    }
+            drop_in = drop_in_directory(name) / DROP_IN
+            (workers if index else resources)[drop_in] = text
+    files = workers | resources
+    return {path.relative_to(RUNTIME_UNIT_DIRECTORY): files[path] for path in files}
 
 
 def save_boot_blocks(directory: Path, files: Mapping[Path, str]) -> None:
@@ -127,7 +122,7 @@ def save_boot_blocks(directory: Path, files: Mapping[Path, str]) -> None:
 
 
 def _enabling_links() -> Iterator[tuple[str, str]]:
-    """Yield who wants a unit, and that unit, for each link that is not the vendor's."""
+    """Yield (wanting unit, wanted unit) for each link that is not the vendor's."""
     for directory in UNIT_DIRECTORIES:
         if directory.is_relative_to("/etc") or directory.is_relative_to("/run"):
             for kind in ("wants", "requires", "upholds"):

@@ -36,10 +36,10 @@ def is_systemd_running() -> bool:
     return RUNTIME_UNIT_DIRECTORY.is_dir()
 
 
-def find_unit(name: str, running: Path = RUNTIME_UNIT_DIRECTORY) -> Path | None:
+def find_unit(name: str) -> Path | None:
     """Return a unit's file; None if it has none or systemd is not running."""
     unit = full_name(name)
-    if unit is None or not running.is_dir():
+    if unit is None or not is_systemd_running():
         return None
     names = [each for each in (unit, template(unit)) if each is not None]
     places = (directory / each for each in names for directory in UNIT_DIRECTORIES)
@@ -79,9 +79,9 @@ def real_name(unit: str) -> str:
     return file.resolve().name.replace("@.", f"@{instance}.")
 
 
-def list_units(running: Path = RUNTIME_UNIT_DIRECTORY) -> tuple[str, ...]:
+def list_units() -> tuple[str, ...]:
     """Return the services and sockets that can be resources, sorted."""
-    if not running.is_dir():
+    if not is_systemd_running():
         return ()
     found = {
         file.name.removesuffix(".service")

@@ -11,11 +11,9 @@ The names of the block file and of the file that is renamed to it are frozen: gu
 and unit programs of different versions work together during an upgrade.
 """
 
-import errno
 import json
 import os
 import shlex
-import signal
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -25,7 +23,7 @@ from pathlib import Path
 
 from clusterd.agents.unit_name import full_name, template
 from clusterd.host.agent_files import UNIT_PROGRAM
-from clusterd.host.cgroups import cgroup_mount_point
+from clusterd.host.cgroups import cgroup_mount_point, is_populated, kill_cgroup
 from clusterd.host.unit_files import drop_in_directory, real_name
 
 _BLOCK_FILE = "clusterd-called-off-its-start"
@@ -166,7 +164,9 @@ class UnitLease:
             return False
         for group in groups:
             try:
-                is_certain &= not kill_cgroup(group)
+                if is_populated(group):
+                    is_certain = False
+                    kill_cgroup(group)
             except OSError:
                 is_certain = False
         if facts and facts.is_starting and groups:
@@ -222,44 +222,8 @@ def find_cgroups(units: Iterable[str]) -> Iterator[Path]:
                 yield from (parent / e for e in names if os.path.isdir(f"{parent}/{e}"))  # noqa: PTH112  # pathlib is slow for 500 units.
 
 
-def is_populated(group: Path) -> bool:
-    """Return whether a cgroup or one below it has a process. Raises OSError."""
-    try:
-        return "populated 1" in (group / "cgroup.events").read_text(encoding="ascii")
-    except OSError as error:
-        if error.errno not in (errno.ENOENT, errno.ENODEV):  # It has been removed.
-            raise
-        return False
-
-
-def kill_cgroup(group: Path) -> bool:
-    """SIGKILL a cgroup tree; return whether it had processes. Raises OSError."""
-    if not is_populated(group):
-        return False
-    try:
-        (group / "cgroup.kill").write_text("1", encoding="ascii")
-    except OSError:  # Before Linux 5.14, or the cgroup has just been removed.
-        signal_cgroup(group, signal.SIGKILL)
-    return True
-
-
-def signal_cgroup(group: Path, number: int) -> None:
-    """Send a signal to every process in a cgroup tree."""
-    for pid in _pids(group):
-        with suppress(ProcessLookupError):
-            os.kill(pid, number)
-
-
 def _encode(facts: UnitFacts) -> str:
     return json.dumps(asdict(facts), default=str)
-
-
-def _pids(group: Path) -> Iterator[int]:
-    for directory, _, _ in os.walk(group):  # Unlike `rglob`, it skips what vanishes.
-        file = Path(directory, "cgroup.procs")
-        with suppress(OSError):
-            # A process of another PID namespace is listed as 0.
-            yield from filter(None, map(int, file.read_text(encoding="ascii").split()))
 
 
 @lru_cache(maxsize=1)

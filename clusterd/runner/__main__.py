@@ -30,9 +30,8 @@ def main(arguments: Sequence[str]) -> int:
     loop = Loop()
     loop.on_terminate(loop.stop)
     warm = WarmStart(settings.warm)
-    service = RunnerService(loop, settings, warm)
+    RunnerService(loop, settings, warm)
     loop.run()
-    del service
     settings.socket.unlink(missing_ok=True)
     return 0
 
@@ -45,19 +44,14 @@ def _parse(arguments: Sequence[str]) -> Settings:
         default=Path("/run/clusterd/runner.sock"),
         help="path of the control socket",
     )
-    parser.add_argument(
-        "--guard", type=_path, help="guard socket, for agents of exclusive resources"
-    )
-    parser.add_argument(
-        "--cgroup", type=_path, help="parent cgroup (v2) of the resources"
-    )
-    parser.add_argument(
-        "--scratch", type=_path, help="directory passed to agents as HA_RSCTMP"
-    )
-    parser.add_argument(
-        "--tools", type=_path, help="directory prepended to the agents' PATH"
-    )
-    parser.add_argument("--secrets", type=_path, help="directory of the secret files")
+    for option, text in (
+        ("--guard", "guard socket, for agents of exclusive resources"),
+        ("--cgroup", "parent cgroup (v2) of the resources"),
+        ("--scratch", "directory passed to agents as HA_RSCTMP"),
+        ("--tools", "directory prepended to the agents' PATH"),
+        ("--secrets", "directory of the secret files"),
+    ):
+        parser.add_argument(option, type=_path, help=text)
     parser.add_argument(
         "--lone",
         action="store_true",
@@ -75,9 +69,7 @@ def _parse(arguments: Sequence[str]) -> Settings:
         "--warm", help="package to preload for Python agents; empty for none"
     )
     given = vars(parser.parse_args(arguments))
-    return Settings(
-        **{name: value for name, value in given.items() if value is not None}
-    )
+    return Settings(**{k: value for k, value in given.items() if value is not None})
 
 
 def _path(text: str) -> Path:

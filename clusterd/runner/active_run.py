@@ -45,7 +45,6 @@ class ActiveRun:
     def __init__(
         self, loop: Loop, job: Job, started: StartedProcess, timeout_timer: Timer
     ) -> None:
-        self._loop = loop
         self._secrets = job.secrets
         self._timeout_timer = timeout_timer
         self._began = time.monotonic()

@@ -132,10 +132,9 @@ class AddressLeases:
             self._watch = None
 
     def _claim(self, request: Run) -> _Claim | None:
-        address = (
-            address_from_environment(request.environment) if request.leased else None
-        )
-        if address is None or self._guard is None:
+        if not request.leased or self._guard is None:
+            return None
+        if (address := address_from_environment(request.environment)) is None:
             return None
         if request.environment.get("CLUSTERD_TEARDOWN"):
             return None  # The guard removed the address when the lease ended.
@@ -233,7 +232,7 @@ def _locate(address: AgentAddress) -> ConfiguredAddress | None:
     except OSError:
         return None
     leased = [each for each in found if each.valid is not None]
-    if leased or not address.is_third_party:  # VIP knows best which copy is its own.
+    if leased or not address.is_third_party:  # VIP's own copy always has a lifetime.
         return next(iter(leased), None)
     # A host's copy on a dummy interface has the longest prefix.
     return min(found, key=lambda each: each.address.prefix, default=None)
@@ -243,9 +242,8 @@ def _is_remote(address: AgentAddress) -> bool:
     """Return whether it is certain that the resource's address is not on this node."""
     try:
         with closing(AddressManager()) as addresses:
-            return not any(
-                addresses.locate(address.ip, nic) for nic in (address.nic, "")
-            )
+            nics = (address.nic, "")
+            return not any(addresses.locate(address.ip, nic) for nic in nics)
     except OSError:
         return False
 

@@ -42,7 +42,7 @@ class RunManager:
         warm: WarmStart,
         send: Callable[[Response], None],
         on_end: Callable[[Run, Exited], None],
-        before_report: Callable[[Run, Exited], None] = lambda _order, _result: None,
+        before_report: Callable[[Run, Exited], None] = lambda _request, _result: None,
     ) -> None:
         self._loop = loop
         self._settings = settings
@@ -124,10 +124,8 @@ class RunManager:
 
     def _begin(self, job: Job, worker: Worker | None) -> None:
         request = job.request
-        if (
-            request.not_after is not None
-            and boot_time() + _SPAWN_MARGIN >= request.not_after
-        ):
+        not_after = request.not_after
+        if not_after is not None and boot_time() + _SPAWN_MARGIN >= not_after:
             # After a freeze the lease may have expired, and the resource may already
             # run on another node.
             late = Exited(run=request.run, too_late=True, wall=wall_time())
@@ -155,7 +153,7 @@ class RunManager:
         )
         active = ActiveRun(self._loop, job, started, timer)
         self._active[request.run] = active
-        if request.not_after is not None and boot_time() >= request.not_after:
+        if not_after is not None and boot_time() >= not_after:
             active.too_late = True  # Frozen between the check and the spawn.
             kill_group(active.child)
         self._loop.on_readable(active.child.pidfd, partial(self._on_exit, request.run))
@@ -286,11 +284,8 @@ class RunManager:
         active = self._active.pop(run)
         self._loop.forget(active.child.pidfd)
         result = active.collect_exit()
-        self._draining = [
-            each
-            for each in (*self._draining, active.stdout, active.stderr)
-            if each.is_open
-        ]
+        outputs = (*self._draining, active.stdout, active.stderr)
+        self._draining = [each for each in outputs if each.is_open]
         orphans.remove_record(self._settings.runs, active.record)
         if active.cgroup is not None:
             _remove(active.cgroup)
@@ -320,9 +315,4 @@ def _remove(cgroup: Path) -> None:
 
 def _spawn_failure(request: Run, error: OSError) -> Exited:
     reason = "" if error.filename else f"cannot create a process: {error.strerror}"
-    return Exited(
-        run=request.run,
-        error=reason,
-        errno=error.errno,
-        wall=wall_time(),
-    )
+    return Exited(run=request.run, error=reason, errno=error.errno, wall=wall_time())

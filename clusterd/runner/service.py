@@ -58,7 +58,7 @@ class RunnerService:
         self._cgroups = settings.cgroup
         self._stops = StopRecords.beside(settings.socket)
         self._orphans = kill_orphans(settings.runs)
-        self._watch = ResourceWatcher(loop, settings.watch, self._send_notice)
+        self._watch = ResourceWatcher(loop, settings.watch, self._send)
         self._cgroup_events: CgroupEvents | None = None
         if settings.cgroup is not None:
             self._cgroup_events = CgroupEvents(settings.cgroup, self._on_cgroup_empty)
@@ -95,19 +95,18 @@ class RunnerService:
     def _exit_if_unused(self) -> None:
         """Exit unless something runs or is watched; a daemon can start a new runner."""
         is_needed = self._runs.running() or any(self._watch.pids().values())
-        if is_needed or (
-            self._cgroup_events is not None and self._cgroup_events.is_watching
-        ):
-            self._idle_timer = self._loop.after(
-                self._idle_timeout, self._exit_if_unused
-            )
+        if is_needed or (self._cgroup_events and self._cgroup_events.is_watching):
+            self._restart_idle_timer()
         else:
             self._loop.stop()
 
-    def _on_disconnect(self) -> None:
-        """Start the idle timer; a standalone runner kills its agents and exits."""
+    def _restart_idle_timer(self) -> None:
         self._idle_timer.cancel()
         self._idle_timer = self._loop.after(self._idle_timeout, self._exit_if_unused)
+
+    def _on_disconnect(self) -> None:
+        """Start the idle timer; a standalone runner kills its agents and exits."""
+        self._restart_idle_timer()
         if self._is_standalone and not self._is_shutting_down:
             for run in self._runs.running():
                 self._runs.kill(run)
@@ -120,8 +119,7 @@ class RunnerService:
         self._backlog = deque(each.run for each in self._runs.results)
         self._send_backlog()
         for pid in self._orphans:
-            text = f"killed agent process {pid}, left by a runner that died"
-            self._server.send(Trouble(text=text))
+            self._warn(f"killed agent process {pid}, left by a runner that died")
         self._orphans.clear()
 
     def _send(self, response: Response) -> None:
@@ -153,12 +151,8 @@ class RunnerService:
         self._server.send(hello)
 
     def _send_usage(self) -> None:
-        groups, instances_by_slack = (
-            self._runs.groups(),
-            self._runs.instances_by_slack(),
-        )
-        found = measure(self._watch.pids(), groups, self._cgroups, instances_by_slack)
-        for each in found:
+        groups, slacks = self._runs.groups(), self._runs.instances_by_slack()
+        for each in measure(self._watch.pids(), groups, self._cgroups, slacks):
             self._server.send(each)
         self._server.send(Measured())
 
@@ -179,23 +173,21 @@ class RunnerService:
             case End():
                 self._is_shutting_down = True
             case Hello() | Exited() | Noticed() | Used() | Measured() | Trouble():
-                name = type(message).__name__
-                self._server.send(Trouble(text=f"ignored `{name}`: not a request"))
+                self._warn(f"ignored `{type(message).__name__}`: not a request")
             case _:
                 assert_never(message)
         self._finish_shutdown_if_idle()
 
     def _start_run(self, request: Run) -> None:
         if not request.argv:
-            self._server.send(Trouble(text=f"ignored run `{request.run}`: empty argv"))
+            self._warn(f"ignored run `{request.run}`: empty argv")
             return
-        if request.argv[-1] in _WATCH_RESETTING_ACTIONS and not self._runs.knows(
-            request.run
-        ):
+        is_new = not self._runs.knows(request.run)
+        if is_new and request.argv[-1] in _WATCH_RESETTING_ACTIONS:
             # The processes of an earlier start are gone or about to be stopped.
             self._unwatch(request.instance)
         try:
-            if not self._runs.knows(request.run):
+            if is_new:
                 before_run(self._stops, request)
         except OSError as error:
             # Without its record nobody would stop it after a lost lease.
@@ -211,10 +203,8 @@ class RunnerService:
         try:
             after_run(self._stops, request, result)
         except OSError as error:
-            text = (
-                f"cannot update stop record of `{request.instance}`: {error.strerror}"
-            )
-            self._server.send(Trouble(text=text))
+            text = f"cannot update stop record of `{request.instance}`"
+            self._warn(f"{text}: {error.strerror}")
 
     def _on_run_finished(self, request: Run, result: Exited) -> None:
         if request.watch and result.status in _SUCCESSES:
@@ -230,8 +220,7 @@ class RunnerService:
             if not self._watch.pids().get(request.instance):
                 self._watch_unreported_processes(request)
         except OSError as error:
-            text = f"cannot watch `{request.instance}`: {error}"
-            self._server.send(Trouble(text=text))
+            self._warn(f"cannot watch `{request.instance}`: {error}")
 
     def _watch_unreported_processes(self, request: Run) -> None:
         """Watch the processes of an agent that did not write CLUSTERD_WATCH.
@@ -241,9 +230,7 @@ class RunnerService:
         """
         if request.argv[-1] == "monitor":
             return
-        if self._cgroup_events is not None and self._cgroup_events.watch(
-            request.instance
-        ):
+        if self._cgroup_events and self._cgroup_events.watch(request.instance):
             return
         main = find_root_process(request.instance, self._runs.instances_by_slack())
         if main is not None:
@@ -255,14 +242,13 @@ class RunnerService:
             if self._cgroup_events is not None:
                 self._cgroup_events.forget(instance)
         except OSError as error:
-            text = f"cannot stop watching `{instance}`: {error}"
-            self._server.send(Trouble(text=text))
+            self._warn(f"cannot stop watching `{instance}`: {error}")
 
     def _on_cgroup_empty(self, instance: str) -> None:
-        self._send_notice(Noticed(instance=instance, what="its last process exited"))
+        self._send(Noticed(instance=instance, what="its last process exited"))
 
-    def _send_notice(self, noticed: Noticed) -> None:
-        self._server.send(noticed)
+    def _warn(self, text: str) -> None:
+        self._server.send(Trouble(text=text))
 
     def _finish_shutdown_if_idle(self) -> None:
         if not self._is_shutting_down or self._runs.running():

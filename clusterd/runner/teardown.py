@@ -108,7 +108,7 @@ class Teardown:
         )
 
     def _on_exit(self, request: Run, result: Exited) -> None:
-        # Not from inside `Runs`, which may still be in the middle of this run.
+        # Not from inside `RunManager`, which may still be in the middle of this run.
         self._loop.after(0.0, partial(self._continue, request, result))
 
     def _continue(self, request: Run, result: Exited) -> None:

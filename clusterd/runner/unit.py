@@ -20,6 +20,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
+from clusterd.host.cgroups import is_populated, kill_cgroup, signal_cgroup
 from clusterd.host.unit_drop_ins import (
     DAEMON_UNIT,
     drop_in_text,
@@ -28,7 +29,7 @@ from clusterd.host.unit_drop_ins import (
     write_drop_in,
 )
 from clusterd.host.unit_files import is_systemd_running
-from clusterd.host.units import UnitLease, is_populated, kill_cgroup, signal_cgroup
+from clusterd.host.units import UnitLease
 from clusterd.runner.unit_errors import (
     BusUnavailableError,
     EnforcementError,
@@ -62,29 +63,23 @@ _ATTEMPTS = 3
 def main(arguments: Sequence[str]) -> int:
     """Carry out the action; return the exit code."""
     if len(arguments) not in (2, 3):
-        return _exit_with_reason("usage: [SCRIPT] UNIT ACTION", FAILED)
+        return _fail("usage: [SCRIPT] UNIT ACTION")
     *scripts, name, action = arguments
     script = "".join(scripts)
     unit = full_name(name)
     if unit is None:
-        return _report_not_installed(
-            action, f"`{name}` is not a valid systemd unit name"
-        )
+        return _not_installed(action, f"`{name}` is not a valid systemd unit name")
     if action not in _ACTIONS:
         if script:
             return _run_script(script, action)
-        return _exit_with_reason(
-            f"systemd units do not support `{action}`", UNIMPLEMENTED
-        )
+        return _fail(f"systemd units do not support `{action}`", UNIMPLEMENTED)
     try:
         # jeepney is optional.
         from clusterd.runner.unit_bus import Bus  # noqa: PLC0415
     except ImportError:
         if script:
             return _run_script(script, action)
-        return _report_not_installed(
-            action, "the Python package jeepney is not installed"
-        )
+        return _not_installed(action, "the Python package jeepney is not installed")
     if action == "stop" and _is_exclusive():
         UnitLease(unit).block()  # At once: the bus may be slow, or down.
     timeout = float(os.environ.get("CLUSTERD_TIMEOUT") or _DEFAULT_TIMEOUT)
@@ -96,9 +91,7 @@ def main(arguments: Sequence[str]) -> int:
         except BusUnavailableError as error:
             # systemd returns soon after `daemon-reexec` or a restart of D-Bus.
             if not is_systemd_running():
-                return _report_not_installed(
-                    action, "systemd is not running on this node"
-                )
+                return _not_installed(action, "systemd is not running on this node")
             _log(f"{unit}: {error}; retrying")
             time.sleep(_RECONNECT_DELAY)
 
@@ -115,20 +108,18 @@ def _run_action(bus: "Bus", name: str, action: str, script: str) -> int:
         if state in _ABSENT and not (action == "stop" and unit.state not in DOWN):
             if script:
                 return _run_script(script, action)
-            return _report_not_installed(action, f"{name}: load state is {state}")
+            return _not_installed(action, f"{name}: load state is {state}")
         code: int = getattr(_Resource(bus, name, unit, script), action)()
     except SystemdError as error:
         if error.name.endswith(("NoSuchUnit", "LoadFailed", "InvalidName")):
-            return _report_not_installed(action, f"{name}: {error}")
-        return _exit_with_reason(f"{name}: {error}", failed)
+            return _not_installed(action, f"{name}: {error}")
+        return _fail(f"{name}: {error}", failed)
     except TimeoutError:
         bus.withdraw()
         signal.pause()  # Let the runner kill us and report the timeout.
         return FAILED
     except (EnforcementError, OSError) as error:
-        return _exit_with_reason(
-            f"cannot put {name} under cluster control: {error}", failed
-        )
+        return _fail(f"cannot put {name} under cluster control: {error}", failed)
     return code
 
 
@@ -159,7 +150,7 @@ class _Resource:
                 self._enforce()
             self._record(is_running=code != DEAD)
         if code != RUNNING:
-            return _exit_with_reason(reason, code)
+            return _fail(reason, code)
         self._watch()
         return RUNNING
 
@@ -188,7 +179,7 @@ class _Resource:
             return code
         health, reason = self._health()
         if health != RUNNING:
-            return _exit_with_reason(f"{reason} right after its start", FAILED)
+            return _fail(f"{reason} right after its start")
         self._restart_failed_triggers(".timer", ".path")
         self._watch()
         return DONE
@@ -208,9 +199,7 @@ class _Resource:
             code = _run_script(self._script, "stop")
         for each in units:
             if not self._stop_unit(each, is_shutdown=is_shutdown):
-                return _exit_with_reason(
-                    f"still active after stop: {each.describe()}", FAILED
-                )
+                return _fail(f"still active after stop: {each.describe()}")
         if self._script and is_shutdown:
             # Its `systemctl stop` would wait for the daemon: see `_stop_unit`.
             if self._write_drop_in(self._unit, ordered=False):
@@ -231,9 +220,7 @@ class _Resource:
         result = self._bus.job("ReloadUnit", self._name)
         if result == "done":
             return DONE
-        return _exit_with_reason(
-            f"{self._name}: reload job failed with result `{result}`", FAILED
-        )
+        return _fail(f"{self._name}: reload job failed with result `{result}`")
 
     def _is_active(self) -> bool:
         return any(e.state not in DOWN for e in (self._unit, *self._family.daemons))
@@ -262,9 +249,8 @@ class _Resource:
     def _record(self, *, is_running: bool) -> None:
         facts, known = self._family.facts(self._name), self._lease.facts()
         if is_running and known:
-            facts = replace(
-                facts, running=tuple(sorted({*facts.running, *known.running}))
-            )
+            running = tuple(sorted({*facts.running, *known.running}))
+            facts = replace(facts, running=running)
         self._lease.record(facts)
 
     def _without_unit(self) -> int:
@@ -326,9 +312,7 @@ class _Resource:
         elif (result := self._bus.job("StartUnit", self._name)) == "done":
             code = DONE
         else:
-            code = _exit_with_reason(
-                f"{self._name}: start job failed with result `{result}`", FAILED
-            )
+            code = _fail(f"{self._name}: start job failed with result `{result}`")
         if code == DONE:
             for each in self._family.started:  # They need not be ordered before it.
                 each.await_job()
@@ -411,17 +395,16 @@ def _log(text: str) -> None:
     print(text, file=sys.stderr)  # noqa: T201  # A program.
 
 
-def _report_not_installed(action: str, reason: str) -> int:
+def _not_installed(action: str, reason: str) -> int:
     """Report a missing unit; for `stop` that counts as success."""
     if action == "stop":
         _log(reason)
         return DONE
-    return _exit_with_reason(
-        reason, NOT_INSTALLED_STATUS if action == "status" else NOT_INSTALLED
-    )
+    return _fail(reason, NOT_INSTALLED_STATUS if action == "status" else NOT_INSTALLED)
 
 
-def _exit_with_reason(reason: str, code: int) -> int:
+def _fail(reason: str, code: int = FAILED) -> int:
+    """Print the exit reason and return the exit code."""
     _log(f"ocf-exit-reason:{reason}")
     return code
 

@@ -7,7 +7,6 @@ org.freedesktop.systemd1(5).
 import contextlib
 import time
 from collections import deque
-from types import TracebackType
 
 from jeepney import (  # type: ignore[import-untyped]  # It ships no types.
     DBusAddress,
@@ -65,12 +64,7 @@ class Bus:
         self._call(new_method_call(_MANAGER, "Subscribe"))
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         """Close the connection."""
         self._filters.close()
         if self._connection is not None:

@@ -10,10 +10,10 @@ from functools import cached_property
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
-from clusterd.host.cgroups import cgroup_mount_point
+from clusterd.host.cgroups import cgroup_mount_point, is_populated
 from clusterd.host.unit_drop_ins import DAEMON_UNIT, is_resource
 from clusterd.host.unit_files import TRIGGER_KINDS
-from clusterd.host.units import UnitFacts, is_populated
+from clusterd.host.units import UnitFacts
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

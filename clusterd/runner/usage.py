@@ -49,8 +49,8 @@ def measure(
     for instance, pairs in groupby(owned, key=lambda pair: pair[0]):
         pids = tuple(pid for _, pid in pairs)
         # Units and containers have other cgroups; only their agents run in ours.
-        is_home = not members.get(instance, frozenset()).isdisjoint(pids)
-        cpu = _cpu_of(cgroups / file_name(instance)) if cgroups and is_home else None
+        in_cgroup = not members.get(instance, frozenset()).isdisjoint(pids)
+        cpu = _cpu_of(cgroups / file_name(instance)) if cgroups and in_cgroup else None
         yield Used(
             instance=instance,
             pids=pids,
@@ -96,15 +96,9 @@ def _processes() -> Iterator[tuple[int, _Process]]:
                 continue
             # Fields 3 and up of proc(5); the command may contain parentheses.
             words = stat.rpartition(b")")[2].split()
-            yield (
-                int(directory.name),
-                _Process(
-                    parent=int(words[1]),
-                    group=int(words[2]),
-                    cpu=sum(map(int, words[11:15])) * _TICK,
-                    memory=int(words[21]) * _PAGE,
-                ),
-            )
+            cpu, memory = sum(map(int, words[11:15])) * _TICK, int(words[21]) * _PAGE
+            parent, group = int(words[1]), int(words[2])
+            yield int(directory.name), _Process(parent, group, cpu, memory)
 
 
 def _members(cgroups: Path | None) -> Iterator[tuple[str, frozenset[int]]]:

@@ -4,9 +4,9 @@ An agent writes its pids, one per line, to the file named by CLUSTERD_WATCH. The
 comes from OCF_RESKEY_ip. Both are kept in files so that a new runner can resume.
 """
 
-import contextlib
 import os
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from urllib.parse import unquote
@@ -134,10 +134,7 @@ class _Watched:
 def read_pids(file: Path) -> set[int]:
     """Return the pids that an agent wrote to its CLUSTERD_WATCH file."""
     text = ""
-    with (
-        contextlib.suppress(OSError),
-        file.open(encoding="ascii", errors="replace") as f,
-    ):
+    with suppress(OSError), file.open(encoding="ascii", errors="replace") as f:
         text = f.read(_FILE_MAX)
     pids = [int(word) for word in text.split() if word.isascii() and word.isdigit()]
     return {pid for pid in pids[:_PIDS_MAX] if 1 < pid < 1 << 22}

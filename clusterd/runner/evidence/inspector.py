@@ -282,10 +282,7 @@ def _is_address_agent(request: Run) -> bool:
     overlapping start's mount.
     """
     environment = request.environment
-    agent = (
-        environment.get("OCF_RESOURCE_PROVIDER"),
-        environment.get("OCF_RESOURCE_TYPE"),
-    )
+    agent = tuple(map(environment.get, ("OCF_RESOURCE_PROVIDER", "OCF_RESOURCE_TYPE")))
     return agent == ("clusterd", "VIP") or bool(third_party_address_record(environment))
 
 

@@ -80,7 +80,7 @@ def _install_debian_packages(files: dict[str, str]) -> None:
     words = " ".join(missing)
     if not _may_install():
         _fail(
-            f"missing Debian packages: {words} (installing them needs root"
+            f"missing Debian packages: {words} (installing them needs root "
             f"and apt-get)\nhint: sudo apt-get install {words}"
         )
     _log(f"installing Debian packages: {words}")

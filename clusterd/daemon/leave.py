@@ -12,7 +12,7 @@ from clusterd.model.status import Hold, HoldKind
 from clusterd.safety.timing import parse_timing
 from clusterd.state.activity import may_be_active
 from clusterd.state.command import RemoveMember, SetHold
-from clusterd.state.membership import _check_remaining_voters
+from clusterd.state.membership import check_remaining_voters
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused, Reply
 
@@ -29,7 +29,7 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
     """
     name = engine.identity.name
     left = engine.peers()
-    refused = _check_remaining_voters(f"without {name}", left) if left else None
+    refused = check_remaining_voters(f"without {name}", left) if left else None
     if refused is not None:
         return refused
     hold = Hold(

@@ -187,7 +187,7 @@ def _check_removable(
             f"{member.name} may still be running {', '.join(held)}",
             hint=f"on {member.name}: clusterctl cluster leave",
         )
-    return _check_remaining_voters(f"without {member.name}", kept)
+    return check_remaining_voters(f"without {member.name}", kept)
 
 
 def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
@@ -440,7 +440,7 @@ def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
     changed = replace(member, has_vote=command.has_vote)
     members = tuple(changed if each is member else each for each in state.members)
     if member.has_vote and not command.has_vote:
-        refused = _check_remaining_voters(f"without the vote of {member.name}", members)
+        refused = check_remaining_voters(f"without the vote of {member.name}", members)
         if refused is not None:
             return state, refused
     word = "is now a voter" if command.has_vote else "is no longer a voter"
@@ -454,7 +454,7 @@ def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
     return accept(replace(state, members=members), event)
 
 
-def _check_remaining_voters(without: str, members: Iterable[Member]) -> Refused | None:
+def check_remaining_voters(without: str, members: Iterable[Member]) -> Refused | None:
     """Refuse a change that would leave no quorum or no possible coordinator."""
     voters = voting(members)
     online = [each for each in voters if each.state is MemberState.ONLINE]

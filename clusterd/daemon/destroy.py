@@ -63,6 +63,7 @@ class DestroyProtocol:
             logged.cancel()
         if self._legacy_result.done():
             return self._legacy_result.result()
+        logged.result()  # A failed wait must not be taken for a committed `Destroy`.
         silent = await peer_commands.broadcast(self._engine, APPLIED, APPLY_TIMEOUT)
         # A member that sent its own confirmation may have shut down since.
         missed = tuple(each for each in silent if each not in self._confirmed)

@@ -84,3 +84,15 @@ def test_claim_that_the_cluster_was_destroyed_deletes_nothing(tmp_path):
     state = Replicated(format=FORMAT_2)
 
     assert _ask(tmp_path, destroy.APPLIED, state) == (None, False)
+
+
+def test_failed_wait_for_the_log_is_not_taken_for_a_destruction():
+    class FailingEngine(IdleEngine):
+        async def wait_until(self, _condition):
+            raise OSError("the log cannot be read")
+
+    async def scenario():
+        await DestroyProtocol(FailingEngine(Replicated(format=FORMAT_2), "n2")).wait()
+
+    with pytest.raises(OSError, match="cannot be read"):
+        asyncio.run(scenario())

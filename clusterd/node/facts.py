@@ -21,7 +21,6 @@ class Facts:
     is_coordinator: bool
     settled: bool
     lease_valid: bool
-    lease_left: float
     is_releasing: bool
     has_filter: bool
     heard_ages: dict[NodeName, float]

@@ -211,7 +211,6 @@ class NodeMachine:
             settled=self._coordinator.is_settled,
             lease_valid=self._lease.is_valid(now),
             is_releasing=self._lease.is_releasing,
-            lease_left=self._lease.until - now,
             has_filter=self._membership.has_filter,
             heard_ages=self._membership.peers.ages(others, now),
             term=self._driver.term,

@@ -1,4 +1,4 @@
-"""The top-level commands: their `MODULE:NAME` in `commands`, and their summaries."""
+"""The table of top-level `clusterctl` commands, for help and lazy loading."""
 
 COMMON_COMMANDS = {
     "status": ("status:status", "Show cluster, node and resource status."),

@@ -1,1 +1,1 @@
-"""The leader's role: manage membership, request plans and dispatch their operations."""
+"""The elected coordinator (like Pacemaker's DC): membership, scheduling, dispatch."""

@@ -1,4 +1,4 @@
-"""Decide when attribute changes trigger a new plan, debouncing promotion scores."""
+"""Decide when attribute changes rerun the scheduler; debounce promotion scores."""
 
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.membership import MemberState

@@ -1,4 +1,4 @@
-"""The effects that the coordinator returns for the node to carry out."""
+"""The coordinator's outputs: log proposals, scheduler requests and log lines."""
 
 from dataclasses import dataclass
 from typing import TypeAlias

@@ -1,4 +1,4 @@
-"""The coordinator state machine: plan on every change and dispatch operations.
+"""The coordinator state machine: run the scheduler and dispatch its operations.
 
 It keeps no state that a successor needs. A new coordinator plans from the replicated
 state alone, and plans take pending operations into account instead of waiting for the

@@ -1,1 +1,1 @@
-"""The daemon: an event loop that runs a NodeMachine and performs its I/O."""
+"""The daemon: an event loop that performs the I/O of the node's state machine."""

@@ -1,4 +1,4 @@
-"""Run ad hoc agent calls, such as `meta-data`, that are not operations in the log.
+"""Run ad hoc agent calls, such as `meta-data`, outside any scheduled transition.
 
 They go through the runner because the daemon must not fork agents.
 """

@@ -1,4 +1,4 @@
-"""Maintain the files that keep exclusive systemd units from starting at boot."""
+"""Maintain the files that keep single-instance systemd units from starting at boot."""
 
 import asyncio
 from collections.abc import Callable

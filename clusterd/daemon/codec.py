@@ -1,4 +1,4 @@
-"""Adapt the `wire` encoding to the `Codec` interface of the node machine."""
+"""Adapt the `wire` serializers to the node state machine's `Codec` interface."""
 
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated

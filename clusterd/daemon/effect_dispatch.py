@@ -1,4 +1,4 @@
-"""Route each effect of the node machine to the network, disk or helper process."""
+"""Perform the I/O that the node's state machine requests: network, disk, helpers."""
 
 import asyncio
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""Connect the node machine to its network, Raft storage and helper processes."""
+"""Connect the node's state machine to the network, Raft storage and helpers."""
 
 import asyncio
 import itertools

@@ -1,4 +1,4 @@
-"""Send commands directly to members, bypassing the log: lead, cancel, set a secret."""
+"""Send commands directly to members, bypassing Raft: campaign, cancel, set a secret."""
 
 import asyncio
 import contextlib

@@ -1,4 +1,4 @@
-"""Supervise the planner process and send it scheduling and parsing requests."""
+"""Supervise the scheduler process (planner) and send it requests."""
 
 import asyncio
 import contextlib

@@ -1,4 +1,4 @@
-"""Store the node machine's Raft log, hard state and snapshots in the log store."""
+"""Persist the Raft log, hard state and snapshots for the node's state machine."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

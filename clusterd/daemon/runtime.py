@@ -1,4 +1,4 @@
-"""Drive the NodeMachine from asyncio: feed inputs, perform effects, run its timer.
+"""Drive the node's state machine from asyncio: inputs, requested I/O and timers.
 
 An input that arises while effects are being performed is queued, so the machine is
 never re-entered.

@@ -1,4 +1,4 @@
-"""The effects that the executor returns for the node to carry out."""
+"""The executor's outputs: requests to run agents, and operation results to report."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

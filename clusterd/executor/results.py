@@ -1,4 +1,4 @@
-"""Convert an agent's exit, or the lack of one, into an `OperationResult`."""
+"""Convert an agent's exit, timeout or failure to start into an `OperationResult`."""
 
 from dataclasses import replace
 

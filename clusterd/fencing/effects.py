@@ -1,4 +1,4 @@
-"""Effects of the `Fencer`: agent calls, results and log lines."""
+"""Outputs of the fencing state machine: agent calls, results and log lines."""
 
 from dataclasses import dataclass
 from typing import TypeAlias

@@ -1,4 +1,4 @@
-"""Inputs of the `Fencer`: configuration, requests, agent results and timers."""
+"""Inputs of the fencing state machine: configuration, requests, results, timers."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

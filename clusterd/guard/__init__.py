@@ -1,1 +1,1 @@
-"""The guard process: stops exclusive resources when this node's lease expires."""
+"""The guard process: stops single-instance resources when the node's lease expires."""

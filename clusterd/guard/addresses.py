@@ -1,4 +1,4 @@
-"""The IP addresses held under this node's lease.
+"""Add, renew and remove the virtual IP addresses bound to this node's lease.
 
 Two kernel timers run for each address: its lifetime (whole seconds) and the timeout of
 its element in the nftables set `leased` (milliseconds). A renewal extends both. An

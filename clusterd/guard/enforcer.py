@@ -1,4 +1,4 @@
-"""The guard's state machine: track the lease and release resources when it ends.
+"""The state machine that tracks the node's lease and stops resources on expiry.
 
 It does no I/O itself. Requests arrive as dataclasses, responses are JSON objects, and
 events for the daemon are collected in `events`.

@@ -1,4 +1,4 @@
-"""The guard's actions on the real host: kill processes and start the teardown."""
+"""Enforce lease expiry on the real host: kill processes and run the agents' stops."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-"""The guard's command line and startup."""
+"""Command line and startup of the guard, the process that enforces the node's lease."""
 
 import argparse
 import fcntl

@@ -1,4 +1,4 @@
-"""The guard's event loop and control socket.
+"""Event loop and control socket of the process that enforces the node's lease.
 
 The newest connection that sends `attach` or a lease is the daemon. Leases from earlier
 ones are rejected, so that an old daemon that thaws cannot end its successor's lease.

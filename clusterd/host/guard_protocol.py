@@ -1,4 +1,4 @@
-"""The guard's protocol: one JSON object per datagram.
+"""Messages to and from the lease-enforcing guard process: one JSON object each.
 
 The socket is a Unix SOCK_SEQPACKET, so one message is one datagram and order is
 kept. JSON lets agents in any language use it. Messages are parsed here into the

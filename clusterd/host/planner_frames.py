@@ -1,4 +1,4 @@
-"""Frames on the socket pair between the daemon and its planner.
+"""Message framing between the daemon and the scheduler process (planner).
 
 A frame is four bytes of length, then a pickle. A request also carries the sender's
 class layout after the pickle, where `pickle.loads` ignores it. The planner needs the

@@ -1,4 +1,4 @@
-"""Attribute processes to resources by timer slack or environment marker.
+"""Find a resource's processes by inherited markers: timer slack or environment.
 
 Databases are often started through `runuser -`, which clears the environment and, under
 systemd, moves the process into its user's cgroup. The timer slack (how many nanoseconds

@@ -1,4 +1,4 @@
-"""The daemon's client for the runner: executor effects in, executor inputs out.
+"""The daemon's client for the agent runner process: send calls, receive results.
 
 The runner outlives the daemon, so the client tries to connect before it spawns one. A
 disconnect is reported as `RunnerLost`. After a reconnect, `RunnerAttached` lists the

@@ -1,4 +1,4 @@
-"""The protocol between daemon and runner: one JSON object per line.
+"""The protocol between the daemon and the agent runner: one JSON object per line.
 
 The key `is` holds the lower-cased class name, and the other keys are the dataclass
 fields, so these names are frozen. Unknown fields are ignored and missing ones take

@@ -1,4 +1,4 @@
-"""Units of exclusive resources at boot: find the enabled ones, and block them all.
+"""Keep systemd from starting cluster-managed single-instance units at boot.
 
 `/run` is empty after a boot, so the blocks of `host.units` are gone and systemd would
 start an enabled unit beside the instance on another node. The daemon therefore keeps a

@@ -1,4 +1,4 @@
-"""Enforce the lease on a systemd unit without talking to systemd.
+"""Block and kill a systemd unit on lease expiry, without a call to systemd.
 
 The guard must not wait for D-Bus. So the unit program (`clusterd.runner.unit`) prepares
 everything while the lease is valid, in `/run/systemd/system/UNIT.d`:

@@ -1,4 +1,4 @@
-"""Classify a peer against the membership in this node's copy of the log.
+"""Classify a peer as a current, removed or unknown member, from the local Raft log.
 
 A certificate proves a node name, but it outlives the membership, and a name can be
 reused. A Raft ID is assigned once, in ascending order, so even a lagging copy of the

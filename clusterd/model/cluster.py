@@ -1,4 +1,4 @@
-"""`ClusterState`, the input of the planner."""
+"""`ClusterState`: the configuration and status that the live scheduler receives."""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,4 @@
-"""Decide which resources are exclusive and how a lost node releases them.
+"""Decide which resources may run only once, and how they stop on a lost node.
 
 An exclusive resource must never be active on two nodes at once.
 """

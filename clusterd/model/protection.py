@@ -1,4 +1,4 @@
-"""The release protection record of an exclusive resource, and its guard rule.
+"""The record of how a running resource will be stopped if its node's lease expires.
 
 The coordinator reads `Protection` to know how long to wait for a lost node. The node
 derives a `GuardRule` from the same record. The node may lag behind the log, so the

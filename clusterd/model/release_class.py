@@ -1,4 +1,4 @@
-"""The release class of a resource before the node has inspected it.
+"""Default release class of an agent: how its resource is stopped on lease expiry.
 
 The class comes from an explicit `release:`, or from the agent's declaration. Some
 widespread agents cannot declare one, so this module declares it for them. A

@@ -1,4 +1,4 @@
-"""Runtime status: operation history, fail counts, holds, moves and attributes."""
+"""Runtime status: operation history, fail counts, standby, bans, moves, attributes."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

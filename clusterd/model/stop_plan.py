@@ -1,4 +1,4 @@
-"""The order in which a node without a lease stops its exclusive resources.
+"""The order in which a node stops its resources after its lease expires.
 
 The node cannot ask the scheduler then, so the order is derived from groups and order
 constraints alone.

@@ -1,4 +1,4 @@
-"""`Transition`, the planner's output: actions, placements and a summary."""
+"""`Transition`, the scheduler's output: actions, placements and a summary."""
 
 from dataclasses import dataclass
 from enum import Enum

@@ -1,4 +1,4 @@
-"""Effects: the I/O that `NodeMachine` asks the daemon or simulator to perform."""
+"""The I/O requests (effects) that the node's state machine returns to its caller."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""Connect the coordinator's `Fencer` to the replicated log.
+"""Connect the fencing state machine to the Raft log: requests in, outcomes out.
 
 Fencing requests are log entries (`StartFencing`), so a new coordinator resumes them.
 The fencer chooses the agents to call. The outcome is committed as `EndFencing`, and a

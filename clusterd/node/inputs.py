@@ -1,4 +1,4 @@
-"""Inputs: the events that the daemon or simulator passes to `NodeMachine`."""
+"""The events that the daemon or simulator passes to the node's state machine."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""This node's lease: the time until which it may run exclusive resources."""
+"""This node's lease: the deadline until which it may run single-instance resources."""
 
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Pass the operations scheduled for this node from the log to the executor.
+"""Pass this node's resource operations from the Raft log to the local executor.
 
 Operations travel through the log, so every future coordinator knows of an operation
 before it starts. See `docs/decisions/node-operations-in-the-log.md`.

@@ -1,4 +1,4 @@
-"""`python -m clusterd.planner FD [DIRECTORY]`: serve requests on an inherited socket.
+"""`python -m clusterd.planner FD [DIRECTORY]`: start the scheduler process.
 
 Transition inputs are saved in DIRECTORY.
 """

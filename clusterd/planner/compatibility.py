@@ -1,4 +1,4 @@
-"""Exchange pickles with a daemon of another version.
+"""Convert the scheduler process's pickles for a daemon of another version.
 
 Between installing a new version and reloading the daemon, a planner that is restarted
 runs the new code. Slots dataclasses are pickled as lists of field values, so an older

@@ -1,4 +1,4 @@
-"""The pickle layout of version 0.1.0, whose daemon does not send its own.
+"""The pickle field layout of a 0.1.0 daemon, for upgrades from that version.
 
 Frozen. `tests/compat` compares it with a dump written by that version.
 """

@@ -1,4 +1,4 @@
-"""The planner's main loop: serve scheduling and parsing requests from the daemon.
+"""Main loop of the scheduler process: serve scheduling and parsing requests.
 
 Requests are framed as in `host.planner_frames`. A transition's input is saved after the
 response is sent, so that the disk does not delay it.

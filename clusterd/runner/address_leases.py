@@ -1,4 +1,4 @@
-"""Keep the IP addresses of address resources under the guard's lease.
+"""Bind the IP addresses that agents add to the node's lease, so that they expire.
 
 Third-party agents such as IPaddr2 know nothing about lifetimes. The guard is told to
 expect their address before a `start` or `stop`, to hold it after a `start` or a monitor

@@ -1,4 +1,4 @@
-"""The runner's control socket. A new connection replaces the previous one."""
+"""Control socket of the agent runner; a new connection replaces the previous one."""
 
 import contextlib
 import os

@@ -1,4 +1,4 @@
-"""The runner's top level: dispatch the daemon's requests, send results and events."""
+"""The agent runner's top level: dispatch the daemon's requests and send results."""
 
 import secrets
 from collections import deque

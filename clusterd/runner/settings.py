@@ -1,4 +1,4 @@
-"""The runner's settings, fixed at startup, and its process attributes."""
+"""Startup settings and process attributes of the agent runner."""
 
 import contextlib
 import json

@@ -1,4 +1,4 @@
-"""Keep the stop records (`host.stop_records`) in step with what the agents do."""
+"""Record each running resource's stop command, for use after lease expiry."""
 
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.stop_records import StopRecord, StopRecords

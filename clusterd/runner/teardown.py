@@ -1,4 +1,4 @@
-"""Stop exclusive resources through their agents after the node lost its lease.
+"""Stop resources through their agents after the node has lost its lease.
 
 The guard starts `python -m clusterd.runner.teardown GUARD_SOCKET` with the job on
 standard input. It needs neither the daemon nor the runner: the agent calls come from

@@ -1,4 +1,4 @@
-"""Timing profiles (heartbeat, loss and lease) and the release bound of each class.
+"""Timing profiles: heartbeat interval, loss timeout, lease and time to stop resources.
 
 The profile is chosen at bootstrap and is the same on every node. The takeover wait is
 computed from the holder's lease, so two lease values in one cluster would be unsafe.

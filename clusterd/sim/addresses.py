@@ -1,4 +1,4 @@
-"""Simulated leased IP addresses: kernel lifetimes and the guard's control of them.
+"""Simulated virtual IP addresses with kernel lifetimes, renewed with the lease.
 
 A resource's name stands for its IP address.
 """

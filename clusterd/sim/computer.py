@@ -1,4 +1,4 @@
-"""A simulated machine: disk, kernel, guard, runner, planner and daemon."""
+"""A simulated machine: its disk, kernel, daemon and helper processes."""
 
 from dataclasses import replace
 from functools import partial

@@ -1,4 +1,4 @@
-"""A simulated guard process around the real `LeaseEnforcer` and `WatchdogFeeder`.
+"""A simulated lease-enforcing guard process, around the real decision logic.
 
 This module replaces only `guard.main` and `guard.server`. Every decision is made by the
 classes that the real guard runs.

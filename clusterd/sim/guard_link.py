@@ -1,4 +1,4 @@
-"""One daemon's connection to the guard; a model of `host.guard_client`."""
+"""The simulated connection between a daemon and its lease-enforcing guard process."""
 
 from collections.abc import Mapping
 from typing import cast

@@ -1,4 +1,4 @@
-"""The simulated operating system of one machine, as guard and runner use it."""
+"""The simulated operating system of one machine: processes, mounts and addresses."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""Faults of one machine: frozen guard, runner or machine; slow or full disk.
+"""Faults of one machine: a frozen helper process or machine; a slow or full disk.
 
 `exemptions` defines which resources a frozen node may release late.
 """

@@ -1,4 +1,4 @@
-"""Compound faults aimed at the teardown, at guard restarts and at maintenance."""
+"""Compound faults during lease expiry: failing stops, guard restarts, maintenance."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""Guard mutants: subclasses of the real guard logic and of its simulated host."""
+"""Deliberate bugs in lease enforcement, which the checkers must catch."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Network partitions with the worst timing for leases.
+"""Network partitions timed around the renewal and expiry of node leases.
 
 They vary when each voter last heard a node, and when that node got the acknowledgement.
 """

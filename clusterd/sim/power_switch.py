@@ -1,4 +1,4 @@
-"""A simulated power switch for fencing, which may fail, hang or lie."""
+"""A simulated fence device, which may fail, hang or falsely report success."""
 
 from collections.abc import Callable, Mapping
 from enum import Enum

@@ -1,4 +1,4 @@
-"""Stop records in memory, maintained by the product's `runner.stop_recorder`."""
+"""In-memory records of how to stop each simulated resource after lease expiry."""
 
 from collections.abc import Iterable
 

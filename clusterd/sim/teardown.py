@@ -1,4 +1,4 @@
-"""Simulated kill passes and teardown, which the guard runs after lease expiry.
+"""Simulate killing and stopping a node's resources after its lease expires.
 
 `Teardown` is a model of `runner.teardown`, whose code is tied to real processes.
 """

@@ -1,4 +1,4 @@
-"""Apply the commands that change the configuration, holds and moves."""
+"""Apply the commands that change the configuration, standby, bans and moves."""
 
 from dataclasses import replace
 

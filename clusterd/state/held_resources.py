@@ -1,4 +1,4 @@
-"""The exclusive resources that a node may be running, and their release bounds.
+"""The single-instance resources that a node may run, and how long they take to stop.
 
 The node uses these functions to instruct its guard, and the coordinator uses them to
 decide how long a failover waits. Sharing them keeps both sides in agreement.

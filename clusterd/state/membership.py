@@ -1,4 +1,4 @@
-"""Apply the membership commands: bootstrap, join, admit, evict, release and remove."""
+"""Apply the membership commands: bootstrap, join, node lost, node back and remove."""
 
 from collections.abc import Iterable
 from dataclasses import replace

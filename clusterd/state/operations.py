@@ -1,4 +1,4 @@
-"""Apply `Intend`: dispatch operations after a final safety check.
+"""Commit scheduled operations, after checking that no resource would run twice.
 
 The check uses only committed state and does not trust the plan. Whatever a stale or
 faulty coordinator proposes, an exclusive resource is not started while it may be active

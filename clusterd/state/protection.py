@@ -1,4 +1,4 @@
-"""Maintain the release protection record of each exclusive resource on a node.
+"""Track how each running resource will be stopped if its node's lease expires.
 
 A start or probe opens it, the result brings the evidence, and a stop removes it. When
 its class, its stop timeouts or its maintenance changes, the coordinator orders a probe

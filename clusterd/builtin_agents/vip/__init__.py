@@ -1,1 +1,1 @@
-"""Internals of the VIP agent: address lookup, ARP and NDP, and the guard client."""
+"""Internals of the VIP agent: address lookup, ARP and NDP, and address leases."""

@@ -1,4 +1,4 @@
-"""Request the guard to add or remove an address that is bound to the node's lease.
+"""Add or remove a VIP through the guard process, which drops it on lease expiry.
 
 If CLUSTERD_GUARD names the guard's socket, the agent does not add the address itself.
 The guard adds it with a lifetime, so the kernel removes it even if the node is frozen.

@@ -1,4 +1,4 @@
-"""Render release protection for `status -o wide` and `config apply`."""
+"""Render how each resource is kept from running twice, and its failover wait."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""The `Describer` for a live cluster, which adds instance names, holds and failures."""
+"""Word explanations for a live cluster, with instance names, bans and failures."""
 
 from dataclasses import replace
 

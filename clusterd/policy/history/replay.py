@@ -1,4 +1,4 @@
-"""The state carried along while one resource's history on one node is replayed."""
+"""Scratch state for replaying one resource's operation history on one node."""
 
 from dataclasses import dataclass
 

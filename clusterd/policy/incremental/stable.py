@@ -1,4 +1,4 @@
-"""Find the stable resources of a decision, which the next one can skip."""
+"""Find the resources whose placement the next scheduler run can reuse unchanged."""
 
 from collections import Counter
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""Translate clusterd's parameter digests into the scheduler's (HIS-105).
+"""Map the parameter digests in the Raft log to CIB operation digests (HIS-105).
 
 Nodes record `policy.digest` values, but the scheduler compares Pacemaker-style digests.
 A digest that matches the current configuration becomes the scheduler's current digest;

@@ -1,4 +1,4 @@
-"""Express holds and moves in the scheduler's terms.
+"""Express standby, maintenance, bans, pins and moves as CIB settings.
 
 Bans, pins and moves become location constraints. Standby and maintenance become node
 attributes and resource meta-attributes.

@@ -1,4 +1,4 @@
-"""Apply one ordering flag to the two actions of an edge (ORD-32, ORD-35)."""
+"""Make actions required or unrunnable according to one ordering (ORD-32, ORD-35)."""
 
 from collections.abc import Callable
 

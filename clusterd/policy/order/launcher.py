@@ -1,4 +1,4 @@
-"""Constrain resources relative to their launcher and to remote nodes (ORD-45).
+"""Order resources relative to their container or remote connection (ORD-45).
 
 A launcher is the resource that runs a guest node or contains another resource. See also
 PLC-133, PLC-164 and PLC-165.

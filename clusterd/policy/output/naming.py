@@ -1,4 +1,4 @@
-"""Names of actions and resources as they appear in output (OUT-12, OUT-13)."""
+"""Names of actions and resources in the graph and the summary (OUT-12, OUT-13)."""
 
 import re
 

@@ -1,1 +1,1 @@
-"""Find out which release class the host can enforce for a running resource."""
+"""Inspect a running resource to learn how it can be stopped after lease expiry."""

@@ -1,4 +1,4 @@
-"""Extract the paths, addresses and names in a run, to attribute host changes."""
+"""Extract paths, addresses and names from agent parameters, to match host changes."""
 
 import os
 import re

@@ -1,4 +1,4 @@
-"""Determine a running resource's release class after its start or probe.
+"""Decide whether SIGKILL, the agent's stop or only fencing can end a running resource.
 
 The first rule that applies gives the class:
 

@@ -1,4 +1,4 @@
-"""Find the processes that the guard would kill, and adopt those an agent reports.
+"""Find a resource's processes, and register them to be killed on lease expiry.
 
 A start costs no scan of /proc: what it left is in its cgroup or has a pid that the
 kernel allocated since. Probes that find nothing cheaper share one scan.

@@ -1,4 +1,4 @@
-"""Mounts and block devices. Source: proc(5), `mountinfo` and `filesystems`.
+"""Detect the mounts and block devices that a resource uses. Source: proc(5).
 
 Nothing here accesses a path outside /dev, /proc and /etc: a dead NFS server would
 block the runner.

@@ -1,4 +1,4 @@
-"""Release evidence, kept from a resource's start until it is stopped."""
+"""Store what inspection found about each running resource, until it is stopped."""
 
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Describe the differences between two planner inputs, one line each."""
+"""Describe the differences between two scheduler inputs, one line each."""
 
 from collections.abc import Iterator
 

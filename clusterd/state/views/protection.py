@@ -1,4 +1,4 @@
-"""Describe how each exclusive resource is protected and how long a failover waits."""
+"""Describe how each resource is kept from running twice, and its failover wait."""
 
 import math
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""Text about release protection; kept small because `clusterctl status` imports it."""
+"""Short texts on how a resource stops after lease expiry, for `clusterctl status`."""
 
 from collections.abc import Iterable, Iterator
 

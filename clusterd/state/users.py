@@ -1,8 +1,13 @@
-"""Apply the commands that add, change and remove remote API users."""
+"""Apply the commands that add, change and remove remote API users.
+
+Their history entries are an audit trail. Replaying a log of format 1 therefore gives
+the text that version 0.1.0 recorded.
+"""
 
 from dataclasses import replace
 
 from clusterd.state.command import RemoveUser, SetUser
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
@@ -18,12 +23,10 @@ def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
         text = f"the limit of {USERS_MAX} users is reached"
         return state, Refused(why=Refusal.BUSY, text=text)
     users = sorted((*others, user), key=lambda each: each.name)
-    event = entry(
-        "user-set",
-        f"user {user.name} has role {user.role.value}",
-        user.since_wall,
-        author=user.author,
-    )
+    text = f"user {user.name} has role {user.role.value}"
+    if state.format < FORMAT_2:
+        text = f"{user.name} may {user.role.value}"
+    event = entry("user-set", text, user.since_wall, author=user.author)
     changed = replace(state, users=tuple(users))
     return accept(changed, event)
 
@@ -37,11 +40,9 @@ def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Rep
             text=f'no user "{command.name}"',
             hint=f"existing users: {known}" if known else "there are no users",
         )
-    event = entry(
-        "user-removed",
-        f"user {command.name} removed",
-        command.wall,
-        author=command.author,
-    )
+    text = f"user {command.name} removed"
+    if state.format < FORMAT_2:
+        text = f"{command.name} may ask no more"
+    event = entry("user-removed", text, command.wall, author=command.author)
     users = tuple(each for each in state.users if each.name != command.name)
     return accept(replace(state, users=users), event)

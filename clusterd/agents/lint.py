@@ -82,7 +82,8 @@ def lint_metadata(xml: str, name: AgentName) -> list[Finding]:
 def _check_root(root: etree._Element, name: AgentName) -> Iterator[Finding]:
     if root.get("name") != name.type:
         text = (
-            f"`name` is `{root.get('name', '')}`, but the file is named `{name.type}`"
+            f"the metadata names the agent `{root.get('name', '')}`, but the file is"
+            f" named `{name.type}`"
         )
         yield _error(text, root)
     version = root.findtext("version")
@@ -162,9 +163,11 @@ def _check_actions(root: etree._Element) -> Iterator[Finding]:
     names = {each.get("name", "") for each in actions}
     for name in REQUIRED_ACTIONS:
         if name not in names:
-            yield _error(f"required action `{name}` is not listed", root)
+            yield _error(
+                f"required action `{name}` is not listed in the metadata", root
+            )
     if "validate-all" not in names:
-        yield _advice("action `validate-all` is not listed", root)
+        yield _advice("action `validate-all` is not listed in the metadata", root)
     for one, other in PAIRS:
         if (one in names) != (other in names):
             text = f"actions `{one}` and `{other}` must be listed together"

@@ -109,7 +109,9 @@ def _reject_unsafe(data: bytes, agent: AgentName) -> None:
     place = data.find(b"<!ENTITY")
     if place >= 0:
         line = data.count(b"\n", 0, place) + 1
-        raise MetadataError(agent, "entities are not allowed", line)
+        raise MetadataError(
+            agent, "XML entities are not allowed in agent metadata", line
+        )
 
 
 def _release(root: etree._Element, agent: AgentName) -> str:

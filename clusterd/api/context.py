@@ -101,7 +101,7 @@ class RequestContext:
     async def plan(self, state: Replicated) -> Transition:
         """Compute the transition for a real or simulated state, by the deadline."""
         planning = self.backend.plan(self.view(state))
-        return await self.await_read(planning, "the planner did not respond")
+        return await self.await_read(planning, "the scheduler process did not respond")
 
     async def await_read(self, work: Awaitable[T], failed: str) -> T:
         """Await a read until the deadline; `failed` begins the timeout message."""

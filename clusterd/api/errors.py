@@ -78,7 +78,10 @@ def _unknown(
 
 def not_finalized() -> RequestRefusedError:
     """Return the error for a change that the current log format cannot hold."""
-    text = "not supported until the upgrade is finalized: an older version may rejoin"
+    text = (
+        "this change needs a finalized upgrade: until then, a node with an older"
+        " version may rejoin"
+    )
     return not_safe(text, "clusterctl cluster upgrade finalize")
 
 
@@ -94,7 +97,7 @@ def no_cluster() -> RequestRefusedError:
 def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedError:
     """Return the error for a change without quorum; see `Fault.is_unknown`."""
     if live.removal:
-        text, hint = f"{removed_text(live.node)} and cannot change it", REMOVED_HINT
+        text, hint = f"{removed_text(live.node)} and cannot make changes", REMOVED_HINT
     else:
         outcome = (
             "the change may still be applied" if is_unknown else "nothing was changed"
@@ -123,7 +126,7 @@ def timed_out(what: str, seconds: float) -> RequestRefusedError:
     """Return the error for a request that exceeded its timeout."""
     return request_error(
         "E-TIMEOUT",
-        f"{what} within {seconds:g} s (the cluster keeps working)",
+        f"{what} within {seconds:g} s (cluster operations continue)",
         "clusterctl status",
         Exit.TIMEOUT,
     )

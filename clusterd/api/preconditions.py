@@ -24,7 +24,7 @@ def require_other_eligible_node(nodes: frozenset[NodeName], state: Replicated) -
     raise request_error(
         "E-LAST-HOME",
         f"{where} {verb} that can run {', '.join(stranded)} now",
-        "use --override=last-home to proceed and stop the affected resources",
+        "use --override=last-home to proceed; resources with no other node will stop",
         Exit.NOT_SAFE,
     )
 

@@ -104,7 +104,7 @@ def require_stable_move(
     ]
     raise request_error(
         "E-NOT-STAY",
-        f"{move.resource} would return to {placement.node} at once."
+        f"{move.resource} would move back to {placement.node} immediately."
         + "".join(f"\n  {each}" for each in scores),
         _stay_hint(move, node, placement),
     )

@@ -33,7 +33,10 @@ class RemoteClient(Client):
             try:
                 return self._dial(node, address, timeout)
             except ssl.SSLCertVerificationError:
-                cause = "the access file does not trust its CA"
+                cause = (
+                    "the node's certificate is not from the CA in your access file"
+                    " (credentials)"
+                )
                 command = f"clusterctl user create {self.author}"
                 hint = f"create a new access file on a node: {command}"
             except OSError as error:

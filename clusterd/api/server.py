@@ -118,7 +118,7 @@ class ApiServer(ABC):
         try:
             self._caller(writer)  # Authenticate before reading.
             if len(self._open) > REQUESTS_MAX:
-                text = f"too many open requests (limit {REQUESTS_MAX})"
+                text = f"too many concurrent API requests (limit {REQUESTS_MAX})"
                 raise request_error("E-BUSY", text, "look for a runaway client: ss -xp")
             request = await _read_request(reader)
             caller = self._caller(writer)  # The role may have changed meanwhile.

@@ -99,7 +99,7 @@ def require_stable_switchover(
     other = promotion_target(move.resource, later, state)
     if other in (None, node):
         return
-    text = f"{other} would be promoted again at once."
+    text = f"{other} would immediately be promoted again, undoing the move."
     hint = f"why: clusterctl explain {move.resource}"
     raise request_error("E-NOT-STAY", text, hint)
 

@@ -48,7 +48,7 @@ class HAProxyClient:
         if not fields.get("Pid"):
             raise Failed("invalid response from the admin socket")
         if fields.get("Stopping", "0") != "0":
-            raise Failed("the worker is stopping")
+            raise Failed("the HAProxy worker is stopping")
         return fields["Pid"]
 
     def reload_status(self) -> tuple[int, int]:
@@ -81,7 +81,7 @@ class HAProxyClient:
             response = query_socket(self._master, "reload\n", seconds)
         except OSError:
             response = ""
-        problem = "the old worker is still serving"
+        problem = "the old HAProxy worker is still serving"
         while time.monotonic() < until:
             said = response or _read_from(log, mark)
             if "Loading failure" in said or said.startswith("Success=0"):
@@ -151,7 +151,7 @@ def describe_down_backends(wanted: "list[str]", lines: "list[Line]") -> str:
                 if each["name"]
             ]
             why = f" ({', '.join(servers[:3])})" if servers else ""
-            found.append(f"no server for backend {name}{why}")
+            found.append(f"no usable server in backend {name}{why}")
     return "; ".join(found)
 
 

@@ -32,14 +32,14 @@ class LintStep:
     interval: float = 0.0
 
 
-METADATA_STEP = LintStep("meta-data", (0,), "it must succeed without parameters")
+METADATA_STEP = LintStep("meta-data", (0,), "meta-data must succeed without parameters")
 
 READ_ONLY_STEPS = (
     LintStep(_UNKNOWN_ACTION, (3,), "an unknown action must return 3 (unimplemented)"),
     LintStep(
         "monitor", (0, 2, 5, 6, 7, 8), "a probe must return 7 for a stopped resource"
     ),
-    LintStep("validate-all", (0, 2, 3, 5, 6), "it must return 0, 2, 5 or 6"),
+    LintStep("validate-all", (0, 2, 3, 5, 6), "validate-all must return 0, 2, 5 or 6"),
 )
 """Steps that do not change the resource's state."""
 
@@ -59,7 +59,7 @@ LIFECYCLE_STEPS = (
     ),
     LintStep("stop", (0,), "the stop must succeed"),
     LintStep("stop", (0,), "a second stop must succeed"),
-    LintStep("monitor", (7,), "it must return 7 after a stop"),
+    LintStep("monitor", (7,), "monitor must return 7 after a stop"),
 )
 """Steps for `--lifecycle`, following the OCF resource agent API 1.1."""
 

@@ -59,8 +59,8 @@ config_command = combine(
     change_options,
     click.option(
         "--if-version", type=int, metavar="N",
-        help="Base the change on version N; exit 6 if it conflicts with a later"
-        " change.",
+        help="Base the change on configuration version N; exit 6 if it conflicts with"
+        " a later change.",
     ),
     session_options(),
 )  # fmt: skip

@@ -30,7 +30,7 @@ class ImportResult:
                 yield each.render(self.file)
         counts = Counter(each.disposition for each in self.report)
         changed, left = counts[Disposition.CHANGED], counts[Disposition.LEFT]
-        yield f"{self.file}: imported; {changed} changed, {left} not imported"
+        yield f"{self.file}: imported; {changed} item(s) changed, {left} not imported"
 
 
 def import_text(data: bytes, file: str) -> ImportResult:

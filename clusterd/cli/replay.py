@@ -86,7 +86,7 @@ def list_saved_inputs(
 def render_saved_inputs(saved: list[SavedInputDocument], calendar: Calendar) -> Lines:
     """Render the saved inputs as a table."""
     if not saved:
-        return (line("No transition inputs are saved on this node."),)
+        return (line("No scheduler inputs are saved on this node."),)
     rows = (_row(each, calendar) for each in saved)
     return table(("TRANSITION", "TIME", "VERSION", "SUMMARY"), rows)
 
@@ -128,7 +128,9 @@ def _directory(given: str | None) -> Path:
 
 def _hint(error: UnknownTransitionError, directory: Path) -> str:
     """Return similar transition IDs, and where else to look."""
-    others = "each input is saved on the node that was coordinator at the time"
+    others = (
+        "each scheduler input is saved on the node that was coordinator at the time"
+    )
     if not error.suggestions:
         return f"nothing is saved in {directory}; {others}"
     return f"available: {', '.join(error.suggestions)}; {others}"

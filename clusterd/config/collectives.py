@@ -145,7 +145,7 @@ class CollectiveReader:
             entry,
             ("resources",),
             "; a bundle can only contain a primitive resource",
-            "name an entry of `resources`",
+            "use a resource that is defined under `resources`",
         )
         primitive = self.primitives.get(child) if child else None
         self.bundles[name] = read_bundle(name, entry, primitive)

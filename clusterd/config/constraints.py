@@ -273,7 +273,7 @@ def _reject_with_sets(entry: MappingReader, keys: tuple[str, ...]) -> None:
                 Code.BAD_VALUE,
                 f"`sets` and `{key}` cannot be used together",
                 entry.key_span(key),
-                "remove it; the sets already specify this",
+                "remove this key; the sets already specify it",
             )
 
 

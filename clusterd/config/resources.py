@@ -73,7 +73,8 @@ def _meta(table: MappingReader) -> Meta:
             Code.NO_EFFECT,
             f"`release` has no effect together with `on-doubt: {meta.on_doubt.value}`",
             table.value_span("release"),
-            "the resource keeps running without quorum, so it is never released",
+            "the resource keeps running without quorum, so it is not stopped when the"
+            " lease ends",
         )
     return meta
 

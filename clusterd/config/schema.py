@@ -133,14 +133,15 @@ NODE = Shape(
         Field(
             "kind",
             Kind.WORD,
-            "`remote`: the node does not run the cluster software itself.",
+            "The node type. `remote`: the node does not run the cluster software"
+            " itself.",
             choices=choices_of(NodeKind),
             default="member",
         ),
         Field(
             "score",
             Kind.SCORE,
-            "Added to every resource's score on this node.",
+            "A score added to every resource's placement score on this node.",
             unset="0",
         ),
         Field(

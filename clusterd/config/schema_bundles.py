@@ -28,8 +28,8 @@ BUNDLE = Shape(
         Field(
             "place",
             Kind.INTEGER,
-            "For a bundle without `resource`: its placement order, as the number of"
-            " entries of `resources` that come before it.",
+            "For a bundle without `resource`: its position in the placement order. N"
+            " places it after the first N entries of `resources`.",
             default="0",
             minimum=0,
             maximum=1_000_000,

@@ -51,8 +51,8 @@ CONSTRAINTS = Shape(
 LOCATION = Shape(
     name="location",
     title="constraints.location[]",
-    description="Requires one of `resource`, `pattern`, `sets`, and one of `prefers`,"
-    " `avoids`, `requires`, `node`, `when`.",
+    description="A location constraint. Requires one of `resource`, `pattern`,"
+    " `sets`, and one of `prefers`, `avoids`, `requires`, `node`, `when`.",
     fields=(
         _NAME,
         Field("resource", Kind.RESOURCE, "The resource or tag to place.", unset="none"),
@@ -63,11 +63,16 @@ LOCATION = Shape(
             unset="none",
         ),
         Field("sets", Kind.LIST, "Resource sets to place.", shape="set"),
-        Field("prefers", Kind.NODE, "A node to prefer by `score` (default 100)."),
+        Field(
+            "prefers",
+            Kind.NODE,
+            "A node that the resource prefers, with strength `score` (default 100).",
+        ),
         Field(
             "avoids",
             Kind.NODE,
-            "A node to avoid by `score` (default 100; `mandatory` is a ban).",
+            "A node that the resource avoids, with strength `score` (default 100;"
+            " `mandatory` is a ban).",
         ),
         Field(
             "requires",
@@ -75,11 +80,16 @@ LOCATION = Shape(
             "The only node the resource may run on. All other nodes under `nodes` are"
             " banned.",
         ),
-        Field("node", Kind.NODE, "A node to which the signed `score` applies."),
+        Field(
+            "node",
+            Kind.NODE,
+            "A node to which `score` (positive or negative) is added.",
+        ),
         Field(
             "when",
             Kind.TABLE,
-            "A condition. The signed `score` applies to every node that matches.",
+            "A condition on nodes. `score` (positive or negative) is added to every"
+            " node that matches.",
             shape="condition",
         ),
         Field("score", Kind.SCORE, "The strength of the preference.", unset="100"),
@@ -104,17 +114,26 @@ LOCATION = Shape(
 COLOCATION = Shape(
     name="colocation",
     title="constraints.colocation[]",
-    description="Requires `resource` and one of `with`, `apart-from`; or `sets`.",
+    description="A colocation constraint. Requires `resource` and one of `with`,"
+    " `apart-from`; or `sets`.",
     fields=(
         _NAME,
         Field("resource", Kind.RESOURCE, "The dependent resource.", unset="none"),
-        Field("with", Kind.RESOURCE, "The primary resource to run with."),
-        Field("apart-from", Kind.RESOURCE, "The primary resource to stay away from."),
+        Field(
+            "with",
+            Kind.RESOURCE,
+            "The primary resource: `resource` runs on the same node as this one.",
+        ),
+        Field(
+            "apart-from",
+            Kind.RESOURCE,
+            "The primary resource: `resource` avoids the node where this one runs.",
+        ),
         Field(
             "score",
             Kind.SCORE,
-            "The strength. `mandatory`: stop the dependent resource rather than"
-            " violate the constraint.",
+            "The strength of the colocation. `mandatory`: stop the dependent resource"
+            " rather than violate the constraint.",
             default="mandatory",
         ),
         _role("role", "Apply only to instances of `resource` in this role."),
@@ -150,8 +169,8 @@ ORDER_ACTIONS = ("start", "stop", "promote", "demote")
 ORDER = Shape(
     name="order",
     title="constraints.order[]",
-    description="Requires `first` and `then`, or `sets`. Resources stop in reverse"
-    " order.",
+    description="An order constraint. Requires `first` and `then`, or `sets`."
+    " Resources stop in reverse order.",
     fields=(
         _NAME,
         Field("first", Kind.RESOURCE, "The resource that acts first.", unset="none"),
@@ -175,8 +194,8 @@ ORDER = Shape(
         Field(
             "kind",
             Kind.WORD,
-            "`optional`: applies only if both actions are scheduled anyway."
-            " `serialize`: the actions never run concurrently.",
+            "The kind of ordering. `optional`: applies only if both actions are"
+            " scheduled anyway. `serialize`: the actions never run concurrently.",
             choices=choices_of(OrderKind),
             default="mandatory",
         ),
@@ -189,7 +208,8 @@ ORDER = Shape(
         Field(
             "require-all",
             Kind.FLAG,
-            "`false`: if `first` is a clone, one instance is enough.",
+            "If `first` is a clone, whether `then` waits for all its instances or"
+            " only for one.",
             default="true",
         ),
         Field(
@@ -204,7 +224,8 @@ ORDER = Shape(
 TICKET = Shape(
     name="ticket",
     title="constraints.ticket[]",
-    description="A ticket, and the `resource` or `sets` that depend on it.",
+    description="A ticket constraint: a ticket, and the `resource` or `sets` that"
+    " depend on it.",
     fields=(
         _NAME,
         Field("ticket", Kind.TEXT, "The name of the ticket.", required=True),
@@ -237,21 +258,21 @@ SET = Shape(
         Field(
             "name",
             Kind.NAME,
-            "The set's name in plans.",
+            "The name of the resource set, as shown in plans.",
             unset="derived from its position",
         ),
         Field(
             "sequential",
             Kind.FLAG,
             "Whether each member depends on the previous one. In an order constraint,"
-            " an explicit `true` also orders only the first and last member against"
-            " other sets.",
-            unset="true, but every member is ordered against other sets",
+            " writing `true` explicitly also means that only the first and last"
+            " member are ordered relative to other sets.",
+            unset="true, but every member is ordered relative to other sets",
         ),
         Field(
             "require-all",
             Kind.FLAG,
-            "`false`: the next set needs only one member of this set.",
+            "Whether the next set waits for all members of this set or only for one.",
             default="true",
         ),
         Field(
@@ -265,7 +286,7 @@ SET = Shape(
         Field(
             "score",
             Kind.SCORE,
-            "The score between the members of this set.",
+            "The colocation score between the members of this set.",
             unset="the constraint's score",
         ),
         Field(
@@ -299,12 +320,17 @@ FENCING_LEVEL = Shape(
         Field(
             "level",
             Kind.INTEGER,
-            "Levels are tried in ascending order until one succeeds.",
+            "The level number. Levels are tried in ascending order until one succeeds.",
             required=True,
             minimum=1,
             maximum=9,
         ),
-        Field("devices", Kind.NAMES, "The fence device resources.", required=True),
+        Field(
+            "devices",
+            Kind.NAMES,
+            "The fence devices of this level, by resource name.",
+            required=True,
+        ),
         Field("node", Kind.NODE, "The target node.", unset="none"),
         Field(
             "pattern",

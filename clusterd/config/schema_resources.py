@@ -79,8 +79,8 @@ META = Shape(
         Field(
             "critical",
             Kind.FLAG,
-            "Default for `influence` in its colocations: whether its primary resource"
-            " moves with it when it has to move.",
+            "Default for `influence` in this resource's colocations: whether the"
+            " primary resource also moves when this one has to move.",
             unset="true",
         ),
         Field(
@@ -96,17 +96,18 @@ META = Shape(
             "release",
             Kind.WORD,
             "Release class: what stops the resource on a node that lost its lease."
-            " `kernel`: the address lifetime. `process`: the guard kills it at once."
-            " `stop`: its agent, within the stop timeout. `fence`: only fencing or a"
-            " watchdog.",
+            " `kernel`: its IP address expires in the kernel. `process`: the lease"
+            " guard kills its processes at once. `stop`: its agent stops it within"
+            " the stop timeout. `fence`: only fencing or a watchdog.",
             choices=choices_of(Release),
-            unset="the more cautious of the class its agent declares and the class"
-            " the node detects after the start",
+            unset="the release class that the agent declares or the one detected"
+            " after the start, whichever is safer",
         ),
         Field(
             "events",
             Kind.FLAG,
-            "React immediately when its process exits or its address disappears.",
+            "React immediately when the resource's process exits or its address"
+            " disappears.",
             unset="true",
         ),
         Field(
@@ -207,7 +208,8 @@ OPERATION = Shape(
         Field(
             "interval",
             Kind.DURATION,
-            "Time between runs, at least 100ms; 0 means not recurring.",
+            "Time between runs of the operation, at least 100ms; 0 means not"
+            " recurring.",
             minimum=0,
             unset="for `monitor`, from the agent's metadata, else 10s; other"
             " operations do not recur",
@@ -218,8 +220,8 @@ OPERATION = Shape(
             "Time after which the operation is killed and counts as failed.",
             minimum=0.001,
             can_unset=True,
-            unset="from the agent's metadata, else 20s; with the value `default`,"
-            " from `operation-defaults`, else 20s",
+            unset="from the agent's metadata, else 20s; `timeout: default` uses"
+            " `operation-defaults` instead of the metadata",
         ),
         Field(
             "on-fail",
@@ -238,13 +240,13 @@ OPERATION = Shape(
         Field(
             "enabled",
             Kind.FLAG,
-            "`false`: keep the entry but do not run it.",
+            "Whether the operation runs; `false` disables it but keeps its settings.",
             default="true",
         ),
         Field(
             "start-delay",
             Kind.DURATION,
-            "Delay before the first run.",
+            "Delay before the operation first runs.",
             default="0",
             minimum=0,
         ),
@@ -262,7 +264,8 @@ OPERATION = Shape(
         Field(
             "meta",
             Kind.TEXTS,
-            "Other options, under their Pacemaker names, such as `interval-origin`.",
+            "Other operation options, under their Pacemaker names, such as"
+            " `interval-origin`.",
         ),
         rules_field(OPERATION_RULE),
     ),
@@ -357,7 +360,7 @@ CLONE = Shape(
             "min",
             "Number of instances that must run before resources ordered after the"
             " clone can start.",
-            unset="all that can run",
+            unset="all instances that can run",
             attribute="minimum",
         ),
         Field(

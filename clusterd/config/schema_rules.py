@@ -37,11 +37,16 @@ CONDITION = Shape(
             choices=TESTS,
             default="eq",
         ),
-        Field("value", Kind.TEXT, "The value to compare with.", unset="none"),
+        Field(
+            "value",
+            Kind.TEXT,
+            "The value that the node attribute is compared with.",
+            unset="none",
+        ),
         Field(
             "type",
             Kind.WORD,
-            "The type used for the comparison.",
+            "The data type in which the attribute and `value` are compared.",
             choices=TYPES,
             unset="`string`; for `lt`, `gt` and similar, `number` if both values are"
             " numbers",
@@ -49,8 +54,8 @@ CONDITION = Shape(
         Field(
             "value-source",
             Kind.WORD,
-            "With `param` or `meta`, `value` is the name of a parameter or meta"
-            " attribute.",
+            "The source of the compared value. With `param` or `meta`, `value` is the"
+            " name of a parameter or meta attribute.",
             choices=SOURCES,
             unset="literal",
         ),
@@ -64,7 +69,11 @@ CONDITION = Shape(
             "A test of the operation's name and interval.",
             shape="operation-test",
         ),
-        Field("never", Kind.TEXT, "Always false. The value gives the reason."),
+        Field(
+            "never",
+            Kind.TEXT,
+            "A condition that is always false. Its value is a text that explains why.",
+        ),
     ),
 )
 
@@ -76,8 +85,8 @@ DATE = Shape(
         Field(
             "test",
             Kind.WORD,
-            "`in_range`: between `start` and `end`. `gt`: after `start`. `lt`: before"
-            " `end`. `date_spec`: matches `spec`.",
+            "The kind of time test. `in_range`: between `start` and `end`. `gt`:"
+            " after `start`. `lt`: before `end`. `date_spec`: matches `spec`.",
             choices=DATE_TESTS,
             default="in_range",
         ),
@@ -86,7 +95,8 @@ DATE = Shape(
         Field(
             "duration",
             Kind.TEXTS,
-            "An alternative to `end`, such as `hours: 8` or `days: 1`.",
+            "The length of the time range, instead of `end`, such as `hours: 8` or"
+            " `days: 1`.",
         ),
         Field(
             "spec",
@@ -122,7 +132,12 @@ OPERATION_TEST = Shape(
         Field(
             "name", Kind.TEXT, "The operation name, such as `monitor`.", unset="none"
         ),
-        Field("interval", Kind.TEXT, "The interval, such as `10s`.", unset="any"),
+        Field(
+            "interval",
+            Kind.TEXT,
+            "The operation interval to match, such as `10s`.",
+            unset="any",
+        ),
     ),
 )
 

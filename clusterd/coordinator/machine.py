@@ -151,7 +151,8 @@ class CoordinatorMachine:
         self._not_before = context.now + REFUSED_BACKOFF
         first = refused[0]
         why = (
-            rejection_reason(context.state, first) or "the state changed after planning"
+            rejection_reason(context.state, first)
+            or "the cluster state changed after the operation was scheduled"
         )
         text = f"{first.operation} of {first.instance} on {first.node} rejected: {why}"
         return [LogNote(note=Note(name="refused", level=Level.WARNING, text=text))]

@@ -124,7 +124,9 @@ class DaemonBackend:
         """Commit a command and return the result of applying it."""
         engine = self._engine
         if engine is None:
-            return Refused(why=Refusal.NO_QUORUM, text="this node has no cluster")
+            return Refused(
+                why=Refusal.NO_QUORUM, text="this node belongs to no cluster"
+            )
         return await engine.propose(command, request)
 
     async def plan(self, state: ClusterState) -> Transition:

@@ -31,7 +31,10 @@ async def keep_boot_blocks(
             last_error = ""
         except OSError as error:
             if str(error) != last_error:
-                text = f"cannot save the boot-time blocks of systemd units: {error}"
+                text = (
+                    "cannot save the files that keep managed systemd units from"
+                    f" starting at boot: {error}"
+                )
                 log(Note(name="boot-blocks", level=Level.WARNING, text=text))
             last_error = str(error)
         await asyncio.sleep(_MIN_INTERVAL)

@@ -126,7 +126,10 @@ class CertificateManager:
                 other, at = self._rotation
                 is_same = other in ("", exchange.certificate)
                 if not is_same and boot_time() - at < ROTATION_LOCKOUT:
-                    return f"another rotation began within {ROTATION_LOCKOUT:.0f} s"
+                    return (
+                        f"another CA rotation began in the last {ROTATION_LOCKOUT:.0f}"
+                        " s"
+                    )
                 self._rotation = (exchange.certificate, boot_time())
                 self._install(add_trusted_ca(credentials, new))
             case Stage.SHOW:
@@ -191,6 +194,6 @@ async def _request_stage(engine: Engine, node: NodeName, request: bytes) -> str:
 def _rotation_error(stage: Stage, errors: list[str]) -> RequestRefusedError:
     is_harmless = stage is Stage.BELIEVE
     state = "the old CA remains in use" if is_harmless else "both CAs remain trusted"
-    hint = "retry when all members respond; remove dead ones: clusterctl node remove"
+    hint = "retry when all members respond; remove dead members: clusterctl node remove"
     text = f"CA rotation incomplete, {state}: {'; '.join(errors)}"
     return request_error("E-KEYS", text, hint)

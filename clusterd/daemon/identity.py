@@ -58,13 +58,13 @@ def save_identity(file: Path, identity: NodeIdentity) -> None:
 
 def _parse(found: object) -> NodeIdentity:
     if not isinstance(found, dict):
-        raise TypeError("it is not an object")
+        raise TypeError("the content is not a JSON object")
     if found.get("format") != FORMAT:
         raise ValueError(f"format {found.get('format')} instead of {FORMAT}")
     parse_timing(str(found["timing"]))
     seeds = found.get("seeds", [])
     if not isinstance(seeds, list):
-        raise TypeError("seeds is not a list")
+        raise TypeError("`seeds` is not a list")
     return NodeIdentity(
         cluster=str(found["cluster"]),
         name=NodeName(str(found["name"])),

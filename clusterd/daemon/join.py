@@ -97,9 +97,9 @@ def token_refusal(state: Replicated, digest: str, node: NodeName, now: float) ->
     """
     token = next((each for each in state.tokens if each.digest == digest), None)
     if token is None or token.expires_wall < now:
-        return "this token is unknown or has expired"
+        return "this join token is unknown or has expired"
     member = state.member(node)
     is_retry = member is not None and member.state is MemberState.PENDING
     if token.used_by and not (token.used_by == node and is_retry):
-        return f"this token was used by {token.used_by}"
+        return f"this join token was used by {token.used_by}"
     return ""

@@ -86,12 +86,11 @@ class LogLostError(Exception):
         is_missing = isinstance(error, MissingLogError)
         mount = "if its file system is not mounted, mount it. Otherwise " * is_missing
         super().__init__(
-            f"{error.path}: {error.cause}; {name} may have lost acknowledged entries "
-            f"and must not vote; hint: {mount}rejoin to copy the log: on another "
-            f"member, run `clusterctl node remove {name}` and "
-            "`clusterctl cluster token`; "
-            f"on this node, run `rm -r {data}`, start clusterd and run "
-            "`clusterctl cluster join TOKEN`"
+            f"{error.path}: {error.cause}; {name} may have lost acknowledged entries"
+            f" and must not vote; hint: {mount}rejoin to copy the Raft log: on another"
+            f" member, run `clusterctl node remove {name}` and `clusterctl cluster"
+            f" token`; on this node, run `rm -r {data}`, start clusterd and run"
+            " `clusterctl cluster join TOKEN`"
         )
 
 
@@ -282,7 +281,7 @@ class Lifecycle:
         origin, missed = await destruction.wait()
         text = (
             f"cluster {engine.identity.cluster} destroyed by {origin}; deleting this"
-            " node's identity, keys, log, secrets and saved transitions"
+            " node's identity, keys, Raft log, secrets and saved transitions"
         )
         self._log(Note(name="audit", level=Level.NOTICE, text=text))
         async with self._busy:

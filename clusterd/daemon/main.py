@@ -199,9 +199,9 @@ def _log_api_error(request: str, error: BaseException) -> None:
 def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd",
-        description="The cluster daemon. It replicates the cluster state, runs the "
-        "resources assigned to this node, and releases its exclusive resources when "
-        "it loses quorum.",
+        description="The cluster daemon. It replicates the cluster state, runs the"
+        " resources assigned to this node, and stops its exclusive"
+        " (single-instance) resources when it loses quorum.",
         epilog="Manage it with clusterctl. A new node waits for `clusterctl cluster "
         "init` or `clusterctl cluster join TOKEN`.",
     )
@@ -258,8 +258,8 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         nargs="?",
         const=Path("/dev/watchdog"),
         metavar="DEVICE",
-        help="watchdog device that resets this machine if it cannot release its "
-        "exclusive resources (without DEVICE: /dev/watchdog)",
+        help="watchdog device that resets this machine if it cannot stop its"
+        " exclusive resources in time (without DEVICE: /dev/watchdog)",
     )
     parser.add_argument(
         "--cgroup",
@@ -280,7 +280,7 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         "--log-level",
         default="info",
         choices=[each.name.lower() for each in Level],
-        help="lowest level to log (default: info)",
+        help="minimum severity of log messages (default: info)",
     )
     parser.add_argument("--version", action="version", version=__version__)
     return parser.parse_args(arguments)

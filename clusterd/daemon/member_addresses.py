@@ -58,5 +58,8 @@ class MemberAddresses:
         try:
             self._reserved.write(ips)
         except OSError as error:
-            text = f"cannot save the member addresses for the guard: {error.strerror}"
+            text = (
+                "cannot save the member addresses for the lease guard:"
+                f" {error.strerror}"
+            )
             self._log(Note(name="guard-trouble", level=Level.WARNING, text=text))

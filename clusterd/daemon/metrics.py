@@ -48,7 +48,11 @@ class Metrics(Collector):
     def collect(self) -> Iterable[Metric]:
         """Yield all metric families."""
         version = [({"version": __version__}, 1)]
-        yield _family("build_info", "Version of clusterd; always 1.", version)
+        yield _family(
+            "build_info",
+            "The clusterd version, as a label; the value is always 1.",
+            version,
+        )
         status = self._get_status()
         has_quorum = status is not None and status["quorum"]["has"]
         yield _gauge("quorum", "1 if this node has quorum.", has_quorum)
@@ -92,7 +96,8 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     ]
     yield _family(
         "hold",
-        "1 for each active hold, such as standby, maintenance, ban or pin.",
+        "1 for each active operator override, such as standby, maintenance, ban or"
+        " pin.",
         holds,
     )
     found: list[str] = [each["severity"] for each in status["problems"]]
@@ -105,10 +110,14 @@ def _resource_metrics(status: StatusDocument) -> Iterable[Metric]:
     states = [(labels, each["state"]) for labels, each in resources]
     yield _states("resource_state", "State of a resource", ResourceStateName, states)
     running = [(labels, each["running"]) for labels, each in resources]
-    yield _family("resource_running", "Number of running instances.", running)
+    yield _family(
+        "resource_running", "Number of running instances of the resource.", running
+    )
     expected = [(labels, each["expected"]) for labels, each in resources]
     yield _family(
-        "resource_expected", "Number of instances that should be running.", expected
+        "resource_expected",
+        "Number of instances of the resource that should be running.",
+        expected,
     )
     failures = [
         ({"resource": each["resource"], "node": each["node"]}, each["count"])

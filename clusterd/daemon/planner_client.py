@@ -146,7 +146,7 @@ class PlannerClient:
         self._ready.clear()
         for waiting in self._waiting.values():
             if not waiting.done():
-                waiting.set_exception(PlannerError("the planner process exited"))
+                waiting.set_exception(PlannerError("the scheduler process exited"))
         self._waiting.clear()
         if self._writer is not None:
             self._writer.close()

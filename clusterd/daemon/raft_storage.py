@@ -55,7 +55,7 @@ def open_log(path: Path) -> OpenLog:
         # The unreadable entries may have been acknowledged, and voting without them
         # could undo a commit. The node must rejoin as a new member.
         place = f"entries {stored.truncated.first} to {stored.truncated.last}"
-        raise CorruptedLogError(path, place, "they cannot be read")
+        raise CorruptedLogError(path, place, "these Raft log entries cannot be read")
     snapshot = stored.snapshot
     return OpenLog(
         store=store,

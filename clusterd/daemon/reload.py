@@ -125,7 +125,9 @@ async def _start(api_socket: int) -> tuple[socket.socket, int]:
             f"reload failed: cannot start the new process: {why}"
         ) from error
     ours.close()
-    raise ReloadError("reload failed: the new process exited; this daemon continues")
+    raise ReloadError(
+        "reload failed: the new process exited; the old daemon keeps running"
+    )
 
 
 def _launch(*inherited: int) -> None:

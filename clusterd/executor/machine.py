@@ -120,7 +120,7 @@ class ExecutorMachine:
                 self._log(
                     "runner-lost",
                     Level.WARNING,
-                    "lost the connection to the runner; agents cannot run",
+                    "lost the connection to the agent runner; agents cannot run",
                 )
             case Wake():
                 pass  # Handled by `_process_queues`.
@@ -232,7 +232,7 @@ class ExecutorMachine:
         self._report_lost(job, now)
 
     def _report_lost(self, job: Job, now: float) -> None:
-        why = "the runner restarted during the operation"
+        why = "the agent runner restarted during the operation"
         result = result_without_exit(
             job.operation, self._node, Outcome.LOST, why, self._wall(now)
         )
@@ -356,7 +356,7 @@ class ExecutorMachine:
         queue.running = None
         self._abandon(job)
         outcome = Outcome.TIMEOUT if self._is_attached else Outcome.LOST
-        why = f"no result from the runner (timeout {job.operation.timeout:g} s)"
+        why = f"no result from the agent runner (timeout {job.operation.timeout:g} s)"
         self._log("operation-overdue", Level.ERROR, f"`{job.run}`: {why}")
         result = result_without_exit(
             job.operation, self._node, outcome, why, self._wall(now)
@@ -376,7 +376,10 @@ class ExecutorMachine:
         self._effects.append(Report(result=result))
         dropped = self._reports.add(result, runs, now)
         if dropped is not None:
-            text = f"too many uncommitted results; dropped `{dropped.operation_id}`"
+            text = (
+                "too many operation results are waiting to be committed; discarded"
+                f" the result of `{dropped.operation_id}`"
+            )
             self._log("result-dropped", Level.ERROR, text)
 
     def _log(self, name: str, level: Level, text: str) -> None:

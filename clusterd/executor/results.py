@@ -45,7 +45,8 @@ def annotate_forced_stop(result: OperationResult, why: str) -> OperationResult:
     if result.is_failure:
         return replace(
             result,
-            reason=f"{result.reason}; still failing after the processes were killed",
+            reason=f"{result.reason}; the stop still fails after the resource's"
+            " processes were killed",
         )
     return replace(result, reason=f"killed because its stop failed: {why}")
 

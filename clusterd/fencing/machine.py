@@ -108,7 +108,7 @@ class Fencer:
         self._peers = peers
         for running in self._calls.running_calls():
             if running.node not in peers.alive:
-                error = f"{running.node} was lost while it was running the agent"
+                error = f"{running.node} was lost while it was running the fence agent"
                 self._on_agent_result(running.job.run, Answer(error=error), now)
 
     # Requests.
@@ -153,7 +153,8 @@ class Fencer:
                 self._on_agent_result(running.job.run, late, now)
         for job in self._calls.pop_expired(now):
             waited = (
-                f"timed out, device busy with {self._calls.busy_with(job.device.name)}"
+                "timed out waiting for the fence device, which is busy with"
+                f" {self._calls.busy_with(job.device.name)}"
             )
             self._on_call_impossible(job, waited, now)
         while self._make_progress(now):
@@ -188,7 +189,7 @@ class Fencer:
             )
             if node is None:
                 self._on_call_impossible(
-                    job, "no node is available to run the agent", now
+                    job, "no node is available to run the fence agent", now
                 )
                 continue
             grace = self._registry.settings.answer_grace

@@ -51,7 +51,10 @@ def read_device(
     """
     reader = _Reader(name, params)
     if agent == _WATCHDOG:
-        hint = "start clusterd with --watchdog, and leave this device out"
+        hint = (
+            "start clusterd with --watchdog, and remove this device from the"
+            " configuration"
+        )
         raise DeviceParameterError(
             name, "agent", "a watchdog is not a fence device", hint
         )

@@ -198,7 +198,9 @@ def _tier_chain(
     limits = []
     links = []
     if delay:
-        links.append(_item(tier, None, "delay of the request", delay, "request"))
+        links.append(
+            _item(tier, None, "delay requested before fencing", delay, "request")
+        )
     for position, step in enumerate(steps):
         wait = delays[position] if step.is_required else 0.0
         own = step.device.timeout_of(step.action)

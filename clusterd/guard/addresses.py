@@ -204,7 +204,7 @@ class LeasedAddresses:
         if self._clock() >= until:
             self.release(ip)
             raise AddressRefusedError(
-                "the lease expired while the address was being added"
+                "this node's lease expired while the address was being added"
             )
 
     def release(self, ip: str, nic: str = "") -> None:

@@ -334,7 +334,10 @@ class LeaseEnforcer:
     def _hold(self, wanted: Hold | Expect) -> JsonObject:
         if wanted.session is not None and wanted.session != self._lease.session:
             # The agent hung since an earlier session; the address may have moved.
-            reason = f"the operation belongs to session {wanted.session}"
+            reason = (
+                "the operation belongs to this node's membership session"
+                f" {wanted.session}"
+            )
             return {"ok": False, "reason": f"{reason}, which has ended"}
         try:
             if isinstance(wanted, Expect):
@@ -352,7 +355,10 @@ class LeaseEnforcer:
             self._try_save(self._save_state)
             return {"ok": False, "reason": str(refusal)}
         except OSError as error:
-            return {"ok": False, "reason": f"cannot save guard state: {error.strerror}"}
+            return {
+                "ok": False,
+                "reason": f"cannot save the lease guard's state: {error.strerror}",
+            }
         return _OK
 
     def _release_address(self, unwanted: Release) -> JsonObject:
@@ -447,7 +453,9 @@ class LeaseEnforcer:
         try:
             save()
         except OSError as error:
-            text = f"cannot save guard state for a restart: {error.strerror}"
+            text = (
+                f"cannot save the lease guard's state for a restart: {error.strerror}"
+            )
             self.events.append({"event": "trouble", "text": text})
 
     def _observe_delay(self, delay: float) -> None:

@@ -38,7 +38,7 @@ def main(arguments: Sequence[str]) -> int:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        _log(f"another guard is already running on {path}; exiting")
+        _log(f"another lease guard is already running on {path}; exiting")
         return EXIT_ALREADY_RUNNING
     stop = _stop_socket()
     lease_filter = None if options.without_nft else _open_filter()
@@ -137,7 +137,8 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument(
         "--without-nft",
         action="store_true",
-        help="do not use nftables; addresses may then outlive the lease by 1.25 s",
+        help="do not use nftables; addresses may then stay active after the lease"
+        " expires for up to 1.25 s",
     )
     parser.add_argument(
         "--watchdog",
@@ -154,7 +155,7 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
         metavar="SECONDS",
         type=float,
         default=IDLE_TIMEOUT,
-        help="seconds without a client or a lease after which the guard exits",
+        help="seconds without a client or a lease after which the lease guard exits",
     )
     return parser.parse_args(arguments)
 

@@ -195,7 +195,10 @@ class SessionRelease:
                 steps, self.unreleased.ended + BOUNDS.stop_startup
             )
         except OSError as error:
-            self.teardown_error = f"cannot start the teardown: {error.strerror}"
+            self.teardown_error = (
+                "cannot start the process that stops resources after lease expiry:"
+                f" {error.strerror}"
+            )
             return False
         return True
 

@@ -152,7 +152,7 @@ class GuardClient:
         silence = self._unanswered_seconds()
         if silence > self._stall_timeout and not self._is_stalled:
             self._is_stalled = True
-            text = f"the guard has not acknowledged a lease for {silence:.1f} s"
+            text = f"the lease guard has not acknowledged a lease for {silence:.1f} s"
             self._log("guard-stalled", text)
             self._on_stalled()
 
@@ -209,9 +209,9 @@ class GuardClient:
                 setsigmask=(),
             )
         except OSError as error:
-            self._log("guard-not-started", f"cannot start the guard: {error}")
+            self._log("guard-not-started", f"cannot start the lease guard: {error}")
         else:
-            text = f"started the guard (pid {self._process})"
+            text = f"started the lease guard (pid {self._process})"
             self._log("guard-started", text, Level.INFO)
 
     def _reap(self) -> None:
@@ -225,7 +225,7 @@ class GuardClient:
         if ended:
             self._process = None
             code = os.waitstatus_to_exitcode(status)
-            self._warn("guard-ended", f"the guard exited with status {code}")
+            self._warn("guard-ended", f"the lease guard exited with status {code}")
 
     def _flush(self) -> None:
         """Send the newest lease; if that fails, the next renewal follows soon."""
@@ -265,7 +265,8 @@ class GuardClient:
                 self._handle_event(parse_object(datagram))
             except (GuardProtocolError, ValueError) as error:
                 self._log(
-                    "guard-misunderstood", f"invalid message from the guard: {error}"
+                    "guard-misunderstood",
+                    f"invalid message from the lease guard: {error}",
                 )
 
     def _handle_event(self, event: JsonObject) -> None:
@@ -299,20 +300,23 @@ class GuardClient:
                 )
             case {"event": "stuck", "resources": resources}:
                 self.unreleased = _names(resources)
-                self._log("guard-stuck", f"the guard cannot stop {resources}")
+                self._log("guard-stuck", f"the lease guard cannot stop {resources}")
             case {"event": "lost", "resource": name, "address": ip}:
                 self._warn("address-lost", f"address {ip} of `{name}` vanished")
             case {"event": "trouble", "text": str() as text}:
                 self._warn("guard-trouble", text)
             case {"event": "superseded"}:
-                self._log("guard-taken", "another daemon took over the guard")
+                self._log(
+                    "guard-taken",
+                    "another clusterd daemon took control of the lease guard",
+                )
             case _:
                 self._warn("guard-answer", f"unknown guard message: {event}")
 
     def _on_connection_lost(self) -> None:
         """Close the connection and schedule a reconnect."""
         self._disconnect()
-        self._warn("guard-lost", "lost the connection to the guard; reconnecting")
+        self._warn("guard-lost", "lost the connection to the lease guard; reconnecting")
         # Not synchronously: an exiting guard still accepts, so this could recurse.
         self._retry = asyncio.get_running_loop().call_later(0.0, self._connect)
 

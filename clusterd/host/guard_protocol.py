@@ -273,7 +273,9 @@ def _parse_lease(found: JsonObject, previous: Lease | None) -> Lease:
         exclusive = _parse_rules(found.get("exclusive", {}))
         stops: Mapping[str, StopStep] = parse_stops(found.get("stops", {}))
     elif previous is None:
-        raise GuardProtocolError("`unchanged` in the first lease of a connection")
+        raise GuardProtocolError(
+            "`unchanged` is not allowed in the first lease message of a connection"
+        )
     else:
         exclusive, stops = previous.exclusive, previous.stops
     sent = found.get("sent")

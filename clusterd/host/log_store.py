@@ -248,7 +248,9 @@ class LogStore:
     def _read_head(self) -> _Head:
         data = self._read_row("head", 1)
         if data is None:
-            raise CorruptedLogError(self.path, "head", "the row is missing")
+            raise CorruptedLogError(
+                self.path, "head", "the row is missing from the Raft log database"
+            )
         return _Head.unpack(data)
 
     def _read_snapshot(self) -> Record | None:
@@ -258,7 +260,9 @@ class LogStore:
         data = self._read_row("snapshot", index)
         if data is None:
             raise CorruptedLogError(
-                self.path, f"snapshot {index}", "the row is missing"
+                self.path,
+                f"snapshot {index}",
+                "the row is missing from the Raft log database",
             )
         return Record(index=index, data=data)
 
@@ -327,10 +331,13 @@ class LogStore:
                 self._create()
                 return
         if application != _APPLICATION:
-            raise NotADatabaseError(self.path, "an SQLite file, but not a clusterd log")
+            raise NotADatabaseError(
+                self.path, "an SQLite file, but not a clusterd Raft log"
+            )
         if found != FORMAT:
             raise UnknownFormatError(
-                self.path, f"log has format {found}; this version reads format {FORMAT}"
+                self.path,
+                f"the Raft log has format {found}; this version reads format {FORMAT}",
             )
         self._head = self._read_head()
 

@@ -194,7 +194,9 @@ class RunnerClient:
             return
         self._writer.write(protocol.encode(request))
         if self._writer.transport.get_write_buffer_size() > UNSENT_MAX:
-            self._log("runner-deaf", "the runner is not reading requests; reconnecting")
+            self._log(
+                "runner-deaf", "the agent runner is not reading requests; reconnecting"
+            )
             self._writer.transport.abort()
 
     async def _stay_connected(self) -> None:
@@ -229,7 +231,9 @@ class RunnerClient:
             try:
                 self._handle_message(protocol.decode(line))
             except protocol.RunnerProtocolError as error:
-                self._log("runner-garbled", f"invalid message from the runner: {error}")
+                self._log(
+                    "runner-garbled", f"invalid message from the agent runner: {error}"
+                )
                 return
 
     def _handle_message(self, message: protocol.Message) -> None:
@@ -270,9 +274,11 @@ class RunnerClient:
         try:
             self._pid = _start_runner(self._settings)
         except OSError as error:
-            self._log("runner-unstarted", f"cannot start the runner: {error}")
+            self._log("runner-unstarted", f"cannot start the agent runner: {error}")
             return
-        self._log("runner-started", f"started the runner (pid {self._pid})", Level.INFO)
+        self._log(
+            "runner-started", f"started the agent runner (pid {self._pid})", Level.INFO
+        )
 
     def _reap(self) -> None:
         """Collect the exit status if the runner that we spawned has exited."""
@@ -286,7 +292,7 @@ class RunnerClient:
         if pid:
             self._pid = None
             ended = os.waitstatus_to_exitcode(status)
-            self._log("runner-died", f"the runner exited with status {ended}")
+            self._log("runner-died", f"the agent runner exited with status {ended}")
 
     def _log(self, name: str, text: str, level: Level = Level.ERROR) -> None:
         self._on_note(Note(name=name, level=level, text=text))

@@ -23,8 +23,8 @@ class MissingLogError(StorageError):
     """A cluster member's log file does not exist or is empty."""
 
     hint = (
-        "mount the data directory, or remove this node from the cluster and join again;"
-        " a voter that starts with an empty log may vote twice"
+        "mount the data directory, or remove this node from the cluster and join"
+        " again; a voter that starts with an empty Raft log may vote twice"
     )
 
 
@@ -37,7 +37,7 @@ class NotADatabaseError(StorageError):
 class UnknownFormatError(StorageError):
     """The file has a schema version that this version does not support."""
 
-    hint = "start the version of clusterd that wrote it, or a newer one"
+    hint = "start the version of clusterd that wrote this file, or a newer one"
 
 
 class CorruptedLogError(StorageError):

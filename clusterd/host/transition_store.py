@@ -204,9 +204,7 @@ def _parse_header(path: Path, line: bytes) -> SavedHeader:
         data = json.loads(line)
         format_ = data["format"]
     except (ValueError, TypeError, KeyError) as error:
-        raise CorruptInputError(
-            path, f"not a saved transition input: {error}"
-        ) from None
+        raise CorruptInputError(path, f"not a saved scheduler input: {error}") from None
     if format_ != FORMAT:
         raise IncompatibleInputError(
             str(UnsupportedVersionError(str(path), str(format_), str(FORMAT)))
@@ -227,6 +225,6 @@ def _parse_state(path: Path, header: SavedHeader, payload: bytes) -> ClusterStat
         return decode(ClusterState, zlib.decompress(payload))
     except WireError as error:
         raise IncompatibleInputError(
-            f"{path}: version {__version__} cannot read this input of {header.program}:"
-            f" {error}"
+            f"{path}: version {__version__} cannot read this scheduler input, saved by"
+            f" version {header.program}: {error}"
         ) from None

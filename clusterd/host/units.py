@@ -192,7 +192,9 @@ class UnitLease:
                 is_starting=fields["is_starting"],
             )
         except (KeyError, TypeError) as error:
-            raise ValueError(f"{self._record} is not a unit record") from error
+            raise ValueError(
+                f"{self._record} is not a valid state file for a systemd unit"
+            ) from error
 
 
 def unit_of(argv: Sequence[str], environment: Mapping[str, str]) -> str:

@@ -57,7 +57,10 @@ class Watchdog:
         """Refuse a driver that stops at any close: a killed guard would disarm it."""
         info = fcntl.ioctl(self._device, _GET_SUPPORT, bytes(_INFO.size))
         if not _INFO.unpack(info)[0] & _MAGIC_CLOSE and not self._has_no_way_out():
-            text = "the driver has no magic close; load it with nowayout=1"
+            text = (
+                "the watchdog driver does not support magic close; load it with"
+                " nowayout=1"
+            )
             raise OSError(errno.ENOTSUP, text)
 
     def _has_no_way_out(self) -> bool:

@@ -66,11 +66,12 @@ PROPERTY_TABLE = (
         choices=_by_value(NoQuorumPolicy),
         default="stop",
         description="What a node without quorum does with its resources, unless a"
-        " resource sets `on-doubt`. `stop` and `demote` stop them when the"
-        " lease expires, `freeze` and `ignore` leave them running, and"
-        " `fence` has the node reset by its watchdog or fenced. They start"
-        " elsewhere once they are proven stopped; with `ignore`, at once."
-        " Changing this restarts the affected resources.",
+        " resource sets `on-doubt`. `stop` and `demote` stop them when"
+        " the lease expires, `freeze` and `ignore` leave them running,"
+        " and with `fence` the node is fenced or reset by its watchdog."
+        " The resources start elsewhere once they are proven stopped;"
+        " with `ignore`, at once. Changing this restarts the affected"
+        " resources.",
     ),
     PropertySpec(
         key="symmetric",

@@ -73,7 +73,10 @@ class Authorizer:
                     return self._removal(caller)
                 case Standing.UNKNOWN:
                     await asyncio.sleep(_POLL_INTERVAL)
-        return f"`{caller.node}` is not a member in the receiver's copy of the log"
+        return (
+            f"`{caller.node}` is not a member according to the receiving node's Raft"
+            " log"
+        )
 
     def allows_heartbeat(self, sender: NodeName, message: Renew | RenewAck) -> bool:
         """Return whether a heartbeat or its acknowledgement may be delivered."""

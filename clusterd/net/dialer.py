@@ -166,7 +166,7 @@ class Dialer:
         self._reset.clear()
         await self._reset.wait()
         raise StreamLostError(
-            f"{self._address}: reset because the heartbeat stream was lost"
+            f"{self._address}: connection reset because the heartbeat stream was lost"
         )
 
     async def _abort_on_peer_contact(self) -> None:

@@ -220,7 +220,8 @@ class PeerNetwork:
         peer = self._peers.get(to)
         if peer is None:
             raise PeerUnreachableError(
-                to, "not a member, or not yet known to this node"
+                to,
+                "the peer is not a cluster member, or this node does not know it yet",
             )
         try:
             return await peer.active_link.request(body, timeout)

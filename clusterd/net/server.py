@@ -160,7 +160,9 @@ class PeerServer:
             data = await context.read()
         hello = frame_from_bytes(data) if isinstance(data, bytes) else None
         if not isinstance(hello, Hello):
-            await self._refuse(context, "the first frame must be Hello")
+            await self._refuse(
+                context, "protocol error: the first frame from a peer must be Hello"
+            )
         caller = await self._authorize(context, hello, is_replication=True)
         protocol = common_protocol(hello)
         if protocol is None:
@@ -256,7 +258,10 @@ class PeerServer:
         # since.
         certificate = _client_certificate(context)
         if not is_trusted(certificate, self._local.credentials.trusted_cas):
-            await self._refuse(context, "client certificate is from a retired CA")
+            await self._refuse(
+                context,
+                "client certificate is from a CA that was replaced by a rotation",
+            )
         (name,) = context.auth_context()["x509_common_name"]
         if name.startswith(USER_PREFIX.encode()):
             await self._refuse(context, f"`{name.decode()}` is a user, not a node")

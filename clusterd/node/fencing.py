@@ -195,7 +195,7 @@ class FencingDriver:
         if not self.can_fence(fencing.target, state.configuration):
             return "no fence device can fence the node; see `clusterctl fencing status`"
         if not fencing.by_operator and not state.can_lose_one:
-            return f"fencing {fencing.target} would lose quorum"
+            return f"the cluster would lose quorum if {fencing.target} were fenced"
         return ""
 
     def _fail(

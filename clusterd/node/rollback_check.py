@@ -19,13 +19,13 @@ from clusterd.safety.lease import has_majority
 from clusterd.state.replicated import Replicated
 
 _REJOIN_HINT = (
-    "hint: on another member run `clusterctl node remove` and"
-    " `clusterctl cluster token`; here delete the data directory, start clusterd"
-    " and run `clusterctl cluster join TOKEN`. The other members have the full log"
+    "hint: on another member run `clusterctl node remove` and `clusterctl cluster"
+    " token`; on this node delete the data directory, start clusterd and run"
+    " `clusterctl cluster join TOKEN`. The other members have the full Raft log"
 )
 _UNKNOWN_MEMBER_STOP = Stop(
-    reason="the Raft log lists no other member, but one that joined later is running:"
-    f" was it restored from a backup? {_REJOIN_HINT}",
+    reason="the Raft log lists no other member, but a member that joined later is"
+    f" running: was the log restored from a backup? {_REJOIN_HINT}",
     restart=False,
 )
 
@@ -63,7 +63,7 @@ def step_unless_rolled_back(
     if message.kind is MessageKind.HEARTBEAT and message.commit > end:
         text = (
             f"the Raft log ends at entry {end}, but had entry {message.commit} before:"
-            f" was it restored from a backup? {_REJOIN_HINT}"
+            f" was the log restored from a backup? {_REJOIN_HINT}"
         )
         return [Stop(reason=text, restart=False)]
     driver.step(message)
@@ -77,10 +77,9 @@ def _is_unassigned_id(raft_id: int, driver: RaftDriver, state: Replicated) -> bo
 
 def _rollback_stop(saved: Saved, remembered: Saved, peer: str) -> Stop:
     text = (
-        f"the Raft log ends at entry {saved.last_index} of term {saved.term},"
-        f" but {peer} saw it at entry {remembered.last_index}"
-        f" of term {remembered.term}: was it restored from a backup?"
-        " This node has lost acknowledged votes or entries and must not vote;"
-        f" {_REJOIN_HINT}"
+        f"the Raft log ends at entry {saved.last_index} of term {saved.term}, but"
+        f" {peer} saw it at entry {remembered.last_index} of term {remembered.term}:"
+        " was the log restored from a backup? This node has lost acknowledged votes"
+        f" or entries and must not vote; {_REJOIN_HINT}"
     )
     return Stop(reason=text, restart=False)

@@ -25,8 +25,8 @@ class Daemon(Agent):
 
     command = Text(
         required=True,
-        help="Command line to run, with shell quoting; it is not run by a shell."
-        "It must stay in the foreground.",
+        help="Command line to run, with shell quoting; it is not run by a shell. It"
+        " must stay in the foreground.",
     )
     user = Text(help="User to run the command as. Default: the agent's user.")
     group = Text(help="Group to run the command as. Default: the user's group.")
@@ -176,7 +176,9 @@ class Daemon(Agent):
             return self._readiness_problem
         until = time.monotonic() + self.settle
         return lambda: (
-            "" if time.monotonic() >= until else "the `settle` time has not passed"
+            ""
+            if time.monotonic() >= until
+            else "the process has not yet run for the time set in parameter `settle`"
         )
 
     def _readiness_problem(self) -> str:

@@ -124,7 +124,7 @@ def parse_statuses(text: str) -> list[range]:
     for part in text.replace(" ", "").split(","):
         first, mark, last = part.partition("-")
         if not first.isdigit() or (mark and not last.isdigit()):
-            raise ValueError("must be statuses such as 200-399,401")
+            raise ValueError("must be HTTP status codes such as 200-399,401")
         ranges.append(range(int(first), int(last or first) + 1))
     return ranges
 
@@ -135,7 +135,9 @@ def parse_headers(text: str) -> dict[str, str]:
     for number, line in enumerate(text.splitlines(), start=1):
         name, mark, value = line.partition(":")
         if not mark or not name.strip() or " " in name.strip():
-            raise ValueError(f"must be lines of `Name: value`; line {number} is not")
+            raise ValueError(
+                f"has an invalid header in line {number}; write each as `Name: value`"
+            )
         headers[name.strip()] = value.strip()
     return headers
 

@@ -181,13 +181,13 @@ def _exec_child(
     call: Call,
 ) -> "NoReturn":
     """Prepare the forked child and exec the program; report errors on the pipe."""
-    step = "cannot prepare the process"
+    step = "cannot set up the new process before running the command"
     os.write(status_pipe, f"{os.getpid()}\n".encode())
     try:
         os.setsid()
         if myself := identify(os.getpid()):
             remember(call, myself)
-        step = f"cannot write to log `{what.log}`"
+        step = f"cannot write to log file `{what.log}`"
         status_pipe = _redirect(_open_log(what.log, call.instance), status_pipe)
         _default_signals()
         for name, limit in what.limits.items():

@@ -127,7 +127,9 @@ def _check_shared_file(
         if not flags & os.O_WRONLY:  # A log may be a FIFO that has a reader.
             raise UnsafePathError(path, "not a regular file")
     elif file.st_nlink > 1 and (file.st_uid == 0 or file.st_uid != directory.st_uid):
-        raise UnsafePathError(path, "hard link in a directory that others can write")
+        raise UnsafePathError(
+            path, "the file is a hard link in a directory that other users can write to"
+        )
 
 
 def replace_file(

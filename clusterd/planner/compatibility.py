@@ -161,7 +161,9 @@ class _DowngradingPickler(pickle.Pickler):
             return NotImplemented
         names = self._layout.get(class_path(cls))
         if names is None:
-            raise UnsupportedByDaemonError(f"it does not support {cls.__name__}")
+            raise UnsupportedByDaemonError(
+                f"the daemon does not support {cls.__name__}"
+            )
         if isinstance(obj, Enum):
             return self._reduce_member(obj, names)
         return self._reduce_dataclass(obj, names)
@@ -173,7 +175,9 @@ class _DowngradingPickler(pickle.Pickler):
         if isinstance(member, Code):  # The diagnostic's message still explains it.
             return getattr, (Code, Code.BAD_VALUE.name)
         kind = type(member).__name__
-        raise UnsupportedByDaemonError(f"it does not support {kind} `{member.value}`")
+        raise UnsupportedByDaemonError(
+            f"the daemon does not support {kind} `{member.value}`"
+        )
 
     def _reduce_dataclass(self, obj: Any, names: list[str]) -> Any:
         cls = type(obj)
@@ -184,6 +188,6 @@ class _DowngradingPickler(pickle.Pickler):
                 values[each.name] = value
             elif self._lossless and each.compare and value != _default(each):
                 setting = f"{cls.__name__}.{each.name}"
-                raise UnsupportedByDaemonError(f"it does not support {setting}")
+                raise UnsupportedByDaemonError(f"the daemon does not support {setting}")
         state = values if hasattr(obj, "__dict__") else [*values.values()]
         return copyreg.__newobj__, (cls,), state  # type: ignore[attr-defined]

@@ -91,4 +91,6 @@ def _save(store: TransitionStore, request: Request, transition: Transition) -> N
         store.save(request.transition, request.state, transition, summary)
     except (OSError, ValueError) as error:
         name = request.transition
-        sys.stderr.write(f"cannot save the input of transition {name}: {error}\n")
+        sys.stderr.write(
+            f"cannot save the scheduler input of transition {name}: {error}\n"
+        )

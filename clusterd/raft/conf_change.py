@@ -107,13 +107,15 @@ class ConfChange:
             version, transition, count = _HEAD.unpack_from(data)
             if version != _VERSION:
                 raise MalformedConfChangeError(
-                    f"configuration change has format {version}, expected {_VERSION}"
+                    f"Raft membership change has format {version}, expected {_VERSION}"
                 )
             end = _HEAD.size + count * _CHANGE.size
             steps = _CHANGE.iter_unpack(data[_HEAD.size : end])
             changes = tuple(Change(kind=_KINDS[kind], node=n) for kind, n in steps)
             if len(changes) != count:
-                raise MalformedConfChangeError(f"truncated change of {count} steps")
+                raise MalformedConfChangeError(
+                    f"Raft membership change is truncated: expected {count} steps"
+                )
             return cls(
                 changes=changes,
                 transition=_TRANSITIONS[transition],

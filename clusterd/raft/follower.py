@@ -79,7 +79,7 @@ def on_proposal(replica: Replica, message: Message) -> None:
     Raises ProposalDropped if none is known or forwarding is off.
     """
     if replica.leader == NOBODY:
-        raise ProposalDroppedError("no leader is known")
+        raise ProposalDroppedError("no Raft leader is known")
     if not replica.config.forward_proposals:
         raise ProposalDroppedError(f"not the leader; the leader is {replica.leader}")
     _forward(replica, message)

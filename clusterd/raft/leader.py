@@ -39,7 +39,7 @@ def on_proposal(replica: Replica, message: Message) -> None:
     """
     assert message.entries, "empty proposal"
     if replica.peers.get(replica.id) is None:
-        raise ProposalDroppedError("this node was removed from the group")
+        raise ProposalDroppedError("this node was removed from the Raft group")
     if replica.transfer_to != NOBODY:
         raise ProposalDroppedError(
             f"leadership is being transferred to {replica.transfer_to}"
@@ -48,7 +48,8 @@ def on_proposal(replica: Replica, message: Message) -> None:
     if not replica.append(_filter_conf_changes(replica, message.entries)):
         replica.pending_change = before
         raise ProposalDroppedError(
-            "too many uncommitted bytes; wait for earlier proposals"
+            "too much uncommitted data in the Raft log; wait for earlier proposals to"
+            " commit"
         )
     broadcast_append(replica)
 

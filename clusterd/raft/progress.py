@@ -120,7 +120,10 @@ class Progress:
             case ProgressState.PROBE:
                 self.is_flow_paused = self.is_flow_paused or count > 0
             case ProgressState.SNAPSHOT:
-                raise AssertionError("nothing is appended while a snapshot is sent")
+                raise AssertionError(
+                    "entries must not be sent to a follower while it receives a"
+                    " snapshot"
+                )
 
     def can_bump_commit(self, commit: int) -> bool:
         """Return whether sending `commit` may advance the follower's commit index."""

@@ -70,7 +70,9 @@ class RaftConfig:
     def __post_init__(self) -> None:
         """Validate the settings."""
         if self.id <= NOBODY:
-            raise ValueError(f"id {self.id} is not positive; 0 means no node")
+            raise ValueError(
+                f"Raft node id {self.id} must be positive; 0 means no node"
+            )
         if self.heartbeat_ticks < 1:
             raise ValueError(f"heartbeat_ticks {self.heartbeat_ticks} is below 1")
         if self.election_ticks <= self.heartbeat_ticks:

@@ -43,7 +43,7 @@ def restore_log(restored: Restored) -> Log:
     for index, entry in enumerate(restored.entries, start=snapshot.index + 1):
         if entry.index != index:
             raise CorruptLogError(
-                f"saved log has entry {entry.index} where {index} belongs"
+                f"saved log has entry {entry.index} where entry {index} was expected"
             )
     log = Log(snapshot, restored.entries)
     commit = restored.hard_state.commit
@@ -55,7 +55,7 @@ def restore_log(restored: Restored) -> Log:
     log.commit_to(commit)
     if restored.applied > log.committed:
         raise CorruptLogError(
-            f"{restored.applied} was applied, {log.committed} is committed"
+            f"applied index {restored.applied} is beyond commit index {log.committed}"
         )
     log.applied_to(max(restored.applied, snapshot.index))
     return log

@@ -23,7 +23,9 @@ def main(arguments: Sequence[str]) -> int:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        sys.stderr.write(f"another runner is already running on {settings.socket}\n")
+        sys.stderr.write(
+            f"another agent runner is already running on {settings.socket}\n"
+        )
         return _EXIT_ALREADY_RUNNING
     reset_process_attributes()
     settings.save()
@@ -45,7 +47,10 @@ def _parse(arguments: Sequence[str]) -> Settings:
         help="path of the control socket",
     )
     for option, text in (
-        ("--guard", "guard socket, for agents of exclusive resources"),
+        (
+            "--guard",
+            "path of the lease guard's socket, for agents of exclusive resources",
+        ),
         ("--cgroup", "parent cgroup (v2) of the resources"),
         ("--scratch", "directory passed to agents as HA_RSCTMP"),
         ("--tools", "directory prepended to the agents' PATH"),
@@ -63,7 +68,7 @@ def _parse(arguments: Sequence[str]) -> Settings:
         type=float,
         dest="idle_timeout",
         metavar="SECONDS",
-        help="exit after this long without a daemon or anything to watch",
+        help="exit after this long with no daemon connected and no resource to watch",
     )
     parser.add_argument(
         "--warm", help="package to preload for Python agents; empty for none"

@@ -221,7 +221,10 @@ class AddressLeases:
         if response.get("ok") is True:
             return ""
         reason = response.get("reason", "no response")
-        return f"the guard does not hold {claim.address.ip}: {reason}"
+        return (
+            f"the lease guard has not tied {claim.address.ip} to the node's lease:"
+            f" {reason}"
+        )
 
 
 def _locate(address: AgentAddress) -> ConfiguredAddress | None:

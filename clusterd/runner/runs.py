@@ -183,7 +183,9 @@ class RunManager:
     def _report_stuck(self, active: ActiveRun) -> None:
         if self._active.get(active.request.run) is active:
             pid, run = active.child.pid, active.request.run
-            self._send(Trouble(text=f"process {pid} of run `{run}` survived SIGKILL"))
+            self._send(
+                Trouble(text=f"process {pid} of agent run `{run}` survived SIGKILL")
+            )
 
     def _spawn(self, job: Job, worker: Worker | None) -> StartedProcess:
         """Start an agent in its resource's cgroup, or pass the run to a worker."""

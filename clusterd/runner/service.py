@@ -119,7 +119,9 @@ class RunnerService:
         self._backlog = deque(each.run for each in self._runs.results)
         self._send_backlog()
         for pid in self._orphans:
-            self._warn(f"killed agent process {pid}, left by a runner that died")
+            self._warn(
+                f"killed agent process {pid}, left behind by an agent runner that died"
+            )
         self._orphans.clear()
 
     def _send(self, response: Response) -> None:
@@ -180,7 +182,7 @@ class RunnerService:
 
     def _start_run(self, request: Run) -> None:
         if not request.argv:
-            self._warn(f"ignored run `{request.run}`: empty argv")
+            self._warn(f"ignored agent run `{request.run}`: the command line is empty")
             return
         is_new = not self._runs.knows(request.run)
         if is_new and request.argv[-1] in _WATCH_RESETTING_ACTIONS:
@@ -191,7 +193,10 @@ class RunnerService:
                 before_run(self._stops, request)
         except OSError as error:
             # Without its record nobody would stop it after a lost lease.
-            text = f"agent not run: cannot write its stop record: {error.strerror}"
+            text = (
+                "agent not run: cannot record how to stop the resource after lease"
+                f" expiry: {error.strerror}"
+            )
             result = Exited(run=request.run, error=text, wall=wall_time())
             self._runs.results.add(result)
             self._send(result)
@@ -203,7 +208,10 @@ class RunnerService:
         try:
             after_run(self._stops, request, result)
         except OSError as error:
-            text = f"cannot update stop record of `{request.instance}`"
+            text = (
+                f"cannot update the record of how to stop `{request.instance}` after"
+                " lease expiry"
+            )
             self._warn(f"{text}: {error.strerror}")
 
     def _on_run_finished(self, request: Run, result: Exited) -> None:

@@ -161,8 +161,9 @@ class _Resource:
         is_hollow = self._unit.does_nothing and not family.workers
         if _is_exclusive() and is_hollow and family.shared:
             raise EnforcementError(
-                f"it only wants {', '.join(family.shared)}, which other units want"
-                f" too; add `PartOf={self._unit.name}` there, or manage that unit"
+                f"the unit only pulls in {', '.join(family.shared)}, which other units"
+                f" also want; add `PartOf={self._unit.name}` to the wanted unit, or"
+                " manage that one directly"
             )
         self._lease.record(replace(family.facts(self._name), is_starting=True))
         if self._lease.is_blocked:
@@ -190,7 +191,7 @@ class _Resource:
             try:
                 self._enforce()
             except (EnforcementError, OSError) as error:  # It must still be stopped.
-                _log(f"{self._name} may not stay blocked: {error}")
+                _log(f"{self._name} might be started outside cluster control: {error}")
         units = self._family.instances()
         groups = {group for each in units if (group := each.cgroup())}
         is_shutdown = self._bus.is_shutting_down()
@@ -289,12 +290,15 @@ class _Resource:
         wanted = ("AssertPathExists", False, True, str(self._lease.block_file))
         hint = f"see `systemctl cat {unit.name}`"
         if wanted not in (tuple(each[:4]) for each in unit.get("Asserts")):
-            return f"systemd does not apply clusterd's assertion; {hint}"
+            return (
+                "systemd ignores the AssertPathExists= that clusterd uses to block"
+                f" the unit; {hint}"
+            )
         if unit.kind == "service" and (
             unit.specific("Restart") != "no"
             or any(unit.specific("RestartForceExitStatus") or ())
         ):
-            return f"systemd would still restart it; {hint}"
+            return f"systemd would still restart the unit; {hint}"
         return ""
 
     def _remove_cluster_control(self) -> None:

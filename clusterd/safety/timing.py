@@ -32,10 +32,12 @@ class Timing:
     def __post_init__(self) -> None:
         """Reject an inconsistent profile."""
         if self.loss < 3 * self.heartbeat:
-            raise ValueError("loss must be at least three heartbeats")
+            raise ValueError(
+                "the node loss timeout must be at least three heartbeat intervals"
+            )
         if self.lease <= self.loss:
             # Otherwise a slow renewal would stop the resources of a healthy node.
-            raise ValueError("lease must be longer than loss")
+            raise ValueError("the lease must be longer than the node loss timeout")
 
     @property
     def removal_grace(self) -> float:
@@ -77,7 +79,9 @@ def parse_timing(text: str) -> Timing:
     except ValueError:
         rate = -1.0
     if not 0 <= rate <= DRIFT_MAX:
-        raise ValueError(f'drift must be a number from 0 to {DRIFT_MAX}, not "{drift}"')
+        raise ValueError(
+            f'clock drift must be a number from 0 to {DRIFT_MAX}, not "{drift}"'
+        )
     return replace(PROFILES[name], name=text, drift=rate)
 
 

@@ -37,7 +37,8 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         )
     if state.format < FORMAT_2 and uses_release_stop(command.configuration):
         return state, not_safe(
-            "`release: stop` is not available until the upgrade is finalized",
+            "the meta attribute `release: stop` is not available until the upgrade is"
+            " finalized",
             hint="clusterctl cluster upgrade finalize",
         )
     version = ConfigVersion(

@@ -98,8 +98,8 @@ def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply
         )
     if state.format >= FORMAT_2 and command.version == LAST_FORMAT_1_VERSION:
         return state, not_safe(
-            f"{command.node} runs clusterd {command.version},"
-            " which cannot read the log of this cluster",
+            f"{command.node} runs clusterd {command.version}, which cannot read this"
+            " cluster's Raft log",
             hint=f"upgrade clusterd on {command.node}; the token stays valid",
         )
 
@@ -194,7 +194,9 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
     """Open a new session; the node's resources must be probed again."""
     member = state.member(command.node)
     if member is None or (member.state is MemberState.LOST and not command.resumes):
-        return state, not_safe(f"{command.node} cannot be admitted now")
+        return state, not_safe(
+            f"{command.node} cannot come online now: it is lost or not a member"
+        )
     if member.state is MemberState.ONLINE:
         return _readmit_online(state, member, command)
     rebooted = member.boot != command.boot
@@ -269,7 +271,7 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
     member = _in_session(state, command, MemberState.ONLINE)
     if member is None:
         return state, not_safe(
-            f"session {command.session} of {command.node} is not open"
+            f"membership session {command.session} of {command.node} is not open"
         )
     lost = replace(
         member,
@@ -462,7 +464,8 @@ def check_remaining_voters(without: str, members: Iterable[Member]) -> Refused |
         if any(not each.is_witness for each in online):
             return None
         return not_safe(
-            f"{without}, only witnesses would vote, and they cannot coordinate",
+            f"{without}, only witnesses would vote, and a witness cannot be"
+            " coordinator",
             hint="to delete the whole cluster: clusterctl cluster destroy",
         )
     return not_safe(

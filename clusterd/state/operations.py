@@ -59,11 +59,11 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
     if member is None or member.state is not MemberState.ONLINE:
         return f"{operation.node} is not online"
     if member.session != operation.session:
-        return f"session {operation.session} of {operation.node} has ended"
+        return f"membership session {operation.session} of {operation.node} has ended"
     name = history_name(operation.instance)
     history = state.status.of(operation.node, name)
     if history is not None and _is_already_pending(history, operation):
-        return "it is already pending, or another change is"
+        return "this or a conflicting operation is already pending"
     if operation.operation not in (*_STARTS, "promote"):
         return None
     return _check_exclusive(state, operation)
@@ -82,7 +82,7 @@ def _check_exclusive(state: Replicated, operation: Operation) -> str | None:
         return None
     arrives = operation.operation == "migrate_from"
     other = active_elsewhere(state, name, operation.node, arrives=arrives)
-    return None if other is None else f"{name} may be active on {other}"
+    return None if other is None else f"{name} may still be active on {other}"
 
 
 def _check_promoted_max(

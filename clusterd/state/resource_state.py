@@ -97,13 +97,13 @@ def _why_unmanaged(
             if hold.resource in names:
                 return f"maintenance{attribution(hold)}"
     if replicated.configuration.properties.maintenance:
-        return "cluster maintenance (configured)"
+        return "cluster maintenance (set in config)"
     for meta in chain:
         if meta.maintenance:
-            return "maintenance (configured)"
+            return "maintenance (set in config)"
     for meta in chain:
         if meta.is_managed is not None:
-            return "" if meta.is_managed else "unmanaged (configured)"
+            return "" if meta.is_managed else "unmanaged (set in config)"
     return ""
 
 

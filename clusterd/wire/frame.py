@@ -124,4 +124,4 @@ def frame_from_bytes(data: bytes) -> Frame:
             node, instance = NodeName(wire.welcome.node), wire.welcome.instance
             return Welcome(node=node, instance=instance, protocol=wire.welcome.protocol)
         case _:
-            raise DecodingError("unknown kind of frame")
+            raise DecodingError("unknown frame type in a peer message")

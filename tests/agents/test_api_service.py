@@ -227,7 +227,7 @@ def test_service_inherits_the_resource_marker(service: Resource) -> None:
         ),
         pytest.param({"command": "sh -c 'x"}, 6, "No closing", id="open quote"),
         pytest.param({"url": "ftp://x/"}, 6, "http://", id="scheme"),
-        pytest.param({"expect_status": "2xx"}, 6, "statuses", id="status"),
+        pytest.param({"expect_status": "2xx"}, 6, "status codes", id="status"),
         pytest.param({"stop_signal": "TREM"}, 6, "TREM", id="signal"),
         pytest.param({"environment": "A"}, 6, "`A` has no value", id="environment"),
         pytest.param({"timeout": "soon"}, 6, "3s, 250ms", id="time"),

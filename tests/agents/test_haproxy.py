@@ -384,7 +384,7 @@ def test_backend_without_a_server_is_degraded(balancer: Resource, port: int) -> 
 
     assert outcome.code == 190
     assert outcome.reason == (
-        "no server for backend a (a1: MAINT); backend `c` does not exist"
+        "no usable server in backend a (a1: MAINT); backend `c` does not exist"
     )
 
 

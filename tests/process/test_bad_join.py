@@ -69,7 +69,7 @@ def test_used_token_is_refused_and_names_its_user(
     done = third.join(used)
 
     assert done.returncode == REFUSED, done
-    assert "this token was used by n2" in done.stderr
+    assert "this join token was used by n2" in done.stderr
     assert "clusterctl cluster token" in done.stderr
     assert _is_outside(third)
     assert _members(first) == ["n1", "n2"]

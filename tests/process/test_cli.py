@@ -157,7 +157,7 @@ def test_move_preview_times_out_when_planner_hangs(
     moved = _run(server.path, "move", "vip", "n2", "--dry-run")
 
     assert moved.returncode == 124
-    assert "[E-TIMEOUT]: the planner did not respond within" in moved.stderr
+    assert "[E-TIMEOUT]: the scheduler process did not respond within" in moved.stderr
 
 
 def test_simulate_uses_live_state_without_changing_it(
@@ -218,7 +218,7 @@ def test_move_is_rejected_if_resource_would_return(tmp_path: Path) -> None:
         done = _run(server.path, "move", "vip", "n2", "--yes")
 
     assert done.returncode == 1
-    assert "Error [E-NOT-STAY]: vip would return to n1 at once." in done.stderr
+    assert "Error [E-NOT-STAY]: vip would move back to n1 immediately." in done.stderr
     assert backend.replicated.status.moves == ()
 
 
@@ -354,7 +354,7 @@ def test_wait_returns_when_state_is_reached_or_times_out(
 
     assert (lost.returncode, never.returncode) == (0, 124)
     assert "n3 is lost after" in lost.stdout
-    assert "the cluster keeps working" in never.stderr
+    assert "cluster operations continue" in never.stderr
 
 
 def test_status_check_uses_nagios_exit_codes(server: ApiServerThread) -> None:

@@ -231,7 +231,7 @@ def test_stream_without_hello_is_rejected() -> None:
         async with running(one):
             error = await refused(one, Ping(1.0))
 
-        assert error.details() == "the first frame must be Hello"
+        assert error.details() == "the first frame from a peer must be Hello"
 
     run(scenario)
 
@@ -305,7 +305,9 @@ def test_ca_rotation_closes_only_streams_with_the_old_ca() -> None:
                 while isinstance(await call.read(), bytes):
                     pass
                 ask = intruder.unary_unary("/clusterd.wire.v1.Peers/Ask", None, None)
-                with pytest.raises(grpc.aio.AioRpcError, match="a retired CA"):
+                with pytest.raises(
+                    grpc.aio.AioRpcError, match="a CA that was replaced by a rotation"
+                ):
                     await ask(request_to_bytes(b"who"), timeout=5.0)
 
             assert one.is_connected(N2)

@@ -156,7 +156,7 @@ def test_killed_planner_fails_open_requests_and_is_restarted() -> None:
 
     before, error, after, index = _with_planner(work)
 
-    assert error == "the planner process exited"
+    assert error == "the scheduler process exited"
     assert after != before
     assert index == STATE.index
 

@@ -48,7 +48,7 @@ def test_last_of_three_nodes_recovers_with_its_configuration() -> None:
         shutil.rmtree(third.data)
         backup.rename(third.data)
         status, output = third.refuses_to_start()
-        assert "was it restored from a backup?" in output
+        assert "was the log restored from a backup?" in output
         assert status == CANNOT_RUN
 
         second.stop(signal.SIGKILL)

@@ -64,7 +64,7 @@ def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
         first.wait(
             "removal", lambda: not first.ctl("node", "remove", "n3", "--yes").returncode
         )
-        assert "this token was used by n3" in spare.join(token, name="n3").stderr
+        assert "this join token was used by n3" in spare.join(token, name="n3").stderr
         assert spare.join(first.token(), name="n3").returncode == 0
         _wait_online(first, 3)
 

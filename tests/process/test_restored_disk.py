@@ -32,5 +32,5 @@ def test_backup_from_before_other_nodes_joined_is_refused() -> None:
         alone.rename(first.data)
         status, output = first.refuses_to_start()
 
-        assert "one that joined later is running" in output
+        assert "a member that joined later is running" in output
         assert status == CANNOT_RUN

@@ -66,7 +66,7 @@ async def create_token(context: RequestContext) -> Json:
     context.require_quorum()
     valid_for = context.arguments.number("valid_for") or TOKEN_SECONDS
     if not 0 < valid_for <= TOKEN_SECONDS_MAX:
-        raise usage_error("a token can be valid for at most 7 days")
+        raise usage_error("a join token can be valid for at most 7 days")
     result = await context.await_change(
         context.backend.issue_token(valid_for, context.request.author)
     )
@@ -139,9 +139,14 @@ async def recover(context: RequestContext) -> Json:
     reachable = [each for each in others if live.reaches(each)]
     if reachable:
         are = "is" if len(reachable) == 1 else "are"
-        text = f"{', '.join(reachable)} {are} still reachable and would be excluded"
+        text = (
+            f"{', '.join(reachable)} {are} still reachable; recovery would exclude"
+            " reachable nodes"
+        )
         raise not_safe(
-            text, "first run on each: clusterctl cluster leave --override quorum"
+            text,
+            "first run on each of those nodes: clusterctl cluster leave --override"
+            " quorum",
         )
     recovery = context.backend.cluster_recover(context.request.author)
     reply = require_accepted(await context.await_change(recovery))
@@ -233,7 +238,7 @@ def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
     if wanted not in eligible:
         member = known_member(wanted, state)
         is_off = member.state is not MemberState.ONLINE
-        why = member.state.value if is_off else "a witness and cannot coordinate"
+        why = member.state.value if is_off else "a witness and cannot be coordinator"
         raise request_error(
             "E-NODE", f"{wanted} is {why}", f"clusterctl node show {wanted}"
         )

@@ -203,7 +203,7 @@ def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
     member = known_member(Arguments(request.args).text("node"), state)
     node = member.name
     if member.state is MemberState.ONLINE:
-        text = f"{node} is online and may run resources"
+        text = f"{node} is online and may still be running resources"
         raise not_safe(text, f"on {node}: clusterctl cluster leave")
     command = RemoveMember(node=node, author=request.author, wall=now_wall)
     words = f"{node} is no longer a member; it must join again to return"

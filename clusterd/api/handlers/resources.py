@@ -297,7 +297,7 @@ def _clear_holds(
         return Change(summary=(f"{resource} is not {_HOLD_PHRASES[kind]} {where}",))
     commands = _clear_commands(held, request, now_wall)
     summary = (
-        f"{resource} no longer waits for {each.node}"
+        f"{resource} no longer waits for node {each.node} to return"
         if each.kind is HoldKind.WAIT
         else f"{resource} is no longer {_HOLD_PHRASES[kind]} {each.node}"
         for each in held
@@ -384,7 +384,7 @@ async def cancel_operations(context: RequestContext) -> Json:
             await context.backend.kill_agent(each.node, each.operation_id)
 
     await context.retry_until(
-        end, lambda state: not left(state), "the agents did not exit"
+        end, lambda state: not left(state), "the cancelled agents did not exit"
     )
     return {"cancelled": [f"{e.operation} {e.instance} on {e.node}" for e in wanted]}
 

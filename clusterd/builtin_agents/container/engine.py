@@ -159,7 +159,10 @@ class Engine:
                 "run", "--detach", *own, *words, environment=environment
             )
         except Failed as error:
-            hint = f"if it was fetching the image, `{self.base_argv[0]} pull` it first"
+            hint = (
+                f"if the image was being downloaded, run `{self.base_argv[0]} pull`"
+                " first"
+            )
             raise Failed(f"{error}; {hint}") from None
         if status:
             raise Failed(f"`{self.base_argv[0]} run` failed: {output[-300:]}")

@@ -97,12 +97,14 @@ class Candidate:
         # first.
         while (seen := self._board.read()).get(local) != BOOTSTRAPPING:
             if not self._call.remaining(reserve=2.0):
-                raise Failed("timed out publishing this node's bootstrap claim")
+                raise Failed(
+                    "timed out announcing that this node will bootstrap Galera"
+                )
             time.sleep(0.05)
         claimants = [name for name, word in seen.items() if word == BOOTSTRAPPING]
         if claimants != [local] or self._is_served(seen):
             self.publish(previous)
-            raise Failed("another member is bootstrapping at the same time")
+            raise Failed("another member is bootstrapping Galera at the same time")
         log_info(f"bootstrapping the cluster: {result.why}")
 
     def score_waiting_members(self) -> None:

@@ -86,7 +86,7 @@ def parse_recovery(output: str) -> Position | None:
     """
     _, found, rest = output.rpartition(_MARK)
     if not found:
-        raise ValueError("no position was recovered")
+        raise ValueError("Galera recovery reported no position (UUID and seqno)")
     # A replica's GTID may follow after a comma.
     position = parse_position(rest.split("\n")[0].split(",")[0])
     if position is not None and has_prepared_transactions(output):
@@ -201,8 +201,8 @@ def _check_histories(
     held = [f"{name} ({positions.get(name, 'never replicated')})" for name in names]
     return ElectionResult(
         "",
-        f"{' and '.join(held)} hold data of different origin; empty the data "
-        "directory on each node whose data should be discarded",
+        f"{' and '.join(held)} hold data from different Galera clusters; empty the"
+        " data directory on each node whose data should be discarded",
     )
 
 
@@ -255,7 +255,7 @@ def _choose_newest(
     standalone: "Sequence[str]",
 ) -> ElectionResult:
     if standalone:
-        return ElectionResult(standalone[0], "only it has databases")
+        return ElectionResult(standalone[0], "it is the only member with databases")
     if not positions:
         return ElectionResult(members[0], "no member has data, and it is listed first")
     known = [name for name in members if name in positions]

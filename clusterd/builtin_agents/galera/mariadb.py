@@ -111,7 +111,7 @@ class _Connection:
         self._number = head[3] + 1
         body = self._read_exactly(int.from_bytes(head[:3], "little"))
         if not body:
-            raise OSError("the server sent an empty packet")
+            raise OSError("the MariaDB server sent an empty packet")
         if body[0] == _ERROR:
             text = body[3:].decode(errors="replace")
             # `#` and five characters of SQLSTATE, but not before the login.
@@ -125,14 +125,14 @@ class _Connection:
             self._limit_time()
             more = self._socket.recv(size - len(data))
             if not more:
-                raise OSError("the server closed the connection")
+                raise OSError("the MariaDB server closed the connection")
             data += more
         return data
 
     def _limit_time(self) -> None:
         left = self._until - time.monotonic()
         if left <= 0:
-            raise TimeoutError("timed out waiting for the response")
+            raise TimeoutError("timed out waiting for the MariaDB server's response")
         self._socket.settimeout(left)
 
 

@@ -136,7 +136,7 @@ class ErlangNode:
             self._socket.settimeout(left(self._until))
             more = self._socket.recv(size - len(data))
             if not more:
-                raise ConnectionResetError("the node closed the connection")
+                raise ConnectionResetError("the RabbitMQ node closed the connection")
             data += more
         return data
 

@@ -169,7 +169,8 @@ def wait_for_dad(
         matches = [a for a in kernel.find(ip) if a.index == link.index]
         if not matches:  # With a lifetime, the kernel removes what fails detection.
             raise Failed(
-                f"{format_ip(ip)} was removed again; another host may be using it"
+                f"{format_ip(ip)} was removed by the kernel right after it was added;"
+                " another host may be using it"
             )
         flags = matches[0].flags
         if flags & IFA_DADFAILED:

@@ -192,7 +192,8 @@ def _render_agent(agent: AgentDocument, width: int | None) -> Lines:
 @click.argument("path")
 @click.option(
     "--language", type=click.Choice(("python", "shell")), default="python",
-    help="python uses the `clusterd.ocf` SDK; shell is plain sh without libraries.",
+    help="Language of the agent: python (with the `clusterd.ocf` SDK) or shell (plain"
+    " sh).",
 )  # fmt: skip
 def new(path: str, language: str) -> None:
     """Create a working agent from a template that keeps a process running.

@@ -12,7 +12,11 @@ from clusterd.cli.session import Session
 
 @click.command(cls=Command)
 @click.argument("resource", required=False, shell_complete=complete_resources)
-@click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
+@click.option(
+    "--node",
+    help="Clear failures only on the given node.",
+    shell_complete=complete_nodes,
+)
 @change_command
 def cleanup(
     session: Session,

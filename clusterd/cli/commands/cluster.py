@@ -76,9 +76,9 @@ cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 @_ADDRESS
 @click.option(
     "--timing",
-    help="Timing profile, which sets how soon a silent node is given up: fastest (0.7"
-    " s), fast (1.1 s), default (3.2 s) or slow (12 s). If omitted, fast is used"
-    " when the daemon has real-time priority.",
+    help="Timing profile, which sets how soon an unresponsive node is declared lost:"
+    " fastest (0.7 s), fast (1.1 s), default (3.2 s) or slow (12 s). If omitted,"
+    " fast is used when the daemon has real-time priority.",
 )
 @session_options()
 def init(
@@ -193,7 +193,8 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
         if left["alone"]:
             hint = f"clusterctl node remove {left['node']}"
             session.inform(
-                f"no other member was notified; if any remain, run there: {hint}"
+                "no other member was notified; if other members remain, run on one of"
+                f" them: {hint}"
             )
 
 

@@ -45,8 +45,9 @@ def rotate(session: Session, *, yes: bool) -> None:
     """
     if not yes:
         session.confirm(
-            "Remote users will need new access files. Proceed?",
-            "remote users would need new access files; pass --yes to confirm",
+            "Remote users will need new access files (credentials). Proceed?",
+            "remote users would need new access files (credentials); pass --yes to"
+            " confirm",
         )
     response = cast(
         "AuthorityDocument", session.change("rotate-keys", {}, ROTATE_TIMEOUT)
@@ -57,5 +58,5 @@ def rotate(session: Session, *, yes: bool) -> None:
         session.write(f"new CA, fingerprint {response['fingerprint']}")
         for each in response["users"]:
             session.inform(
-                f"{each} needs a new access file: clusterctl user create {each}"
+                f"user {each} needs new credentials: clusterctl user create {each}"
             )

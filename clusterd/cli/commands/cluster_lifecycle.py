@@ -161,6 +161,6 @@ def destroy(session: Session, *, yes: bool) -> None:
         session.write(f"cluster {name} destroyed")
         for each in document["missed"]:
             hint = "clusterctl cluster leave --override quorum"
-            session.inform(f"{each} was unreachable; run there: {hint}")
+            session.inform(f"{each} was unreachable; run on that node: {hint}")
         if document["missed"]:
-            session.inform("Then delete the secrets there (/etc/clusterd/secrets).")
+            session.inform("Then delete that node's secrets (/etc/clusterd/secrets).")

@@ -73,7 +73,8 @@ def _advice(state: UpgradeDocument) -> str:
     if state["finalized"]:
         return f"all nodes run {state['version']}"
     return (
-        "not finalized; once no rollback is needed: clusterctl cluster upgrade finalize"
+        "the upgrade is not finalized; once you no longer need to downgrade, run:"
+        " clusterctl cluster upgrade finalize"
     )
 
 

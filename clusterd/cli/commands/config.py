@@ -67,7 +67,9 @@ class ImportDocument(TypedDict):
 
 @config.command()
 @click.option(
-    "--version", type=int, help="Show this version instead of the current one."
+    "--version",
+    type=int,
+    help="Show the given configuration version instead of the current one.",
 )
 @session_options("text", "json", "yaml")
 def show(session: Session, version: int | None) -> None:
@@ -143,7 +145,11 @@ def _validate_online(session: Session, text: str, name: str) -> ValidationAnswer
 
 @config.command()
 @file_options
-@click.option("--version", type=int, help="Compare this version with the current one.")
+@click.option(
+    "--version",
+    type=int,
+    help="Compare the given configuration version with the current one.",
+)
 @session_options()
 def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) -> int:
     """Show what applying FILE would change; exit 10 if anything, else 0.
@@ -163,7 +169,10 @@ def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) 
         if diagnostics:
             session.inform(diagnostics)
         if secret := response.get("not_compared"):
-            session.inform(f"not compared for role `read`: {', '.join(secret)}")
+            session.inform(
+                "private values are hidden from role `read` and were not compared:"
+                f" {', '.join(secret)}"
+            )
         if response["ok"]:
             session.print_lines(
                 render_comparison(

@@ -123,7 +123,7 @@ def _add_tree(
 @constraint.command("list")
 @click.option(
     "--for", "resource", metavar="RESOURCE", shell_complete=complete_resources,
-    help="Only constraints that refer to this resource.",
+    help="List only constraints that refer to the given resource.",
 )  # fmt: skip
 @session_options(*FORMATS)
 def list_constraints(session: Session, resource: str | None) -> None:

@@ -47,7 +47,7 @@ class ExplainOptions(TypedDict):
 @click.command(cls=Command)
 @click.argument("resource", shell_complete=complete_resources)
 @click.option(
-    "--node", help="Show only this node's scores.", shell_complete=complete_nodes
+    "--node", help="Show only the given node's scores.", shell_complete=complete_nodes
 )
 @click.option(
     "--why-not", "why_not_node", metavar="NODE", shell_complete=complete_nodes,
@@ -60,11 +60,19 @@ class ExplainOptions(TypedDict):
     help="Read a CIB file (- for stdin); needs no daemon.",
 )
 @click.option(
-    "--transition", metavar="ID", help="Use the saved input of this transition."
+    "--transition",
+    metavar="ID",
+    help="Use the saved scheduler input of the given transition.",
 )
-@click.option("--saved", metavar="DIR", help="Directory of saved transition inputs.")
 @click.option(
-    "--at", metavar="TIME", help="Evaluate at this time, such as 2026-02-28T12:30Z."
+    "--saved",
+    metavar="DIR",
+    help="Directory of saved scheduler inputs, one per transition.",
+)
+@click.option(
+    "--at",
+    metavar="TIME",
+    help="Evaluate time-based rules at the given time, such as 2026-02-28T12:30Z.",
 )
 @session_options()
 def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:

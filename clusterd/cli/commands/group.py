@@ -78,7 +78,9 @@ def create(
 @group.command()
 @click.argument("name", shell_complete=complete_resources)
 @_MEMBERS
-@click.option("--before", metavar="MEMBER", help="Insert before this member.")
+@click.option(
+    "--before", metavar="MEMBER", help="Insert the new members before the given member."
+)
 @config_command
 def add(
     session: Session,

@@ -143,7 +143,11 @@ def _has_id(incident: IncidentDocument, name: str) -> bool:
 @history.command()
 @click.argument("old")
 @click.argument("new")
-@click.option("--saved", metavar="DIR", help="Directory of saved transition inputs.")
+@click.option(
+    "--saved",
+    metavar="DIR",
+    help="Directory of saved scheduler inputs, one per transition.",
+)
 @session_options()
 def diff(session: Session, old: str, new: str, saved: str | None) -> int:
     """Compare the scheduler inputs of two transitions; exit 10 if they differ.
@@ -173,13 +177,17 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
 @click.option(
     "--since", metavar="TIME", help="Only events since this time: 2h (ago) or 06:00."
 )
-@click.option("--since-index", type=int, help="Only events after this log index.")
+@click.option(
+    "--since-index", type=int, help="Only events after the given Raft log index."
+)
 @click.option(
     "--resource",
     shell_complete=complete_resources,
-    help="Only events of this resource.",
+    help="Only events of the given resource.",
 )
-@click.option("--node", shell_complete=complete_nodes, help="Only events of this node.")
+@click.option(
+    "--node", shell_complete=complete_nodes, help="Only events of the given node."
+)
 @session_options("table", "json")
 def events(
     session: Session,

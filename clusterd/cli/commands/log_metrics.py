@@ -43,7 +43,12 @@ def metrics(session: Session) -> None:
     metavar="TIME",
     help='Only lines since this time, such as "1 hour ago" or 06:00.',
 )
-@click.option("--grep", "pattern", metavar="PATTERN", help="Only lines that match.")
+@click.option(
+    "--grep",
+    "pattern",
+    metavar="PATTERN",
+    help="Show only log lines that match PATTERN.",
+)
 @click.option(
     "-n", "--lines", type=int, default=100, show_default=True, help="Number of lines."
 )

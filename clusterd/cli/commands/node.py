@@ -123,7 +123,7 @@ def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -
 )
 @click.option(
     "--override", type=click.Choice(["quorum"]), multiple=True,
-    help="Fence the node even if that loses quorum.",
+    help="Fence the node even if the cluster would lose quorum.",
 )  # fmt: skip
 @message_option
 @change_command

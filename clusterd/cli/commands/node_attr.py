@@ -37,7 +37,9 @@ def attr() -> None:
 
 @attr.command("list")
 @click.argument("name", required=False, shell_complete=complete_nodes)
-@click.option("--kind", type=_KINDS, help="Only attributes of this kind.")
+@click.option(
+    "--kind", type=_KINDS, help="List only attributes of the given kind (lifetime)."
+)
 @session_options(*FORMATS)
 def list_attributes(session: Session, name: str | None, kind: str | None) -> None:
     """List the attributes of node NAME, or of all nodes.
@@ -96,7 +98,10 @@ def set_attribute(
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("attribute")
 @click.option(
-    "--kind", type=_KINDS, default="permanent", help="Kind of attribute to delete."
+    "--kind",
+    type=_KINDS,
+    default="permanent",
+    help="Kind (lifetime) of the attribute to delete.",
 )
 @change_command
 def unset_attribute(

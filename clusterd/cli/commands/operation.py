@@ -153,7 +153,9 @@ def _render_detail(detail: OperationDetailDocument, now: float, width: int) -> L
 
 @operation.command()
 @click.argument("resource", shell_complete=complete_resources)
-@click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
+@click.option(
+    "--node", help="Cancel only on the given node.", shell_complete=complete_nodes
+)
 @session_options()
 def cancel(session: Session, resource: str, node: str | None) -> None:
     """Kill the agents running an operation of RESOURCE; the operation fails.

@@ -59,8 +59,8 @@ def _run_action(ctx: click.Context, session: Session, name: str, action: str) ->
     primitive = _configured_primitive(session, name)
     if action not in READ_ONLY_ACTIONS and not _is_in_maintenance(status, name):
         text = (
-            f"{name} is managed by the cluster; a manual {action} could make it run"
-            " twice"
+            f"{name} is managed by the cluster; a manual {action} could leave it"
+            " running on two nodes"
         )
         hint = f"clusterctl maintenance on --resource {name}"
         raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)

@@ -16,7 +16,11 @@ from clusterd.state.documents import FailureDocument
 
 @click.command(cls=Command)
 @click.argument("name", required=False, shell_complete=complete_resources)
-@click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
+@click.option(
+    "--node",
+    help="Show only the given node's fail counts.",
+    shell_complete=complete_nodes,
+)
 @session_options(*FORMATS)
 def failcount(session: Session, name: str | None, node: str | None) -> None:
     """Show the current fail counts.

@@ -36,14 +36,17 @@ class RestartOptions(ChangeOptions):
 
 @click.command(cls=Command)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
-@click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
+@click.option(
+    "--node", help="Restart only on the given node.", shell_complete=complete_nodes
+)
 @click.option(
     "--rolling", is_flag=True,
     help="Restart one node at a time, and stop at the first failure.",
 )  # fmt: skip
 @click.option(
     "--pause", type=Duration(), default=0.0,
-    help="With --rolling: observe each node for this long before the next.",
+    help="With --rolling: how long to watch for failures on each node before"
+    " restarting the next.",
 )  # fmt: skip
 @message_option
 @change_command
@@ -70,7 +73,9 @@ def restart(
 
 @click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
-@click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
+@click.option(
+    "--node", help="Reload only on the given node.", shell_complete=complete_nodes
+)
 @message_option
 @change_command
 def reload(

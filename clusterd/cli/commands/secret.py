@@ -78,5 +78,5 @@ def _set(session: Session, name: str, value: str | None) -> int:
             f"{name} {action} on all nodes{' except ' * bool(missed)}{missed}"
         )
         if missed:
-            session.inform("Repeat this command when they are reachable again.")
+            session.inform("Repeat this command when all nodes are reachable again.")
     return Exit.REFUSED if response["missed"] else Exit.DONE

@@ -88,17 +88,26 @@ FORMATS = ("view", "corpus", "dot", "scores")
     help="Replay a transition that this node saved as coordinator, and report whether"
     " the result is the same.",
 )  # fmt: skip
-@click.option("--transitions", is_flag=True, help="List the saved transition inputs.")
-@click.option("--saved", metavar="DIR", help="Directory of saved transition inputs.")
+@click.option(
+    "--transitions",
+    is_flag=True,
+    help="List the transitions whose scheduler input is saved.",
+)
+@click.option(
+    "--saved",
+    metavar="DIR",
+    help="Directory of saved scheduler inputs, one per transition.",
+)
 @click.option(
     "--at", metavar="TIME",
-    help="Evaluate at this time, such as 2026-02-28T12:30Z.  [default: the CIB's"
-    " execution-date if it has one, else now]",
+    help="Evaluate time-based rules at the given time, such as 2026-02-28T12:30Z."
+    " [default: the CIB's execution-date if it has one, else now]",
 )  # fmt: skip
 @click.option(
     "--format", "output_format", type=click.Choice(FORMATS), default="view",
-    help="view: the normal output (see -o); corpus: JSON for comparing schedulers;"
-    " dot: the transition graph for Graphviz; scores: the placement scores.",
+    help="Output format. view: the normal output (see -o); corpus: JSON for comparing"
+    " schedulers; dot: the transition graph for Graphviz; scores: the placement"
+    " scores.",
 )  # fmt: skip
 @click.option("--out", metavar="DIR", help="Write one output file per CIB into DIR.")
 @event_options

@@ -33,8 +33,8 @@ from clusterd.state.documents import (
 )  # fmt: skip
 @click.option(
     "--by", type=click.Choice(GROUPINGS), default="resource",
-    help="resource: one row per resource; group: also list group and clone members;"
-    " node: list resources by node.",
+    help="Layout. resource: one row per resource; group: also list group and clone"
+    " members; node: list resources by node.",
 )  # fmt: skip
 @click.option(
     "--check",

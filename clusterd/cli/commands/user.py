@@ -61,12 +61,13 @@ def user() -> None:
 @click.argument("name")
 @click.option(
     "--role", type=click.Choice(ROLES), default=ROLES[0], show_default=True,
-    help="Role of the user.",
+    help="Access role, which determines the commands that the user may run.",
 )  # fmt: skip
 @click.option(
     "--valid-for",
     type=Duration(),
-    help="Lifetime of the access file.  [default: one year]",
+    help="How long the user's credentials (access file) stay valid.  [default: one"
+    " year]",
 )
 @session_options("table", "json", "yaml")
 def create(session: Session, name: str, role: str, valid_for: float | None) -> None:

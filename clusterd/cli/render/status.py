@@ -144,7 +144,9 @@ def _staleness_note(document: StatusDocument) -> str:
     if document["quorum"]["has"] and age is not None and age <= FRESH_WITHIN:
         return ""
     node = document["node"]
-    known = "no contact with a leader" if age is None else f"{format_span(age)} old"
+    known = (
+        "no contact with a Raft leader" if age is None else f"{format_span(age)} old"
+    )
     return f"local view of {node} ({known}); other nodes may have newer data"
 
 

@@ -122,7 +122,7 @@ class ConstraintConverter:
             )
         if found.rule is None:
             raise _InvalidConstraintError(
-                "it has neither a node with a score nor a rule"
+                "the constraint has neither a node with a score nor a rule"
             )
         rule = found.rule
         points = written if written is not None else rule.score
@@ -238,7 +238,7 @@ class ConstraintConverter:
     def _ticket(self, found: CibConstraint) -> list[Constraint]:
         ticket = found.get("ticket")
         if not ticket:
-            raise _InvalidConstraintError("it names no ticket")
+            raise _InvalidConstraintError("the constraint names no ticket")
         policy = (found.get("loss-policy") or "").lower()
         return [
             Ticket(

@@ -28,7 +28,9 @@ def _each(primitive: CibPrimitive, report: ImportReport) -> Iterator[OperationSp
     for op in primitive.operations:
         name = op.get("name") or ""
         interval = interval_of(op.get("interval") or "0")
-        problem = _unsupported_reason(name, interval) if op.id else "it has no id"
+        problem = (
+            _unsupported_reason(name, interval) if op.id else "the operation has no id"
+        )
         if problem is None and interval is not None:
             key = (name, round(interval * 1000), (op.get("role") or "").lower())
             if key not in seen:

@@ -172,7 +172,7 @@ def _reject_unsafe(text: bytes, diagnostics: CibDiagnostics) -> None:
             "a document type declaration is not allowed in a CIB",
             text.count(b"\n", 0, place) + 1,
             mark="<!DOCTYPE",
-            hint="remove it and replace its entities with their values",
+            hint="remove the declaration and replace its entities with their values",
         )
     diagnostics.raise_if_errors()
 

@@ -16,7 +16,9 @@ from clusterd.ocf.testing.subject import Subject
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options `--agent` and `--agent-param`."""
     group = parser.getgroup("resource agents")
-    group.addoption("--agent", type=Path, metavar="FILE", help="the agent to be tested")
+    group.addoption(
+        "--agent", type=Path, metavar="FILE", help="path of the resource agent to test"
+    )
     group.addoption(
         "--agent-param",
         action="append",

@@ -127,10 +127,10 @@ def _state_of(node: Node) -> str:
 
 _BY_TASK = {
     "promote": ("it is chosen for the promoted role", "PLC-125"),
-    "migrate_to": ("it moves, and may migrate", "ACT-60"),
-    "migrate_from": ("it moves, and may migrate", "ACT-60"),
-    "delete": ("its history is no longer needed", "ACT-110"),
-    "lrm_delete": ("its history is no longer needed", "ACT-110"),
+    "migrate_to": ("it moves, and allows live migration", "ACT-60"),
+    "migrate_from": ("it moves, and allows live migration", "ACT-60"),
+    "delete": ("its operation history is no longer needed", "ACT-110"),
+    "lrm_delete": ("its operation history is no longer needed", "ACT-110"),
     "notify": ("its clone instances are notified", "ACT-100"),
     "notified": ("its clone instances are notified", "ACT-100"),
 }

@@ -113,7 +113,9 @@ class ActionReasons:
         history = self.context.history(resource, node)
         key = f"{action.task}-{action.interval}"
         if history is not None and key in history.monitors:
-            text = "its monitor changed, has an expired failure, or follows a start"
+            text = (
+                "its monitor is renewed after a change, an expired failure or a start"
+            )
             return Reason(text=text, rule="HIS-103")
         return Reason(text="it is not monitored yet", rule="ACT-55")
 

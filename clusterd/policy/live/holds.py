@@ -101,7 +101,7 @@ def standby(state: ClusterState, node: NodeName) -> Reason | None:
     """Return why a node is in standby, or None (INP-25)."""
     settings = settings_of(state, node)
     if settings is not None and settings.standby:
-        return Reason(text="standby (configured)", rule="INP-25")
+        return Reason(text="standby (set in config)", rule="INP-25")
     return _held(state, node, HoldKind.STANDBY)
 
 
@@ -109,7 +109,7 @@ def maintenance(state: ClusterState, node: NodeName) -> Reason | None:
     """Return why a node is in maintenance, or None (INP-25)."""
     settings = settings_of(state, node)
     if settings is not None and settings.maintenance:
-        return Reason(text="maintenance (configured)", rule="INP-25")
+        return Reason(text="maintenance (set in config)", rule="INP-25")
     return _held(state, node, HoldKind.MAINTENANCE)
 
 

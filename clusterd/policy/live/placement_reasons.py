@@ -167,12 +167,12 @@ class PlacementReasons:
         if held is not None:
             yield held
         if self.context.world.options.maintenance and self._all_held is None:
-            text = "the cluster is in maintenance (configured)"
+            text = "the configuration puts the cluster in maintenance"
             yield Reason(text=text, rule="INP-45")
         elif is_true(resource.meta.get("maintenance")) and held is None:
-            yield Reason(text="maintenance (configured)", rule="INP-45")
+            yield Reason(text="maintenance (set in config)", rule="INP-45")
         elif resource.meta.get("is-managed") == "false":
-            yield Reason(text="unmanaged (configured)", rule="INP-45")
+            yield Reason(text="unmanaged (set in config)", rule="INP-45")
         for node in resource.active:
             reason = maintenance(self.context.state, NodeName(node.name))
             if reason is not None:

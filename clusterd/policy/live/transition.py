@@ -94,5 +94,7 @@ def _kind(action: Decided) -> ActionKind:
         return ActionKind.PROBE
     kind = _KINDS.get(action.task)
     if kind is None:
-        raise ValueError(f"the live cluster cannot {action.task}: {action!r}")
+        raise ValueError(
+            f"action `{action.task}` is not supported on a live cluster: {action!r}"
+        )
     return kind

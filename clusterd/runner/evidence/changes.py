@@ -105,11 +105,15 @@ def _network_changes(before: Snapshot, now: Snapshot) -> Iterator[Change]:
     }
     for index, ip in sorted(new_addresses):
         if link := visible.get(index):
-            detail = f"address {ip} on {link.name} is not under the lease"
+            detail = (
+                f"address {ip} on {link.name} does not expire with the node's lease"
+            )
             yield Change(Evidence(STOP, detail), frozenset({ip}))
     for index in sorted(new_links):
         if (link := visible.get(index)) and link.kind not in _PROCESS_LINKS:
-            detail = f"link {link.name} appeared during its start"
+            detail = (
+                f"network interface {link.name} appeared while the resource started"
+            )
             yield Change(Evidence(STOP, detail), frozenset({link.name}))
 
 

@@ -167,7 +167,9 @@ class Inspector:
         if inspection.error is not None:
             raise inspection.error
         if _is_address_agent(request):
-            unheld = Evidence(STOP, "the guard does not hold its address")
+            unheld = Evidence(
+                STOP, "the lease guard does not manage the resource's address"
+            )
             return self._held_address(request) or unheld
         found = self._find_processes(inspection)
         if found is None:
@@ -194,7 +196,9 @@ class Inspector:
         request = inspection.request
         if facts := unit_facts(request):
             if not facts.has_processes:
-                return [], Evidence(STOP, f"killing does not stop unit {facts.name}")
+                return [], Evidence(
+                    STOP, f"unit {facts.name} cannot be stopped by killing processes"
+                )
             members = [pid for each in facts.cgroups for pid in cgroup_members(each)]
             return members, Evidence(PROCESS, f"unit {facts.name}")
         pids = self._finder.in_cgroup(request.instance)
@@ -268,7 +272,7 @@ class Inspector:
                 guard.send(encode({"verb": "status", "resource": request.instance}))
                 held = parse_object(guard.recv(_MAX_GUARD_REPLY)).get("held")
         except (OSError, ValueError):
-            return Evidence(STOP, "the guard did not confirm an address")
+            return Evidence(STOP, "the lease guard did not confirm an address")
         for each in held if isinstance(held, list) else ():
             if each["resource"] == request.instance:
                 return Evidence(KERNEL, f"{each['address']} on {each['nic']}")

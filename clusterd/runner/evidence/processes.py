@@ -132,7 +132,8 @@ class ProcessFinder:
             for member in sorted(family - done):
                 if not self._timer_slacks.adopt(instance, member) and not is_ours:
                     raise AdoptionError(
-                        f"process {member} cannot be put under the lease"
+                        f"process {member} cannot be marked to be killed when the"
+                        " lease expires"
                     )
             done |= family
             family = _family(pid)

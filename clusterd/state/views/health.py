@@ -104,7 +104,7 @@ def _missing_votes(
         return
     count, next_ = f"{there} of {voters} voters respond", "clusterctl node list"
     if there > voters // 2:
-        yield "warning", f"{count}: losing one more would lose quorum", next_
+        yield "warning", f"{count}: one more failure loses quorum", next_
     else:
         yield "error", f"{count}: no quorum", next_
 
@@ -245,7 +245,10 @@ def _disk(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if each.disk_free < DISK_LOW:
             verdict: Verdict = "error" if each.disk_free < DISK_FULL else "warning"
-            free = f"only {each.disk_free // 2**20} MiB free for the log on {each.node}"
+            free = (
+                f"only {each.disk_free // 2**20} MiB free for the Raft log on"
+                f" {each.node}"
+            )
             yield verdict, free, f"on {each.node}: df -h /var/lib/clusterd"
 
 
@@ -261,15 +264,15 @@ def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
 
 
 _CHECKS: tuple[tuple[str, str, Check], ...] = (
-    ("links", "every node reaches every other", _links),
+    ("links", "all nodes can reach each other", _links),
     ("packets", "no full-size packet was lost", _packets),
     ("clocks", "synchronized on every node", _clocks),
     ("votes", "quorum survives the loss of a node", _votes),
     ("agents", "every configured agent is installed on every node", _agents),
     ("units", "no systemd unit of an exclusive resource is enabled", _units),
     ("fencing", "no resource lacks a fencing device that it needs", _fencing),
-    ("versions", "the same on every node", _versions),
+    ("versions", "same version on every node", _versions),
     ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
-    ("disk", "enough free space for the log", _disk),
+    ("disk", "enough free space for the Raft log", _disk),
     ("timing", "real-time priority and nftables everywhere", _timing),
 )

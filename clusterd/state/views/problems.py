@@ -112,8 +112,11 @@ def _lease_ended(state: Replicated, local: LocalView) -> str:
         done = "it has stopped its exclusive resources"
     kept = ", ".join(sorted(unleased_resources(state, local.node)))
     if kept and not leased_resources(state, local.node):
-        return f"the lease of {local.node} has ended; still running without it: {kept}"
-    rest = f"; still running without it: {kept}" if kept else ""
+        return (
+            f"the lease of {local.node} has ended; still running without a lease:"
+            f" {kept}"
+        )
+    rest = f"; still running without a lease: {kept}" if kept else ""
     return f"the lease of {local.node} has ended: {done}{rest}"
 
 
@@ -228,7 +231,7 @@ def _down_in_maintenance(
     )
     if lost := next((e.node for e in seen if e.presence is Presence.UNKNOWN), None):
         how = f"last ran on {lost}, which is lost"
-    text = f"{name} {how}, and the cluster will not start it"
+    text = f"{name} {how}, and the cluster will not start the resource elsewhere"
     hint = f"clusterctl explain {name}"
     return _problem("warning", name, text, document["note"], hint)
 

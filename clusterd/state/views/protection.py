@@ -26,7 +26,7 @@ from clusterd.state.replicated import Replicated
 
 _MECHANISMS = {
     Release.KERNEL: "the kernel drops the address when the lease ends",
-    Release.PROCESS: "the guard kills it when the lease ends",
+    Release.PROCESS: "the lease guard kills it when the lease ends",
     Release.STOP: "its agent stops it when the lease ends",
     Release.FENCE: "only fencing or a watchdog reset reliably stops it",
 }
@@ -112,8 +112,9 @@ class _View:
             document["waits_for"] = name if longest > protection.stop_wait else ""
         if found is not None and most_cautious(release, found) is not release:
             document["advice"] = (
-                f"the node found class {found.value}, so this may run twice;"
-                " remove `release:` unless that is harmless"
+                f"the node detected release class `{found.value}`, so the resource may"
+                " run twice; remove the meta attribute `release` unless that is"
+                " harmless"
             )
 
     def _find_longest_stop(self, member: Member) -> tuple[float, str]:
@@ -194,33 +195,42 @@ class _View:
         if basis == "maintenance":
             return "end the maintenance to get failover back"
         if basis == "assumed":
-            return "`clusterctl cluster upgrade finalize` makes the nodes inspect it"
+            return (
+                "`clusterctl cluster upgrade finalize` lets the nodes detect its"
+                " release class"
+            )
         if basis == "pending":
-            return "set `release:`, or declare the class in the agent's metadata"
+            return (
+                "set the meta attribute `release`, or declare the release class in"
+                " the agent's metadata"
+            )
         if basis == "unleased":
             if self._has_fencing:
                 return ""
-            return "add a fence device; after a loss: `clusterctl node confirm-off`"
+            return (
+                "add a fence device; after a node is lost: `clusterctl node"
+                " confirm-off`"
+            )
         match release:
             case Release.KERNEL:
                 return (
-                    "" if member.has_filter else "install nftables to shorten the wait"
+                    "" if member.has_filter else "install nftables to speed up failover"
                 )
             case Release.PROCESS:
                 return "" if member.watchdog else f"{_WATCHDOG} covers a frozen guard"
             case Release.STOP if self._has_fencing:
                 return ""
             case Release.STOP if member.watchdog:
-                return "shorter stop timeouts or a fence device shorten the wait"
+                return "shorter stop timeouts or a fence device speed up failover"
             case Release.STOP:
                 return (
-                    f"a fence device or {_WATCHDOG} covers a stop that fails;"
-                    " shorter stop timeouts shorten the wait"
+                    f"a fence device or {_WATCHDOG} covers a stop that fails; shorter"
+                    " stop timeouts speed up failover"
                 )
             case Release.FENCE if self._has_fencing:
                 return ""
             case Release.FENCE if member.watchdog:
-                return "a fence device shortens the wait"
+                return "a fence device speeds up failover"
             case Release.FENCE:
                 return f"add a fence device or {_WATCHDOG} for automatic failover"
 
@@ -232,8 +242,11 @@ def _mechanism(release: Release, basis: ProtectionBasis) -> str:
         case "unleased":
             return "it keeps running without a lease; only fencing stops it"
         case "pending":
-            return "not inspected yet, so it is both killed and stopped by its agent"
+            return (
+                "release class not detected yet, so it is both killed and stopped by"
+                " its agent"
+            )
         case "assumed":
-            return "the guard kills its processes (not verified that it has any)"
+            return "the lease guard kills its processes (not verified that it has any)"
         case _:
             return _MECHANISMS[release]

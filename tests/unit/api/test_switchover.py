@@ -68,4 +68,4 @@ def test_switchover_against_a_location_constraint_is_refused(tmp_path: Path) -> 
         (refused,) = console(server.path, tmp_path, "move db-clone n3")
 
     assert refused.code == 1
-    assert "n1 would be promoted again at once" in refused.stderr
+    assert "n1 would immediately be promoted again" in refused.stderr

@@ -66,9 +66,18 @@ def test_newest_data_wins(reports: dict[str, str], node: str) -> None:
             {"n1": f"{OURS}:7", "n2": NON_PRIMARY, "n3": f"{OURS}:9"},
             "outside a primary component",
         ),
-        ({"n1": f"{OURS}:7", "n2": f"{THEIRS}:9", "n3": EMPTY}, "different origin"),
-        ({"n1": STANDALONE, "n2": f"{OURS}:9", "n3": EMPTY}, "different origin"),
-        ({"n1": STANDALONE, "n2": STANDALONE, "n3": EMPTY}, "different origin"),
+        (
+            {"n1": f"{OURS}:7", "n2": f"{THEIRS}:9", "n3": EMPTY},
+            "different Galera clusters",
+        ),
+        (
+            {"n1": STANDALONE, "n2": f"{OURS}:9", "n3": EMPTY},
+            "different Galera clusters",
+        ),
+        (
+            {"n1": STANDALONE, "n2": STANDALONE, "n3": EMPTY},
+            "different Galera clusters",
+        ),
     ],
 )
 def test_no_node_is_chosen_when_in_doubt(reports: dict[str, str], why: str) -> None:

@@ -83,7 +83,7 @@ def test_stopping_worker_is_not_serving(tmp_path: Path) -> None:
     answers = {"show info": "Pid: 29318\nStopping: 1\n"}
     with answering(tmp_path / "a", answers) as admin:
         balancer = HAProxyClient(admin=admin, master="/nowhere", patience=30)
-        with pytest.raises(Failed, match="the worker is stopping"):
+        with pytest.raises(Failed, match="the HAProxy worker is stopping"):
             balancer.worker_pid()
 
 

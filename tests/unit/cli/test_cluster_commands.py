@@ -60,7 +60,7 @@ def test_retry_with_same_request_id_is_applied_once(
     )
 
     assert (first.code, again.code, two.code, rest.code) == (0, 0, 0, 0)
-    assert "already applied as log entry" in again.stdout
+    assert "already applied as Raft log entry" in again.stdout
     kinds = [each.kind for each in server.backend.replicated.history]
     assert kinds.count("restart") == 1
     assert kinds.count("standby") == 2

@@ -49,7 +49,7 @@ def test_file_has_mode_0600(tmp_path: Path) -> None:
         pytest.param({"format": 2}, "format 2 instead of 1", id="a newer format"),
         pytest.param({"timing": "warp"}, 'unknown timing profile "warp"', id="timing"),
         pytest.param({"raft_id": "two"}, "two", id="invalid number"),
-        pytest.param({"seeds": {"1": "n1"}}, "seeds is not a list", id="seeds"),
+        pytest.param({"seeds": {"1": "n1"}}, "`seeds` is not a list", id="seeds"),
         pytest.param({"seeds": [[1, "n1"]]}, "unpack", id="a seed without address"),
         pytest.param({"name": None}, "name", id="no name"),
     ],

@@ -665,7 +665,10 @@ def test_forced_stop_is_retried_only_once() -> None:
     (result,) = bench.results
     assert result.is_failure
     assert result.operation_id == "1"
-    assert "still failing after the processes were killed" in result.reason
+    assert (
+        "the stop still fails after the resource's processes were killed"
+        in result.reason
+    )
 
 
 def test_on_fail_block_prevents_a_forced_stop() -> None:

@@ -460,7 +460,7 @@ def test_fencing_fails_without_a_node_to_run_the_agent() -> None:
 
     site.submit()
 
-    assert "no node is available to run the agent" in site.result().detail
+    assert "no node is available to run the fence agent" in site.result().detail
 
 
 def test_lost_caller_is_retried_on_another_node() -> None:

@@ -38,7 +38,7 @@ def test_delays_and_status_checks_are_subtracted_first() -> None:
     chain = _chain((slow, fixed), action=FenceAction.OFF, delay=10.0)
 
     assert _steps(chain) == [
-        ("1 - delay of the request", 10.0),
+        ("1 - delay requested before fencing", 10.0),
         ("1 a delay", 5.0),
         ("1 a off (up to 2 tries)", 20.0),
         ("1 a verify that it is off (status)", 10.0),

@@ -297,7 +297,7 @@ def test_hold_is_refused_if_the_state_cannot_be_saved() -> None:
 
     assert response == {
         "ok": False,
-        "reason": "cannot save guard state: No space left on device",
+        "reason": "cannot save the lease guard's state: No space left on device",
     }
     assert kernel.valid == {}
 

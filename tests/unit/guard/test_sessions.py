@@ -179,7 +179,10 @@ def test_hold_from_an_earlier_session_is_refused() -> None:
     prompt = enforcer.handle(replace(VIP, session=2))
 
     assert late is not None
-    assert late["reason"] == "the operation belongs to session 1, which has ended"
+    assert (
+        late["reason"]
+        == "the operation belongs to this node's membership session 1, which has ended"
+    )
     assert prompt == {"ok": True}
 
 

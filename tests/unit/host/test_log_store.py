@@ -215,7 +215,7 @@ def test_non_database_file_is_rejected_and_left_intact(path: Path) -> None:
 def test_database_of_another_program_is_rejected(path: Path) -> None:
     _damage(path, "CREATE TABLE theirs (x)")
 
-    with pytest.raises(NotADatabaseError, match="not a clusterd log"):
+    with pytest.raises(NotADatabaseError, match="not a clusterd Raft log"):
         LogStore(path)
 
 

@@ -60,7 +60,7 @@ def test_log_from_a_single_node_cluster_stops_on_hearing_a_member() -> None:
     world.run(0.5)
 
     (stop, *_) = world.computers[N1].stops
-    assert "one that joined later is running" in stop.reason
+    assert "a member that joined later is running" in stop.reason
     assert not stop.restart
 
 

@@ -61,7 +61,7 @@ def test_status_list_accepts_numbers_and_inclusive_ranges() -> None:
 
     good = [s for s in (199, 200, 299, 300, 401) if any(s in each for each in ranges)]
     assert good == [200, 299, 401]
-    with pytest.raises(ValueError, match="statuses"):
+    with pytest.raises(ValueError, match="status codes"):
         parse_statuses("2xx")
 
 

@@ -146,7 +146,7 @@ def test_leaders_own_entry_counts_only_after_its_write() -> None:
 def test_proposal_without_a_leader_is_dropped() -> None:
     machine = machine_of(1, 2, 3)
 
-    with pytest.raises(ProposalDroppedError, match="no leader"):
+    with pytest.raises(ProposalDroppedError, match="no Raft leader"):
         machine.propose(b"x")
 
 
@@ -369,7 +369,7 @@ def test_single_voter_reads_at_once() -> None:
 @pytest.mark.parametrize(
     ("make", "why"),
     [
-        pytest.param(lambda: replace(CONFIG, id=0), "not positive", id="nobody"),
+        pytest.param(lambda: replace(CONFIG, id=0), "must be positive", id="nobody"),
         pytest.param(
             lambda: replace(CONFIG, heartbeat_ticks=0), "below 1", id="no heartbeat"
         ),

@@ -38,7 +38,7 @@ def change_entry(index: int, *changes: Change) -> Entry:
         ),
         pytest.param(
             Restored(snapshot=BORN, entries=(entry(2),), applied=2),
-            "2 was applied, 1 is committed",
+            "applied index 2 is beyond commit index 1",
             id="application ahead",
         ),
         pytest.param(

@@ -12,12 +12,12 @@ def test_every_profile_is_found_by_name() -> None:
 
 
 def test_loss_of_two_heartbeats_is_rejected() -> None:
-    with pytest.raises(ValueError, match="three heartbeats"):
+    with pytest.raises(ValueError, match="three heartbeat intervals"):
         Timing(name="x", heartbeat=0.1, loss=0.2, lease=1.0)
 
 
 def test_lease_not_longer_than_loss_is_rejected() -> None:
-    with pytest.raises(ValueError, match="longer than loss"):
+    with pytest.raises(ValueError, match="longer than the node loss timeout"):
         Timing(name="x", heartbeat=0.1, loss=1.0, lease=1.0)
 
 

@@ -298,5 +298,5 @@ def test_version_that_cannot_read_the_log_may_not_join():
 
     reply = log.refused(join)
 
-    assert "cannot read the log" in reply.text
+    assert "cannot read this cluster's Raft log" in reply.text
     log.accepted(replace(join, version="0.2.0"))

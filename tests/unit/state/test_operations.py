@@ -177,7 +177,7 @@ def test_removed_resource_counts_as_exclusive(log: Log) -> None:
 
     reason = rejection_reason(log.state, log.order(N2, "start", DB))
 
-    assert reason == "db may be active on n1"
+    assert reason == "db may still be active on n1"
 
 
 def test_change_cancels_the_monitors(log: Log) -> None:

@@ -117,7 +117,7 @@ def test_cut_off_node_says_that_maintenance_keeps_resources_running():
     log = running(Release.PROCESS)
     log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
 
-    assert "has ended; still running without it: db" in problems(log)[1]
+    assert "has ended; still running without a lease: db" in problems(log)[1]
 
 
 @pytest.mark.parametrize(

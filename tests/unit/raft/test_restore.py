@@ -28,7 +28,7 @@ def change_entry(index: int, *changes: Change) -> Entry:
     [
         pytest.param(
             Restored(snapshot=BORN, entries=(entry(3),)),
-            "has entry 3 where 2 belongs",
+            "has entry 3 where entry 2 was expected",
             id="gap",
         ),
         pytest.param(

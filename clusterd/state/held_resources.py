@@ -1,4 +1,4 @@
-"""The single-instance resources that a node may run, and how long they take to stop.
+"""Find the single-instance resources that might be active on a (lost) node.
 
 The node uses these functions to instruct its guard, and the coordinator uses them to
 decide how long a failover waits. Sharing them keeps both sides in agreement.

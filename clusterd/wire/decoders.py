@@ -112,7 +112,7 @@ def _choice(kind: type[Enum]) -> Decoder:
             member = None
         if member is None or member.value.__class__ is not data.__class__:
             raise DecodingError(
-                f"{data!r} is not one of {kind.__name__}: "
+                f"{data!r} is not a valid {kind.__name__}; expected one of: "
                 f"{', '.join(map(str, members))}"
             )
         return member

@@ -140,7 +140,7 @@ def _implied(action: Action, resource: Resource) -> Reason:
     """Return the reason for an action for which the scheduler recorded none."""
     match action.task:
         case "start" | "promote" if not resource.active:
-            return Reason(text="it is enabled and not running", rule="ACT-24")
+            return Reason(text="it should be running and is stopped", rule="ACT-24")
         case "stop" | "demote" | "start":
             return _leaving(action.task, resource)
         case "monitor" if action.interval:

@@ -158,4 +158,4 @@ class ActionReasons:
         """Return why a primitive starts."""
         if resource.active:
             return self.why_stop(resource)
-        return [Reason(text="it is enabled and not running", rule="ACT-24")]
+        return [Reason(text="it should be running and is stopped", rule="ACT-24")]

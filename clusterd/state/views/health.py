@@ -271,7 +271,7 @@ _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("agents", "every configured agent is installed on every node", _agents),
     ("units", "no systemd unit of an exclusive resource is enabled", _units),
     ("fencing", "no resource lacks a fencing device that it needs", _fencing),
-    ("versions", "same version on every node", _versions),
+    ("versions", "every node runs the same clusterd version", _versions),
     ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
     ("disk", "enough free space for the Raft log", _disk),
     ("timing", "real-time priority and nftables everywhere", _timing),

@@ -99,7 +99,7 @@ def test_node_down_prints_steps_and_final_placement(cib: Path) -> None:
         "  Start      db ( n2 )\n"
         "\n"
         " #  STEP                   ON  REASON\n"
-        " 1  start db               n2  it is enabled and not running\n"
+        " 1  start db               n2  it should be running and is stopped\n"
         " 2  monitor db every 10 s  n2  its role has a recurring monitor\n"
         "\n"
         "RESOURCE  NOW      AFTER\n"

@@ -183,7 +183,7 @@ def test_int_enum_is_decoded_as_its_member() -> None:
         ({"name": "x", "height": True}, "height", "number expected, bool found"),
         ({"name": "x", "height": 1, "count": 1.5}, "count", "int expected"),
         ({"name": "x", "height": 1, "count": True}, "count", "int expected"),
-        ({"name": "x", "height": 1, "role": "king"}, "role", "not one of Role"),
+        ({"name": "x", "height": 1, "role": "king"}, "role", "not a valid Role"),
         ({"name": "x", "height": 1, "pair": [1]}, "pair", "2 elements expected"),
         ({"name": "x", "height": 1, "pair": [1, 2]}, "pair[1]", "str expected"),
         ({"name": "x", "height": 1, "raw": "?"}, "raw", "not base64"),
@@ -210,7 +210,9 @@ def test_error_shows_the_path_to_a_nested_value() -> None:
 
     error = decoding_error(Everything, {"name": "x", "height": 1, **data})
 
-    assert str(error) == "trees[1].colour: 'pink' is not one of Colour: red, blue"
+    assert str(error) == (
+        "trees[1].colour: 'pink' is not a valid Colour; expected one of: red, blue"
+    )
 
 
 @pytest.mark.parametrize("tag", [{}, {"@": "Root"}, {"@": 1}, {"@": None}])

@@ -236,7 +236,7 @@ def test_promotion_reason_includes_the_score() -> None:
 
     assert (starting.verb, starting.reasons[0].text) == (
         Verb.START,
-        "it is enabled and not running",
+        "it should be running and is stopped",
     )
     assert promoting.verb is Verb.PROMOTE
     assert promoting.reasons[0].text == "it has the highest promotion score (10)"

@@ -17,6 +17,7 @@ from clusterd.fencing.views import configuration_errors
 from clusterd.host.agent_addresses import configured_address
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
+from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Bundle, Clone, Primitive
@@ -94,7 +95,9 @@ def check_addresses(
             hint="give the resource an address that no member uses for the cluster",
         )
         for primitive in loaded.configuration.primitives()
-        for ip, written in dict(_managed_addresses(primitive)).items()
+        for ip, written in dict(
+            _managed_addresses(loaded.configuration, primitive)
+        ).items()
         if ip in owners
     ]
     return _reject(loaded, errors)
@@ -110,12 +113,14 @@ def _cluster_addresses(
                     yield canonical(ip.partition("%")[0]), member.name
 
 
-def _managed_addresses(primitive: Primitive) -> Iterator[tuple[str, str]]:
+def _managed_addresses(
+    configuration: Configuration, primitive: Primitive
+) -> Iterator[tuple[str, str]]:
     """Yield each address the resource may have, in canonical form and as written."""
     provider, agent_type = primitive.agent.provider, primitive.agent.type
     if (provider, agent_type) == ("clusterd", "Container"):
         agent_type = "VIP"  # It passes its `ip` on to that agent.
-    for parameters in (primitive.params, *(rule.params for rule in primitive.rules)):
+    for parameters in possible_params(configuration, primitive):
         if address := configured_address(provider, agent_type, parameters):
             yield address.ip, parameters[address.parameter]
 

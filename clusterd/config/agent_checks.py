@@ -9,6 +9,7 @@ from clusterd.config.diagnostic import Code
 from clusterd.config.report import Report, list_choices
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration
+from clusterd.model.inheritance import plain_params, possible_params
 from clusterd.model.names import ResourceName
 from clusterd.model.replicas import addresses_of
 from clusterd.model.resource import Bundle, Primitive, primitives_of
@@ -46,16 +47,21 @@ def check_agents(
             _unknown_agent(each, unusable.get(str(each.agent)), known, report)
             continue
         _check_params(each, agent_metadata, report)
+        _check_required(configuration, each, agent_metadata, report)
+        _check_inherited(configuration, each, agent_metadata, report)
         _check_operations(each, agent_metadata, report)
     for top in configuration.resources:
         if isinstance(top, Bundle):
-            _check_bundle_child(top, metadata, report.lenient())
+            _check_bundle_child(configuration, top, metadata, report.lenient())
     _check_unique(configuration, metadata, report)
     _check_addresses(configuration, report)
 
 
 def _check_bundle_child(
-    bundle: Bundle, metadata: Mapping[str, AgentMetadata], report: Report
+    configuration: Configuration,
+    bundle: Bundle,
+    metadata: Mapping[str, AgentMetadata],
+    report: Report,
 ) -> None:
     """Check a bundle's resource against the host's agent of that name, if any.
 
@@ -66,7 +72,9 @@ def _check_bundle_child(
     agent_metadata = metadata.get(str(bundle.child.agent))
     if agent_metadata is not None:
         params = {**bundle.params, **bundle.child.params}
-        _check_params(replace(bundle.child, params=params), agent_metadata, report)
+        child = replace(bundle.child, params=params)
+        _check_params(child, agent_metadata, report)
+        _check_required(configuration, child, agent_metadata, report)
 
 
 def _host_primitives(configuration: Configuration) -> Iterator[Primitive]:
@@ -120,9 +128,42 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
                 name=name,
                 known=[each.name for each in agent.parameters],
             )
+
+
+def _check_inherited(
+    configuration: Configuration,
+    primitive: Primitive,
+    agent: AgentMetadata,
+    report: Report,
+) -> None:
+    """Warn of invalid values that come from a rule, a group or a clone.
+
+    Unknown names are allowed there: they may be meant for another member.
+    """
+    possible = possible_params(configuration, primitive)
+    for name, value in dict.fromkeys(p for each in possible for p in each.items()):
+        parameter = agent.parameter(name)
+        if parameter is None or primitive.params.get(name) == value:
+            continue
+        if problem := _expected_type(parameter, value):
+            report.warn(
+                Code.BAD_PARAMETER,
+                f"`{name}`: the value that `{primitive.name}` gets from a rule, group"
+                f" or clone is not {problem}",
+                report.span_of("resources", primitive.name),
+            )
+
+
+def _check_required(
+    configuration: Configuration,
+    primitive: Primitive,
+    agent: AgentMetadata,
+    report: Report,
+) -> None:
+    given = set().union(*possible_params(configuration, primitive))
     for parameter in agent.parameters:
         path = ("resources", primitive.name, "params", parameter.name)
-        if _is_missing(parameter, primitive) and not report.is_written(*path):
+        if _is_missing(parameter, given) and not report.is_written(*path):
             report.error(
                 Code.MISSING_PARAMETER,
                 f"`{primitive.agent}` requires the parameter `{parameter.name}`",
@@ -131,10 +172,10 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
             )
 
 
-def _is_missing(parameter: Parameter, primitive: Primitive) -> bool:
+def _is_missing(parameter: Parameter, given: set[str]) -> bool:
     # Many agents mark a parameter as required although it has a default.
     needed = parameter.required and parameter.default is None
-    return needed and not {parameter.name, parameter.replaces} & {*primitive.params}
+    return needed and not {parameter.name, parameter.replaces} & given
 
 
 def _expected_type(parameter: Parameter, value: str) -> str | None:
@@ -173,11 +214,12 @@ def _check_unique(
     for each in _host_primitives(configuration):
         agent_metadata = metadata.get(str(each.agent))
         groups = agent_metadata.unique_groups() if agent_metadata else {}
+        params = plain_params(configuration, each) if groups else {}
         for group, names in groups.items():
-            written = [name for name in names if name in each.params]
+            written = [name for name in names if name in params]
             if not written:
                 continue
-            values = tuple(each.params.get(name) for name in names)
+            values = tuple(params.get(name) for name in names)
             other = claims.setdefault((str(each.agent), group, values), each.name)
             if other != each.name:
                 report.warn(
@@ -191,9 +233,10 @@ def _check_unique(
 def _check_addresses(configuration: Configuration, report: Report) -> None:
     """Warn if a bundle replica gets an IP address that another resource uses."""
     claims = {
-        each.params["ip"]: each.name
+        params["ip"]: each.name
         for each in _host_primitives(configuration)
-        if "ip" in each.params
+        for params in possible_params(configuration, each)
+        if "ip" in params
     }
     for top in configuration.resources:
         for ip in _addresses(top) if isinstance(top, Bundle) else ():

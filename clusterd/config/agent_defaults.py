@@ -3,7 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from clusterd.model.agent import AgentMetadata, OperationAdvice
+from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice
+from clusterd.model.configuration import OperationDefaults
+from clusterd.model.inheritance import possible_timeouts
 from clusterd.model.resource import OperationSpec
 
 DEFAULT_MONITOR_INTERVAL = 10.0
@@ -40,21 +42,33 @@ class WrittenOperation:
 
 
 def apply_agent_defaults(
-    written: Sequence[WrittenOperation], metadata: AgentMetadata | None
+    written: Sequence[WrittenOperation],
+    metadata: AgentMetadata | None,
+    agent: AgentName,
+    defaults: OperationDefaults,
 ) -> tuple[OperationSpec, ...]:
     """Fill in omitted values, then add the agent's other advertised operations.
 
     Without metadata, no operations are added.
     """
     advice = metadata.operations if metadata else ()
-    specs = [_fill_defaults(each, advice) for each in written]
+    specs = []
+    for each in written:
+        chosen = _closest_advice(each, advice)
+        interval = each.interval
+        if interval is None:
+            interval = _interval(each.spec.name, chosen)
+        spec = replace(each.spec, interval=interval, timeout=each.timeout or 0.0)
+        if each.timeout is None:
+            spec = _with_timeout(spec, chosen, agent, defaults)
+        specs.append(spec)
     names = {each.spec.name for each in written}
     for name in CLUSTER_OPERATIONS:
         chosen = None if name in names else _basic_advice(name, advice)
         if chosen is not None:
-            timeout = chosen.timeout or DEFAULT_TIMEOUT
             interval = _interval(name, chosen)
-            specs.append(OperationSpec(name=name, interval=interval, timeout=timeout))
+            spec = OperationSpec(name=name, interval=interval, timeout=0.0)
+            specs.append(_with_timeout(spec, chosen, agent, defaults))
     return tuple(specs)
 
 
@@ -65,16 +79,23 @@ def as_written(written: WrittenOperation) -> OperationSpec:
     )
 
 
-def _fill_defaults(
-    written: WrittenOperation, advice: Sequence[OperationAdvice]
+def _with_timeout(
+    spec: OperationSpec,
+    advice: OperationAdvice | None,
+    agent: AgentName,
+    defaults: OperationDefaults,
 ) -> OperationSpec:
-    chosen = _closest_advice(written, advice)
-    timeout, interval = written.timeout, written.interval
-    if timeout is None:
-        timeout = chosen.timeout if chosen else DEFAULT_TIMEOUT
-    if interval is None:
-        interval = _interval(written.spec.name, chosen)
-    return replace(written.spec, timeout=timeout, interval=interval)
+    """Fill in an omitted timeout, or leave it unset for the scheduler to resolve.
+
+    The agent's value is a minimum (OCF), so `defaults` can raise it but not lower it.
+    """
+    advised = advice.timeout if advice else 0.0
+    is_own = "timeout" in spec.meta or any("timeout" in e.meta for e in spec.rules)
+    possible = list(possible_timeouts(defaults, agent, spec))
+    shortest = min(each or DEFAULT_TIMEOUT for each in possible)
+    if is_own or (any(possible) and shortest >= advised):
+        return spec
+    return replace(spec, timeout=advised or DEFAULT_TIMEOUT)
 
 
 def _interval(name: str, advice: OperationAdvice | None) -> float:

@@ -13,10 +13,10 @@ from dataclasses import replace
 from ipaddress import ip_network
 
 from clusterd.config.agent_checks import COMMON_PARAMETERS
-from clusterd.config.agent_defaults import DEFAULT_TIMEOUT
 from clusterd.model.agent import AgentName, Standard
 from clusterd.model.cib import StorageMapping
-from clusterd.model.configuration import Configuration
+from clusterd.model.configuration import Configuration, OperationDefaults
+from clusterd.model.inheritance import longest_timeout
 from clusterd.model.names import ResourceName
 from clusterd.model.replicas import (
     REPLICAS_MAX,
@@ -52,7 +52,7 @@ _HOST_NETWORK = "host"
 def expand_bundles(configuration: Configuration) -> Configuration:
     """Return the configuration with every supported bundle replaced by a clone."""
     resources = tuple(
-        _clone_of(each)
+        _clone_of(_with_timeouts(each, configuration.operation_defaults))
         if isinstance(each, Bundle) and not unsupported_reason(each, configuration)
         else each
         for each in configuration.resources
@@ -98,6 +98,22 @@ def _replica_numbers(bundle: Bundle) -> Sequence[int]:
     ):
         return range(replicas_of(bundle))
     return ()
+
+
+def _with_timeouts(bundle: Bundle, defaults: OperationDefaults) -> Bundle:
+    """Resolve the inner start and stop timeouts, which the container's add to."""
+    if (inside := bundle.child) is None:
+        return bundle
+    names = ("start", "stop")
+    resolved = (
+        replace(
+            inside.operation(name) or OperationSpec(name=name),
+            timeout=longest_timeout(defaults, inside, name),
+        )
+        for name in names
+    )
+    others = (each for each in inside.operations if each.name not in names)
+    return replace(bundle, child=replace(inside, operations=(*resolved, *others)))
 
 
 def _clone_of(bundle: Bundle) -> Clone:
@@ -199,7 +215,7 @@ def _operations(inside: Primitive) -> Iterator[OperationSpec]:
     start, stop, monitor = OPERATIONS
     for own in (start, stop):
         asked = inside.operation(own.name) or OperationSpec(name=own.name)
-        yield replace(asked, timeout=(asked.timeout or DEFAULT_TIMEOUT) + own.timeout)
+        yield replace(asked, timeout=asked.timeout + own.timeout)
     others = [e for e in inside.operations if e.name not in (start.name, stop.name)]
     yield from others if inside.recurring() else (*others, monitor)
 

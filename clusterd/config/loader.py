@@ -128,19 +128,21 @@ def _configuration(
     for section in SECTIONS:
         for key, _, _ in root.children(section):
             symbols.add_resource(ResourceName(key.text), section, root.report)
-    primitives = _primitives(root, metadata if properties.advice else None)
+    operations = root.mapping("operation-defaults", OPERATION_DEFAULTS)
+    operation_defaults = OperationDefaults(
+        meta=operations.texts("meta"), rules=read_rules(operations, OPERATION_RULE)
+    )
+    advice = metadata if properties.advice else None
+    primitives = _primitives(root, advice, operation_defaults)
     symbols.guests.update(_remote_nodes(primitives))
     defaults, default_rules = read_defaults(root)
-    operations = root.mapping("operation-defaults", OPERATION_DEFAULTS)
     configuration = Configuration(
         cluster_name=name or "cluster",
         properties=properties,
         nodes=nodes,
         resource_defaults=defaults,
         resource_default_rules=default_rules,
-        operation_defaults=OperationDefaults(
-            meta=operations.texts("meta"), rules=read_rules(operations, OPERATION_RULE)
-        ),
+        operation_defaults=operation_defaults,
         resources=CollectiveReader(root, symbols, primitives).read(),
         constraints=ConstraintReader(root, symbols).read(),
         tags=tags,
@@ -184,12 +186,14 @@ def _nodes(root: MappingReader) -> tuple[NodeSettings, ...]:
 
 
 def _primitives(
-    root: MappingReader, metadata: Mapping[str, AgentMetadata] | None
+    root: MappingReader,
+    metadata: Mapping[str, AgentMetadata] | None,
+    defaults: OperationDefaults,
 ) -> dict[ResourceName, Primitive]:
     found = {}
     for name, node, path in root.children("resources"):
         primitive = read_primitive(
-            ResourceName(name.text), node, path, root.report, metadata
+            ResourceName(name.text), node, path, root.report, metadata, defaults
         )
         if primitive is not None:
             found[primitive.name] = primitive

@@ -19,6 +19,7 @@ from clusterd.config.schema_rules import DEFAULT_RULE, OPERATION_RULE, RESOURCE_
 from clusterd.config.values import AGENT_PATTERN, duration_text
 from clusterd.config.yaml_tree import Node, SequenceNode
 from clusterd.model.agent import RELOAD, AgentMetadata, AgentName, Standard
+from clusterd.model.configuration import OperationDefaults
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
     Meta,
@@ -85,6 +86,7 @@ def read_primitive(
     path: Path,
     report: Report,
     metadata: Mapping[str, AgentMetadata] | None,
+    defaults: OperationDefaults,
 ) -> Primitive | None:
     """Read one resource; return None if its agent name is invalid.
 
@@ -105,7 +107,7 @@ def read_primitive(
     if metadata is None:
         operations = tuple(as_written(each) for each in written)
     else:
-        operations = apply_agent_defaults(written, agent_metadata)
+        operations = apply_agent_defaults(written, agent_metadata, agent, defaults)
     _check_intervals(operations[: len(written)], entry)
     return Primitive(
         name=name,

@@ -220,8 +220,8 @@ OPERATION = Shape(
             "Time after which the operation is killed and counts as failed.",
             minimum=0.001,
             can_unset=True,
-            unset="from the agent's metadata, else 20s; `timeout: default` uses"
-            " `operation-defaults` instead of the metadata",
+            unset="the longer of the agent's advised timeout and the one in"
+            " `operation-defaults`, else 20s; the value `default` ignores the agent's",
         ),
         Field(
             "on-fail",

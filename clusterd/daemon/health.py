@@ -10,6 +10,7 @@ from dataclasses import replace
 from clusterd import __version__
 from clusterd.api.config_checks import locate_diagnostic
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
+from clusterd.config.redaction import parameters
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
@@ -125,7 +126,7 @@ async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
         missing_agents=tuple(sorted(missing)),
         missing_secrets=missing_secrets(
             paths.secrets,
-            (v for e in state.configuration.primitives() for v in e.params.values()),
+            parameters(state.configuration).values(),
         ),
     )
 

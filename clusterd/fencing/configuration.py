@@ -1,7 +1,7 @@
 """Extract fence devices, topology and settings from the cluster configuration."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from clusterd.fencing.device import Device
 from clusterd.fencing.inputs import Configure
@@ -11,6 +11,7 @@ from clusterd.fencing.topology import Level, Topology
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration, FencingLevel
+from clusterd.model.inheritance import plain_params
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Primitive
 
@@ -36,7 +37,8 @@ def read_fencing_config(
     errors: list[str] = []
     for primitive in configuration.fence_devices():
         try:
-            devices.append(_device(primitive, traits))
+            params = plain_params(configuration, primitive)
+            devices.append(_device(replace(primitive, params=params), traits))
         except DeviceParameterError as error:
             errors.append(str(error))
     levels: list[Level] = []

@@ -27,6 +27,7 @@ from clusterd.host.unit_files import (
 from clusterd.host.units import UnitFacts, UnitLease, unit_of
 from clusterd.model.configuration import Configuration
 from clusterd.model.exclusive import lease_loss_policies
+from clusterd.model.inheritance import plain_params
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import primitives_of
 
@@ -48,7 +49,7 @@ def exclusive_units(configuration: Configuration) -> dict[ResourceName, str]:
                 continue
             environment = {
                 "OCF_RESOURCE_TYPE": each.agent.type,
-                "OCF_RESKEY_unit": each.params.get("unit", ""),
+                "OCF_RESKEY_unit": plain_params(configuration, each).get("unit", ""),
             }
             if unit := unit_of(agent_argv(each.agent, (), "start") or (), environment):
                 found[each.name] = unit

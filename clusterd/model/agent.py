@@ -39,6 +39,11 @@ class AgentName:
         return self.standard == Standard.FENCE.value
 
     @property
+    def pacemaker_class(self) -> str:
+        """The standard under Pacemaker's name."""
+        return "stonith" if self.is_fence else self.standard
+
+    @property
     def is_remote_node(self) -> bool:
         """Tell whether this is `ocf:pacemaker:remote`, a remote node connection."""
         return (self.provider, self.type) == ("pacemaker", "remote")

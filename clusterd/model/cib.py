@@ -10,6 +10,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
+from clusterd.model.agent import AgentName
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expression:
@@ -263,6 +265,18 @@ class Tag:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class RecordedDigest:
+    """A `policy.digest` value, which a live cluster has instead of `op-digest`."""
+
+    value: str
+    """Empty if unknown, which counts as unchanged."""
+    agent: AgentName
+    """The agent that is configured now."""
+    reloadable: tuple[str, ...] = ()
+    """The parameters that this agent can change without a restart."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class HistoryOp:
     """`<lrm_rsc_op>`: one operation history entry.
 
@@ -273,6 +287,7 @@ class HistoryOp:
 
     attributes: Mapping[str, str]
     line: int = 0
+    recorded: RecordedDigest | None = None
 
     def get(self, name: str) -> str | None:
         """Return an XML attribute of the entry, or None."""

@@ -185,6 +185,18 @@ class Primitive:
             None,
         )
 
+    def spec_of(self, name: str, interval: float) -> OperationSpec | None:
+        """Return the entry with this name and interval, even if disabled (HIS-60)."""
+        wanted = (name, round(interval * 1000))
+        return next(
+            (
+                e
+                for e in self.operations
+                if (e.name, round(e.interval * 1000)) == wanted
+            ),
+            None,
+        )
+
     def recurring(self) -> tuple[OperationSpec, ...]:
         """Return the enabled recurring entries, in the order they were written."""
         return tuple(e for e in self.operations if e.interval and e.enabled)

@@ -12,6 +12,7 @@ from typing import TypeAlias
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Order, OrderKind, SetOrder
 from clusterd.model.exclusive import lease_loss_policies
+from clusterd.model.inheritance import longest_timeout
 from clusterd.model.names import ResourceName
 from clusterd.model.protection import StopStep
 from clusterd.model.resource import Clone, Group, Primitive, Resource, primitives_of
@@ -20,7 +21,6 @@ StopPlan: TypeAlias = Mapping[ResourceName, StopStep]
 _Edge: TypeAlias = tuple[Sequence[ResourceName], Sequence[ResourceName]]
 """The resources on the left stop before those on the right."""
 
-_DEFAULT_TIMEOUT = StopStep().stop_timeout
 _STOPPING = ("stop", "demote")
 
 _recent: list[tuple[Configuration, StopPlan]] = []
@@ -42,7 +42,7 @@ def _plan(configuration: Configuration) -> StopPlan:
         n for n, f in lease_loss_policies(configuration).items() if f and f.is_leased
     }
     timeouts = {
-        each.name: (_timeout(each, "stop"), _demote_timeout(top, each))
+        each.name: _timeouts(configuration, top, each)
         for top in configuration.resources
         for each in primitives_of(top)
         if each.name in leased
@@ -121,14 +121,14 @@ def _depth_first(
             yield vertex
 
 
-def _timeout(primitive: Primitive, action: str) -> float:
-    spec = primitive.operation(action)
-    return spec.timeout if spec is not None and spec.timeout > 0 else _DEFAULT_TIMEOUT
-
-
-def _demote_timeout(top: Resource, primitive: Primitive) -> float:
+def _timeouts(
+    configuration: Configuration, top: Resource, primitive: Primitive
+) -> tuple[float, float]:
+    """Return the stop and demote timeouts; the longest, if a rule decides."""
+    defaults = configuration.operation_defaults
     is_promotable = isinstance(top, Clone) and top.promotable
-    return _timeout(primitive, "demote") if is_promotable else 0.0
+    demote = longest_timeout(defaults, primitive, "demote") if is_promotable else 0.0
+    return longest_timeout(defaults, primitive, "stop"), demote
 
 
 def _edges(configuration: Configuration) -> Iterator[_Edge]:

@@ -1,5 +1,7 @@
 """`clusterctl resource check` and `debug`: run a resource's agent on this node."""
 
+from dataclasses import replace
+
 import click
 
 from clusterd.api.protocol import Exit
@@ -14,6 +16,8 @@ from clusterd.cli.session import Session
 from clusterd.config.editing.objects import UnknownObjectError
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
+from clusterd.model.configuration import Configuration
+from clusterd.model.inheritance import plain_params
 from clusterd.model.resource import Primitive
 from clusterd.state.documents import StatusDocument
 
@@ -100,12 +104,12 @@ def _configured_primitive(session: Session, name: str) -> Primitive:
     """Return the resource's configuration. Raises ApiError."""
     text = fetch_config(session)["text"]
     found = load(text, file="configuration", metadata=None).configuration
-    primitives = expand_bundles(found).primitives() if found is not None else ()
-    known = {str(each.name): each for each in primitives}
+    live = expand_bundles(found or Configuration())
+    known = {str(each.name): each for each in live.primitives()}
     with translate_edit_errors():
         if name not in known:
             raise UnknownObjectError("resource", name, tuple(known))
-    return known[name]
+    return replace(known[name], params=plain_params(live, known[name]))
 
 
 def _is_in_maintenance(status: StatusDocument, name: str) -> bool:

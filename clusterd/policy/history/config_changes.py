@@ -18,6 +18,7 @@ from clusterd.policy.history.digest import (
     DigestMatch,
     compare_digests,
     has_uname_address,
+    may_reload,
     only_private_changed,
 )
 from clusterd.policy.history.failcount import fail_count
@@ -155,7 +156,7 @@ def was_redefined(w: World, resource: Resource, node: Node, entry: HistoryOp) ->
         _restart(w, resource, node, task, interval)
     elif interval > 0:
         _reschedule(w, resource, node, task, interval)
-    elif entry.get("op-restart-digest") is not None:
+    elif may_reload(entry):
         _reload(w, resource, node)
     else:
         _restart(w, resource, node, task, interval)

@@ -10,8 +10,15 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from xml.sax.saxutils import escape
 
-from clusterd.model.cib import HistoryOp
+from clusterd.model.cib import HistoryOp, RecordedDigest
 from clusterd.policy.assign.nodes import current_of
+from clusterd.policy.digest import (
+    digest_of,
+    is_reloadable,
+    is_same,
+    resolve_operation,
+    resolve_primitive,
+)
 from clusterd.policy.unpack.attribute_sets import flatten
 from clusterd.policy.unpack.operations import find_op, op_meta
 from clusterd.policy.unpack.parameters import parameters
@@ -90,6 +97,8 @@ def compare_digests(
     recorded = _recorded_restart(w, history_op)
     if recorded is not None and now.restart not in {None, recorded}:
         return DigestMatch.RESTART
+    if history_op.recorded is not None:
+        return _compare_live(w, resource, node, history_op.recorded, task, interval_ms)
     main = history_op.get("op-digest")
     if main is None:
         return DigestMatch.UNKNOWN
@@ -98,6 +107,34 @@ def compare_digests(
     if interval_ms == 0 and now.own_attributes:
         return DigestMatch.RESTART
     return DigestMatch.MISMATCH
+
+
+def _compare_live(
+    w: World,
+    resource: Resource,
+    node: Node,
+    recorded: RecordedDigest,
+    task: str,
+    interval_ms: int,
+) -> DigestMatch:
+    """Compare a live cluster's digest with the one that a new operation would get."""
+    if not recorded.value:
+        return DigestMatch.MATCH
+    primitive = resolve_primitive(
+        w, resource, node, recorded.agent, recorded.reloadable
+    )
+    spec = resolve_operation(w, resource, node, task, interval_ms)
+    current = digest_of(primitive, spec)
+    if is_same(recorded.value, current):
+        return DigestMatch.MATCH
+    if interval_ms or (not spec.params and is_reloadable(recorded.value, current)):
+        return DigestMatch.MISMATCH
+    return DigestMatch.RESTART
+
+
+def may_reload(entry: HistoryOp) -> bool:
+    """Return whether a MISMATCH of this one-off operation needs only a reload."""
+    return entry.recorded is not None or entry.get("op-restart-digest") is not None
 
 
 def only_private_changed(

@@ -6,12 +6,15 @@ as an address, or between a clone's anonymous and named instances.
 """
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from clusterd.model.names import ResourceName
 from clusterd.model.resource import Clone, Primitive
 from clusterd.model.status import NodeHistory, Operation
+from clusterd.policy.digest import resolve_operation
 from clusterd.policy.live.cib_history import recorded_operation
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
+from clusterd.policy.live.notation import milliseconds
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -28,6 +31,7 @@ class _OutdatedInstance:
     operation: Operation
     """The operation that started it."""
     configured: Primitive | None
+    """Its agent and parameters on the node where it is to run."""
 
     def conflicts_with(self, successor: Primitive) -> bool:
         """Tell whether `successor` takes over a unique value from this instance."""
@@ -65,9 +69,10 @@ def conflict_orderings(
         # A probe could detect the other resource and mistake it for its own.
         if not action.is_probe and action.task not in _ACTIVATING:
             continue
-        successor = context.primitives.get(base_name(leaf))
-        if successor is None:
+        resolved = context.resolved(leaf, action.node)
+        if resolved is None:
             continue
+        successor = replace(context.primitives[base_name(leaf)], params=resolved.params)
         is_bound = (
             action.task == "monitor" or context.loss_policies[successor.name] is None
         )
@@ -81,24 +86,24 @@ def conflict_orderings(
                 yield action, _stop(context, outdated)
 
 
-def is_as_configured(operation: Operation, primitive: Primitive) -> bool:
-    """Tell whether `operation` used the currently configured agent and parameters."""
-    spec = primitive.operation(operation.operation)
-    params = {**primitive.params, **spec.params} if spec else primitive.params
-    return operation.params == params and operation.agent == str(primitive.agent)
+def outdated_primitives(context: DecisionContext) -> frozenset[ResourceName]:
+    """Return the primitives that run with other parameters than they should have."""
+    return frozenset(base_name(each.leaf) for each in _outdated_instances(context))
 
 
 def _outdated_instances(context: DecisionContext) -> Iterator[_OutdatedInstance]:
     for leaf in leaves(context.world):
-        configured = context.primitives.get(base_name(leaf))
         for node in leaf.active:
             history = context.history(leaf, node)
             operation = recorded_operation(history) if history is not None else None
             if history is None or operation is None:
                 continue
-            if configured and (
-                is_as_configured(operation, configured)
-                or _is_confirmed_by_monitor(history, configured)
+            # A rule can give it other parameters on the node that it moves to.
+            target = leaf.assigned_node or node
+            configured = context.resolved(leaf, target)
+            if configured and any(
+                _is_as_configured(context, leaf, target, each, configured)
+                for each in (operation, *_confirming_monitors(history))
             ):
                 continue
             yield _OutdatedInstance(
@@ -106,18 +111,30 @@ def _outdated_instances(context: DecisionContext) -> Iterator[_OutdatedInstance]
             )
 
 
-def _is_confirmed_by_monitor(history: NodeHistory, primitive: Primitive) -> bool:
-    """Tell whether a monitor with the current parameters found it running.
+def _is_as_configured(
+    context: DecisionContext,
+    leaf: Resource,
+    node: Node,
+    operation: Operation,
+    configured: Primitive,
+) -> bool:
+    """Tell whether `operation` has the agent and parameters that it would get now."""
+    task, interval = operation.operation, milliseconds(operation.interval)
+    own = resolve_operation(context.world, leaf, node, task, interval).params
+    is_same_agent = operation.agent == str(configured.agent)
+    return is_same_agent and operation.params == {**configured.params, **own}
+
+
+def _confirming_monitors(history: NodeHistory) -> Iterator[Operation]:
+    """Yield the recurring monitors that found the resource running.
 
     A resource that a probe found is not restarted when its parameters change.
     """
-    return any(
-        is_as_configured(operation, primitive)
-        and (seen := history.monitors.get(key)) is not None
-        and seen.operation_id == operation.operation_id
-        and seen.code == operation.expected
-        for key, operation in history.recurring.items()
-    )
+    for key, operation in history.recurring.items():
+        seen = history.monitors.get(key)
+        expected = (operation.operation_id, operation.expected)
+        if seen is not None and (seen.operation_id, seen.code) == expected:
+            yield operation
 
 
 def _stop(context: DecisionContext, outdated: _OutdatedInstance) -> Action:

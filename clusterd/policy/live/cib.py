@@ -1,7 +1,7 @@
 """Convert the live cluster state to a CIB, the scheduler's input.
 
 The deliberate differences from Pacemaker's defaults are applied here; the package
-README lists them. Pacemaker's own tools can read the resulting CIB.
+README lists them.
 """
 
 from collections.abc import Iterator, Mapping, Set
@@ -31,9 +31,12 @@ from clusterd.policy.live.cib_configuration import (
     resources,
     tags,
 )
-from clusterd.policy.live.cib_history import history_resource, recorded_operation
+from clusterd.policy.live.cib_history import (
+    CHANGED,
+    history_resource,
+    recorded_operation,
+)
 from clusterd.policy.live.cib_operations import operation_defaults
-from clusterd.policy.live.digests import CHANGED
 from clusterd.policy.live.fencing import is_surely_stopped, may_fence
 from clusterd.policy.live.holds import maintenance, settings_of, standby
 from clusterd.policy.live.notation import Pair, block, blocks, boolean, score

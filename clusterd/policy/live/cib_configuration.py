@@ -45,7 +45,6 @@ from clusterd.policy.live.holds import (
 from clusterd.policy.live.notation import (
     Choice,
     Pair,
-    agent_class,
     blocks,
     boolean,
     score,
@@ -198,7 +197,7 @@ class _Writer:
         fences = self.may_fence and may_fence_for(self.state, name)
         return CibPrimitive(
             id=name,
-            standard=agent_class(primitive.agent),
+            standard=primitive.agent.pacemaker_class,
             provider=primitive.agent.provider,
             type=primitive.agent.type,
             params=param_blocks(primitive),

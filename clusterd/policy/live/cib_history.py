@@ -10,15 +10,16 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from clusterd.model.agent import RELOAD, AgentName
-from clusterd.model.cib import HistoryOp, HistoryResource
+from clusterd.model.cib import HistoryOp, HistoryResource, RecordedDigest
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.resource import Primitive, Role
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
-from clusterd.policy.live.digests import current_digest, op_digests, spec_of
 from clusterd.policy.live.fencing import READ_ONLY_OPERATIONS, is_surely_stopped
-from clusterd.policy.live.notation import agent_class, milliseconds
+from clusterd.policy.live.notation import milliseconds
 
+CHANGED = "changed"
+"""A digest that matches no configuration."""
 _STATUS = {
     Outcome.PENDING: "-1",
     Outcome.DONE: "0",
@@ -52,7 +53,7 @@ def history_resource(
     return HistoryResource(
         id=name,
         attributes={
-            "class": agent_class(agent),
+            "class": agent.pacemaker_class,
             "provider": agent.provider,
             "type": agent.type,
         },
@@ -135,7 +136,6 @@ class _HistoryWriter:
                 "rc-code": str(_code(result)),
                 "op-status": _STATUS[result.outcome],
                 "last-rc-change": str(int(result.finished_wall)),
-                **op_digests(self.primitive, result),
             },
         )
         if identity.startswith("last_failure") or result != history.last_failure:
@@ -170,7 +170,7 @@ class _HistoryWriter:
     def _monitors_stopped_role(self, result: OperationResult) -> bool:
         if self.primitive is None:
             return False
-        spec = spec_of(self.primitive, result.operation, result.interval)
+        spec = self.primitive.spec_of(result.operation, result.interval)
         return spec is not None and spec.role is Role.STOPPED
 
     def _pending(self, history: NodeHistory) -> Iterator[HistoryOp]:
@@ -187,7 +187,6 @@ class _HistoryWriter:
                 history, dispatched, ExitCode(dispatched.expected)
             )
             details = {"rc-code": "193", "op-status": _STATUS[Outcome.PENDING]}
-            details["op-digest"] = self._current_digest(dispatched.operation)
             yield self._entry(f"pending_{number}", result, details)
 
     def _assumed_start(self, history: NodeHistory, dispatched: Operation) -> HistoryOp:
@@ -195,17 +194,8 @@ class _HistoryWriter:
         result = _synthetic_result(
             history, dispatched, ExitCode.SUCCESS, operation="start"
         )
-        details = {
-            "rc-code": "0",
-            "op-status": "0",
-            "op-digest": self._current_digest("start"),
-        }
+        details = {"rc-code": "0", "op-status": "0"}
         return self._entry("assumed_start_0", result, details)
-
-    def _current_digest(self, operation: str) -> str:
-        if self.primitive is None:
-            return ""
-        return current_digest(self.primitive, spec_of(self.primitive, operation, 0.0))
 
     def _entry(
         self, identity: str, result: OperationResult, details: dict[str, str]
@@ -213,7 +203,17 @@ class _HistoryWriter:
         interval = milliseconds(result.interval)
         key = f"{self.name}_{result.operation}_{interval}"
         self.calls += 1
+        recorded = None
+        if (primitive := self.primitive) is None:
+            details = {**details, "op-digest": CHANGED}
+        else:
+            recorded = RecordedDigest(
+                value=result.digest,
+                agent=primitive.agent,
+                reloadable=primitive.reloadable,
+            )
         return HistoryOp(
+            recorded=recorded,
             attributes={
                 "id": f"{self.name}_{identity}",
                 "operation": result.operation,
@@ -224,7 +224,7 @@ class _HistoryWriter:
                 "on_node": result.node,
                 **_migration_nodes(result),
                 **details,
-            }
+            },
         )
 
 

@@ -20,7 +20,7 @@ def configured_operations(primitive: Primitive, *, may_fence: bool) -> tuple[Op,
     """
     listed = list(primitive.operations)
     if not any(each.name == "stop" and not each.interval for each in listed):
-        listed.append(OperationSpec(name="stop"))
+        listed.append(OperationSpec(name="stop", timeout=0.0))
     return tuple(
         _op(f"{primitive.name}-{spec.name}-{number}", spec, may_fence=may_fence)
         for number, spec in enumerate(listed)

@@ -10,6 +10,7 @@ from clusterd.model.names import InstanceName, NodeName, ResourceName, history_n
 from clusterd.model.resource import Clone, Primitive, primitives_of
 from clusterd.model.status import NodeHistory
 from clusterd.policy.decide import Decision
+from clusterd.policy.digest import resolve_primitive
 from clusterd.policy.live.fencing import awaits_proof, may_fence, may_hold
 from clusterd.policy.live.instance_names import instance_names
 from clusterd.policy.world.node import Node
@@ -63,6 +64,13 @@ class DecisionContext:
     def name(self, resource: Resource) -> InstanceName:
         """Return the stable instance name that users and nodes see."""
         return self.names.get(resource, InstanceName(resource.id))
+
+    def resolved(self, leaf: Resource, node: Node | None) -> Primitive | None:
+        """Return a primitive's agent and its parameters on `node`; None if removed."""
+        primitive = self.primitives.get(base_name(leaf))
+        return primitive and resolve_primitive(
+            self.world, leaf, node, primitive.agent, primitive.reloadable
+        )
 
     def member_state(self, node: Node) -> MemberState:
         """Return a node's membership state; a node that never joined is offline."""

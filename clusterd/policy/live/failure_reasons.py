@@ -6,7 +6,6 @@ from clusterd.model.reason import Reason
 from clusterd.model.resource import OnFail
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
-from clusterd.policy.live.digests import spec_of
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 
@@ -60,7 +59,7 @@ def _causes_standby(
     primitive = context.primitives.get(base_name(leaf))
     if primitive is None:
         return False
-    spec = spec_of(primitive, failure.operation, failure.interval)
+    spec = primitive.spec_of(failure.operation, failure.interval)
     return spec is not None and spec.on_fail is OnFail.STANDBY
 
 

@@ -1,19 +1,20 @@
 """Plan the live cluster incrementally, reusing the placement of unchanged resources."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import InstanceName, ResourceName, history_name
-from clusterd.model.resource import Primitive, primitives_of
-from clusterd.model.status import NodeHistory
+from clusterd.model.reason import Placement
+from clusterd.model.resource import primitives_of
 from clusterd.model.transition import Transition
 from clusterd.policy.incremental.cache import DecisionCache
 from clusterd.policy.incremental.decide import IncrementalDecision, decide_incrementally
-from clusterd.policy.live.address_conflicts import is_as_configured
+from clusterd.policy.live.address_conflicts import outdated_primitives
 from clusterd.policy.live.cib import to_cib
+from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.placements import as_configured
-from clusterd.policy.live.transition import to_transition
+from clusterd.policy.live.transition import build_transition
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,6 +24,8 @@ class Planned:
     state: ClusterState
     transition: Transition
     memory: DecisionCache | None
+    outdated: frozenset[ResourceName] = frozenset()
+    """Primitives with old parameters, which `address_conflicts` must see."""
 
 
 def plan_incrementally(state: ClusterState, before: Planned | None) -> Planned:
@@ -31,13 +34,22 @@ def plan_incrementally(state: ClusterState, before: Planned | None) -> Planned:
     is_alike = before is not None and _same_global_state(before.state, state)
     known = before.memory if before is not None and is_alike else None
     found = decide_incrementally(cib, state.now_wall, known)
+    kept: tuple[Placement, ...] | None = None
     if before is not None and found.skipped:
-        transition = _merge_unchanged(state, found, before)
-        if transition is not None:
-            return Planned(state=state, transition=transition, memory=found.cache)
-        found = decide_incrementally(cib, state.now_wall, None)
-    transition = to_transition(state, found.decision)
-    return Planned(state=state, transition=transition, memory=found.cache)
+        kept = _unchanged_placements(state, found, before)
+        if kept is None:
+            found = decide_incrementally(cib, state.now_wall, None)
+    context = DecisionContext(state=state, decision=found.decision)
+    transition = build_transition(context)
+    if kept is not None:
+        placements = as_configured(state, (*kept, *transition.placements))
+        transition = replace(transition, placements=placements)
+    return Planned(
+        state=state,
+        transition=transition,
+        memory=found.cache,
+        outdated=outdated_primitives(context) if found.cache else frozenset(),
+    )
 
 
 def _same_global_state(old: ClusterState, new: ClusterState) -> bool:
@@ -60,37 +72,24 @@ def _same_global_state(old: ClusterState, new: ClusterState) -> bool:
     )
 
 
-def _merge_unchanged(
+def _unchanged_placements(
     state: ClusterState, found: IncrementalDecision, before: Planned
-) -> Transition | None:
-    """Add the placements of skipped resources; None if a full plan is needed."""
+) -> tuple[Placement, ...] | None:
+    """Return the placements of skipped resources; None if a full plan is needed."""
     unchanged = {
-        each.name: each
+        each.name
         for top in state.configuration.resources
         if top.name in found.skipped
         for each in primitives_of(top)
     }
-    if not unchanged.keys().isdisjoint(_affected_primitives(state, before)):
+    if not unchanged.isdisjoint(
+        (*before.outdated, *_affected_primitives(state, before))
+    ):
         return None
-    if any(_is_outdated(each, unchanged) for each in state.status.history.values()):
-        return None
-    made = to_transition(state, found.decision)
-    kept = (
+    return tuple(
         each
         for each in before.transition.placements
         if history_name(each.instance) in unchanged
-    )
-    return replace(made, placements=as_configured(state, (*kept, *made.placements)))
-
-
-def _is_outdated(
-    history: NodeHistory, unchanged: Mapping[ResourceName, Primitive]
-) -> bool:
-    """Tell whether a skipped resource has old parameters (`address_conflicts`)."""
-    primitive = unchanged.get(history_name(history.instance))
-    started = history.started
-    return not (
-        primitive is None or started is None or is_as_configured(started, primitive)
     )
 
 

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Mapping
 
-from clusterd.model.agent import AgentName
 from clusterd.model.cib import Block, Condition, Rule
 from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
@@ -72,8 +71,3 @@ def as_rule(when: Condition) -> Rule:
     return (
         when if isinstance(when, Rule) else Rule(boolean_op="and", conditions=(when,))
     )
-
-
-def agent_class(agent: AgentName) -> str:
-    """Return an agent's Pacemaker class."""
-    return "stonith" if agent.standard == "fence" else agent.standard

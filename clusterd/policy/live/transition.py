@@ -32,10 +32,14 @@ _KINDS = {
 
 def to_transition(state: ClusterState, decision: Decision) -> Transition:
     """Return the transition for the scheduler's decision about `state`."""
-    context = DecisionContext(state=state, decision=decision)
+    return build_transition(DecisionContext(state=state, decision=decision))
+
+
+def build_transition(context: DecisionContext) -> Transition:
+    """Return the transition for the decision in `context`."""
     action_order, causes = order_actions(context), ActionReasons(context)
     return Transition(
-        index=state.index,
+        index=context.state.index,
         actions=tuple(_actions(context, action_order, causes)),
         placements=place_instances(context, action_order, causes),
         summary=summarize(context, action_order, causes),

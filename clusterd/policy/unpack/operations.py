@@ -1,13 +1,13 @@
 """Look up configured operations and compute their options (INP-90..93, HIS-60)."""
 
 from clusterd.model.cib import Op
+from clusterd.model.inheritance import parse_timeout
 from clusterd.policy.unpack.attribute_sets import merge
 from clusterd.policy.unpack.iso8601 import parse_date
 from clusterd.policy.unpack.parameters import parameters
 from clusterd.policy.unpack.values import (
     is_true,
     parse_interval,
-    parse_timeout,
     valid_interval,
 )
 from clusterd.policy.world.resource import Resource

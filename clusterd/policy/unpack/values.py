@@ -6,6 +6,7 @@ Invalid text gives None or a default. Only `parse_role` raises.
 import re
 from functools import lru_cache
 
+from clusterd.model.inheritance import parse_amount
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.iso8601 import parse_duration
 from clusterd.policy.world.enums import Role
@@ -14,10 +15,7 @@ from clusterd.policy.world.world import Options, World
 _TRUE = frozenset({"true", "on", "yes", "y", "1"})
 _FALSE = frozenset({"false", "off", "no", "n", "0"})
 _INTEGER = re.compile(r"\s*([+-]?\d+)", re.ASCII)
-_AMOUNT = re.compile(r"\s*([+-]?\d+)(?:\.\d*)?\s*(.*)", re.ASCII | re.DOTALL)
 _INFINITIES = {"INFINITY": INFINITY, "+INFINITY": INFINITY, "-INFINITY": -INFINITY}
-_HOUR_MS = 3_600_000
-_DEFAULT_TIMEOUT_MS = 20_000
 _ROLES = {
     "unknown": Role.UNKNOWN,
     "stopped": Role.STOPPED,
@@ -99,19 +97,12 @@ def valid_interval(text: str | None) -> int | None:
     if text.startswith("P"):
         duration = parse_duration(text)
         return None if duration is None else duration * 1000
-    return _amount_ms(text)
+    return parse_amount(text)
 
 
 def parse_interval(text: str | None) -> int:
     """Return a duration in milliseconds; invalid or negative is 0 (INP-13)."""
     return valid_interval(text) or 0
-
-
-def parse_timeout(text: str | None) -> int:
-    """Return a timeout in milliseconds, 20 s if missing, invalid or 0 (INP-14)."""
-    if text is None:
-        return _DEFAULT_TIMEOUT_MS
-    return _amount_ms(text) or _DEFAULT_TIMEOUT_MS
 
 
 def seconds(milliseconds: int) -> int:
@@ -132,26 +123,3 @@ def parse_role(text: str | None) -> Role:
     if role is None:
         raise ValueError(f"`{text}` is not a valid role")
     return role
-
-
-def _amount_ms(text: str) -> int | None:
-    """Read number and unit; a fraction is skipped, negative is 0."""
-    match = _AMOUNT.match(text)
-    if match is None:
-        return None
-    number, unit = int(match[1]), match[2].lower()
-    if unit.startswith("us"):
-        return max(number, 0) // 1000
-    factor = _factor_ms(unit)
-    return None if factor is None else max(number * factor, 0)
-
-
-def _factor_ms(unit: str) -> int | None:
-    """Return the unit's length in milliseconds; units match by prefix."""
-    if not unit or unit.startswith("s"):
-        return 1000
-    if unit.startswith("ms"):
-        return 1
-    if unit.startswith("m"):
-        return 60_000
-    return _HOUR_MS if unit.startswith("h") else None

@@ -1,10 +1,11 @@
 """Build the status document of a resource: state, nodes, instance counts and note."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count
 
 from clusterd.model.exclusive import is_unleased, release_in_force, release_of
+from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import (
@@ -116,7 +117,7 @@ def _primitive(
         "nodes": [each.node for each in active],
         "expected": 1,
         "running": min(1, len(active)),
-        "address": _address(primitive),
+        "address": _address(primitive, [each.node for each in active], state),
         "since_wall": max(since, default=None),
         "note": "",
         "release": _release(primitive, state),
@@ -314,9 +315,18 @@ def _latest(documents: Sequence[ResourceDocument]) -> float | None:
     return max((wall for wall in known if wall is not None), default=None)
 
 
-def _address(primitive: Primitive) -> str | None:
-    named = (primitive.params.get(each) for each in _ADDRESS_PARAMETERS)
-    return next((value for value in named if value), None)
+def _address(
+    primitive: Primitive, nodes: Sequence[NodeName], state: Replicated
+) -> str | None:
+    """Return the configured address; if a rule decides, the one that is in use."""
+    possible = [*map(_address_in, possible_params(state.configuration, primitive))]
+    histories = (state.status.of(node, primitive.name) for node in nodes)
+    used = (_address_in(e.started.params) for e in histories if e and e.started)
+    return next((each for each in used if each in possible), possible[0])
+
+
+def _address_in(params: Mapping[str, str]) -> str | None:
+    return next(filter(None, map(params.get, _ADDRESS_PARAMETERS)), None)
 
 
 def _release(primitive: Primitive, state: Replicated) -> ReleaseName:

@@ -31,7 +31,7 @@ from clusterd.policy.live.cib_configuration import param_blocks, tags
 from clusterd.policy.live.cib_constraints import constraint
 from clusterd.policy.live.cib_operations import op_attributes
 from clusterd.policy.live.cib_options import meta_pairs, property_pairs
-from clusterd.policy.live.notation import Pair, agent_class, blocks, boolean, score
+from clusterd.policy.live.notation import Pair, blocks, boolean, score
 
 
 def configuration_to_cib(configuration: Configuration) -> Cib:
@@ -121,7 +121,7 @@ def primitive(config: Primitive) -> CibPrimitive:
     name = config.name
     return CibPrimitive(
         id=name,
-        standard=agent_class(config.agent),
+        standard=config.agent.pacemaker_class,
         provider=config.agent.provider,
         type=config.agent.type,
         params=param_blocks(config),

@@ -4,14 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.model.cib import HistoryOp
+from clusterd.model.cib import HistoryOp, RecordedDigest
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.resource import OperationSpec, Primitive, Role
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation
-from clusterd.policy.digest import digest_of
 from clusterd.policy.live.cib_history import history_resource, recorded_agent
-from clusterd.policy.live.digests import CHANGED, current_digest
 from tests.unit.policy.cluster import monitor, primitive
 
 VIP = primitive("vip", monitor(), ip="10.0.0.1")
@@ -213,23 +211,13 @@ def test_pending_stop_implies_a_start_entry(
     assert ids[-1] == "vip_pending_0"
 
 
-@pytest.mark.parametrize(
-    ("digest", "matches"),
-    [
-        pytest.param(digest_of(VIP), True, id="as configured"),
-        pytest.param("", True, id="unknown counts as unchanged"),
-        pytest.param("another", False, id="another"),
-    ],
-)
-def test_digests_match_exactly_when_the_recorded_ones_do(
-    digest: str, *, matches: bool
-) -> None:
+def test_entry_carries_the_recorded_digest_and_the_configured_agent() -> None:
     """Rule HIS-104."""
-    history = replace(BLANK, last=replace(STARTED, digest=digest))
+    history = replace(BLANK, last=replace(STARTED, digest="abc"))
 
     (entry,) = entries(history)
 
-    assert entry.get("op-digest") == (current_digest(VIP, None) if matches else CHANGED)
+    assert entry.recorded == RecordedDigest(value="abc", agent=VIP.agent)
 
 
 def test_removed_resource_keeps_the_agent_it_started_with() -> None:

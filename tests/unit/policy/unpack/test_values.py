@@ -2,6 +2,7 @@
 
 import pytest
 
+from clusterd.model.inheritance import parse_timeout
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.values import (
     is_true,
@@ -10,7 +11,6 @@ from clusterd.policy.unpack.values import (
     parse_interval,
     parse_role,
     parse_score,
-    parse_timeout,
     seconds,
 )
 from clusterd.policy.world.enums import Role

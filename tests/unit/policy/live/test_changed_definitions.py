@@ -1,4 +1,4 @@
-"""Translating parameter digests for the scheduler."""
+"""Detecting changed parameters and timeouts by their digests."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Feed the hardware watchdog unless a resource can only be stopped by a reset.
+"""Feed the hardware watchdog; let it reset a node that cannot stop its resources.
 
 A frozen guard stops feeding too, so the machine resets. The cluster's recovery delay
 for resources of release class `fence` relies on this.

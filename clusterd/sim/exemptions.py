@@ -1,4 +1,4 @@
-"""Exemptions from the at-most-one invariant, for documented limits of leases.
+"""Excuse a resource running twice in the faults that leases are known not to cover.
 
 Two cases of "What is not covered" in docs/explanation/leases.md are simulated:
 

@@ -1,11 +1,12 @@
-"""`cibadmin --query`: a minimal CIB of nodes and attributes, with an XPath subset."""
+"""`cibadmin --query`: a CIB of nodes, attributes, resources and constraints."""
 
 from clusterd.tools.call import Call
 from clusterd.tools.crm_node import Member, Partition, partition
-from clusterd.tools.exit_codes import MISSING, UNIMPLEMENTED, USAGE, ToolError
+from clusterd.tools.exit_codes import ERROR, MISSING, UNIMPLEMENTED, ToolError
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import rows
 from clusterd.tools.xml import Element, boolean
+from clusterd.tools.xpath import select
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
@@ -13,25 +14,33 @@ if TYPE_CHECKING:
 
 _ADMIN = Options(
     flags="query=Q,query local=l,local verbose=V,verbose version=$,version"
-    " force=f,force no_children=n,no-children",
-    valued="path=A,xpath scope=o,scope",
+    " force=f,force no_children=n,no-children change=C,create,M,modify,R,replace,D,"
+    "delete,d,delete-all,E,erase,P,patch,B,bump,u,upgrade"
+    " other=c,allow-create,p,xml-pipe,s,sync-call",
+    valued="path=A,xpath scope=o,scope input=X,xml-text,x,xml-file timeout=t,timeout",
 )
+_SECTIONS = ("resources", "constraints")
+_OTHER_SECTIONS = ("crm_config", "nodes", "status", "node_state")
 _NOTHING = "Call failed: No such device or address"
 
 
 def cibadmin(call: Call) -> None:
-    """Print the nodes and their attributes as CIB XML."""
+    """Print the CIB, or the parts that a scope or an XPath selects."""
     options = call.read_options(_ADMIN)
-    if "query" not in options:
-        raise ToolError(UNIMPLEMENTED, "only queries (-Q) are offered here")
-    document = _cib(partition(call), rows(call.api.request("attributes")["attributes"]))
+    if "query" not in options or "change" in options:
+        message = "only queries (-Q) are supported; agents cannot change the CIB"
+        raise ToolError(UNIMPLEMENTED, message)
+    known = rows(call.api.request("attributes")["attributes"])
+    document = _cib(partition(call), known, _sections(call, options))
     found = [document]
     if "path" in options:
-        found = list(select(document, options["path"]))
+        found = select(document, options["path"])
     elif "scope" in options:
         found = [e for e in document.walk() if e.tag == options["scope"]]
     if not found:
         raise ToolError(MISSING, _NOTHING)
+    if "no_children" in options:
+        found = [Element(each.tag, **each.attributes) for each in found]
     if len(found) > 1:
         several = Element("xpath-query")
         several.children = found
@@ -40,67 +49,36 @@ def cibadmin(call: Call) -> None:
         call.write_line(line)
 
 
-def select(root: Element, path: str) -> "list[Element]":
-    """Return the matches of `//tag[@name='value']//tag...` in document order.
-
-    `/` is treated like `//`, which is unambiguous for the queries that agents make.
-    """
-    found = [root]
-    for number, (tag, tests) in enumerate(_steps(path)):
-        below = [
-            each
-            for element in found
-            for each in element.walk()
-            if number == 0 or each is not element
-        ]
-        unique = list(dict.fromkeys(below))
-        found = [each for each in unique if _matches(each, tag, tests)]
-    return found
+def _sections(call: Call, options: "dict[str, str]") -> "list[Element]":
+    """Return `<resources>` and `<constraints>`, unless the query is for other parts."""
+    query = options.get("path", options.get("scope", ""))
+    if query.lstrip("/").partition("/")[0].partition("[")[0] in _OTHER_SECTIONS:
+        return []
+    try:
+        found = call.api.request("cib-sections")
+    except ToolError as error:
+        # An older daemon lacks the method, and only some users may see parameters.
+        # Leave the sections out rather than claim that they are empty.
+        if error.status != ERROR or any(each in query for each in _SECTIONS):
+            raise
+        return []
+    return [_element([tag, {}, found[tag]]) for tag in _SECTIONS]
 
 
-def _steps(path: str) -> "list[tuple[str, list[tuple[str, str]]]]":
-    steps = []
-    for step in _split_path(path):
-        tag, _, rest = step.partition("[")
-        tests = [
-            _predicate(each, path) for each in rest.rstrip("]").split("][") if each
-        ]
-        steps.append((tag, tests))
-    if not steps:
-        raise ToolError(USAGE, f"an empty path: {path}")
-    return steps
+def _element(data: "Json") -> Element:
+    """Build an element from the API's list of tag, attributes and children."""
+    assert isinstance(data, list)
+    tag, attributes, children = data
+    assert isinstance(attributes, dict)
+    assert isinstance(children, list)
+    made = Element(str(tag), **{name: str(v) for name, v in attributes.items()})
+    made.children = [_element(each) for each in children]
+    return made
 
 
-def _split_path(path: str) -> "list[str]":
-    """Split a path into steps, ignoring slashes inside quotes."""
-    steps, quote = [""], ""
-    for sign in path:
-        if sign in "'\"" and quote in ("", sign):
-            quote = "" if quote else sign
-        if sign == "/" and not quote:
-            steps.append("")
-        else:
-            steps[-1] += sign
-    return [each for each in steps if each]
-
-
-def _predicate(text: str, path: str) -> "tuple[str, str]":
-    name, equals, value = text.strip().partition("=")
-    if not name.startswith("@"):
-        raise ToolError(UNIMPLEMENTED, f"a path that is not understood here: {path}")
-    return name[1:].strip(), value.strip().strip("'\"") if equals else "*"
-
-
-def _matches(element: Element, tag: str, tests: "list[tuple[str, str]]") -> bool:
-    if tag not in ("*", element.tag):
-        return False
-    return all(
-        name in element.attributes and value in ("*", element.attributes[name])
-        for name, value in tests
-    )
-
-
-def _cib(cluster: Partition, known: "list[dict[str, Json]]") -> Element:
+def _cib(
+    cluster: Partition, known: "list[dict[str, Json]]", sections: "list[Element]"
+) -> Element:
     root = Element(
         "cib",
         **{
@@ -117,8 +95,7 @@ def _cib(cluster: Partition, known: "list[dict[str, Json]]") -> Element:
     options = configuration.add(Element("crm_config"))
     _add_set(options, "cluster_property_set", "cib-bootstrap-options", known, "")
     nodes = configuration.add(Element("nodes"))
-    configuration.add(Element("resources"))
-    configuration.add(Element("constraints"))
+    configuration.children += sections
     status = root.add(Element("status"))
     for member in cluster.members:
         node = Element("node", id=member.number, type="member", uname=member.name)

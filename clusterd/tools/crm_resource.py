@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 _RESOURCE = Options(
     flags="locate=W,locate ban=B,ban cleanup=C,cleanup,R,refresh list=l,list-raw"
     " clear=U,clear quiet=Q,q,quiet capacity=z,utilization meta=m,meta"
-    " operations=O,list-operations force=f,force"
+    " operations=O,list-operations fail=F,fail force=f,force"
     " promoted=promoted,master verbose=V,verbose version=$,version",
     valued="resource=r,resource node=N,node,H,host-uname get=g,get-parameter"
     " set=p,set-parameter value=v,parameter-value delete=d,delete-parameter"

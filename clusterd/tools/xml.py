@@ -8,7 +8,7 @@ if TYPE_CHECKING:
 class Element:
     """A tag with attributes, in this order, and children."""
 
-    def __init__(self, tag: str, **attributes: str) -> None:
+    def __init__(self, tag: str, /, **attributes: str) -> None:
         self.tag = tag
         self.attributes = attributes
         self.children: list[Element] = []
@@ -20,7 +20,8 @@ class Element:
 
     def lines(self, indent: str = "") -> "Iterator[str]":
         """Yield the text, one element to a line."""
-        pairs = [f' {name}="{escaped(v)}"' for name, v in self.attributes.items()]
+        valid = {_valid_name(name): value for name, value in self.attributes.items()}
+        pairs = [f' {name}="{escaped(value)}"' for name, value in valid.items()]
         start = f"{indent}<{self.tag}{''.join(pairs)}"
         if not self.children:
             yield f"{start}/>"
@@ -37,13 +38,27 @@ class Element:
             yield from child.walk()
 
 
+_ESCAPES = {
+    # XML 1.0 cannot represent these characters, not even as references.
+    **dict.fromkeys((*range(0x20), *range(0xD800, 0xE000), 0xFFFE, 0xFFFF), "\ufffd"),
+    # These are valid, but would end the line or act on a terminal.
+    **{n: f"&#{n};" for n in (9, 10, 13, *range(0x7F, 0xA0), 0x2028, 0x2029)},
+    **str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;"}),
+}
+
+
 def escaped(text: str) -> str:
-    """Escape text for use in an attribute value."""
-    for sign, name in (("&", "amp"), ("<", "lt"), (">", "gt"), ('"', "quot")):
-        text = text.replace(sign, f"&{name};")
-    for sign, number in (("\n", 10), ("\t", 9), ("\r", 13)):
-        text = text.replace(sign, f"&#{number};")
-    return text
+    """Escape text for an attribute value; control characters become U+FFFD."""
+    return text.translate(_ESCAPES)
+
+
+def _valid_name(name: str) -> str:
+    """Replace what an XML name cannot contain; booth chooses attribute names."""
+    made = "".join(
+        each if each.isascii() and (each.isalnum() or each in "_.-") else "_"
+        for each in name
+    )
+    return made if made[:1].isalpha() or made[:1] == "_" else f"_{made}"
 
 
 def boolean(value: object) -> str:

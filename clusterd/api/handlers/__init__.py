@@ -6,6 +6,7 @@ Importing this package loads the scheduler, so clients must not import it.
 from clusterd.api.handlers import (
     attributes,
     balancers,
+    cib,
     cluster,
     config,
     events,
@@ -28,5 +29,6 @@ GROUPS = (
     attributes.methods,
     balancers.methods,
     users.methods,
+    cib.methods,
 )
 METHODS = index_methods(GROUPS)

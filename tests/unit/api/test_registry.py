@@ -24,8 +24,9 @@ ROLES = {
         version wait whoami
     """,
     Role.OPERATE: """
-        ban cleanup config-show hand-over maintenance move online operation-cancel pin
-        reload restart server-state settings standby state unban unpin
+        ban cib-sections cleanup config-show hand-over maintenance move online
+        operation-cancel pin reload restart server-state settings standby state unban
+        unpin
     """,
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave

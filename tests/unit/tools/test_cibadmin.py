@@ -1,10 +1,11 @@
 """The XPath subset of `cibadmin --query`."""
 
 import pytest
+from lxml import etree
 
-from clusterd.tools.cibadmin import select
 from clusterd.tools.exit_codes import UNIMPLEMENTED, ToolError
 from clusterd.tools.xml import Element
+from clusterd.tools.xpath import select
 
 
 def a_cib() -> Element:
@@ -53,3 +54,35 @@ def test_attribute_value_is_escaped() -> None:
     assert list(element.lines()) == [
         '<nvpair value="&lt;a &quot;b&quot;&gt;&amp;&#10;c"/>'
     ]
+
+
+@pytest.mark.parametrize(
+    ("path", "expected"),
+    [
+        ("//nvpair[starts-with(@value, 'rabbit@n2')]", ["rabbit@n2"]),
+        ("//nvpair[contains(@value,'@n1')]", ["rabbit@n1"]),
+        ("//nvpair[@name='rmq' and @value='rabbit@n1']", ["rabbit@n1"]),
+        ("//nvpair[@value='*']", []),
+    ],
+)
+def test_functions_and_conjunctions_filter(path: str, expected: list[str]) -> None:
+    assert values(path) == expected
+
+
+@pytest.mark.parametrize(
+    "path", ["//nvpair[@a='1' or @b='2']", "//a|//b", "//nvpair/@value", "//a[@b='"]
+)
+def test_xpath_is_refused_rather_than_misread(path: str) -> None:
+    with pytest.raises(ToolError) as failed:
+        values(path)
+
+    assert failed.value.status == UNIMPLEMENTED
+
+
+def test_any_attribute_name_and_value_give_one_well_formed_line() -> None:
+    value = "".join(map(chr, (*range(0x100), 0x2028, 0xDC80, 0xFFFF)))
+    element = Element("a", **{"1 <x>": "", "tag": "", "v": value})
+
+    (line,) = "\n".join(element.lines()).splitlines()
+
+    assert "\t\n\ufffd\ufffd\r" in etree.fromstring(line.encode()).get("v", "")

@@ -16,7 +16,7 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import configuration_errors
 from clusterd.host.agent_addresses import configured_address
 from clusterd.model.agent import AgentName
-from clusterd.model.configuration import Configuration
+from clusterd.model.configuration import Configuration, NodeKind
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
@@ -150,6 +150,46 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
             yield f"`{top.name}` cannot run on a live cluster yet: {why}"
         if isinstance(top, Clone) and top.maximum_per_node > 1 and not top.copies:
             yield f"`{top.name}`: `max-per-node` is ignored; one instance runs per node"
+
+
+def warn_non_members(
+    loaded: Loaded, text: str, file: str, members: Collection[NodeName]
+) -> Loaded:
+    """Warn about configured nodes that are probably members under another name.
+
+    A node may be configured before it joins. It is suspect if a member has the same
+    short host name, or if no configured node is a member.
+    """
+    if loaded.configuration is None:
+        return loaded
+    nodes = [e.name for e in loaded.configuration.nodes if e.kind is NodeKind.MEMBER]
+    unlisted = {_short_name(each): each for each in members if each not in nodes}
+    is_disjoint = not any(each in members for each in nodes)
+    found = []
+    for name in nodes:
+        similar = unlisted.get(_short_name(name))
+        if name in members or not (similar or is_disjoint):
+            continue
+        message = (
+            f"node `{name}` is not a cluster member; constraints, attributes and"
+            " fencing levels that name it have no effect"
+        )
+        hint = f"the members are {', '.join(sorted(members))}"
+        if similar:
+            hint = f"the member is named `{similar}`; use that name throughout the file"
+        found.append(
+            replace(
+                locate_diagnostic(message, text, file),
+                code=Code.NO_EFFECT,
+                severity=Severity.WARNING,
+                hint=hint,
+            )
+        )
+    return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
+
+
+def _short_name(node: str) -> str:
+    return node.partition(".")[0].lower()
 
 
 def locate_diagnostic(message: str, text: str, file: str) -> Diagnostic:

@@ -4,7 +4,12 @@ from dataclasses import replace
 from typing import cast
 
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
-from clusterd.api.config_checks import check_addresses, check_fencing, warn_unsupported
+from clusterd.api.config_checks import (
+    check_addresses,
+    check_fencing,
+    warn_non_members,
+    warn_unsupported,
+)
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.api.plan_view import plan_lines
@@ -227,6 +232,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     nodes = frozenset(each.name for each in members)
     checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
+    checked = warn_non_members(checked, text, file, nodes)
     return warn_unsupported(checked, text, file)
 
 

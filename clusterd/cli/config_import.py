@@ -30,7 +30,10 @@ class ImportResult:
                 yield each.render(self.file)
         counts = Counter(each.disposition for each in self.report)
         changed, left = counts[Disposition.CHANGED], counts[Disposition.LEFT]
-        yield f"{self.file}: imported; {changed} item(s) changed, {left} not imported"
+        review = counts[Disposition.REVIEW]
+        more = f", {review} to review" if review else ""
+        totals = f"{changed} item(s) changed, {left} not imported{more}"
+        yield f"{self.file}: imported; {totals}"
 
 
 def import_text(data: bytes, file: str) -> ImportResult:

@@ -1,10 +1,9 @@
 """Scheduler input for `simulate` and `explain`: live, saved, or from a CIB file."""
 
-import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 
+from clusterd.cli.cib_files import read_cib_file
 from clusterd.cli.session import Session
 from clusterd.config.cib.reader import read
 from clusterd.model.cib import Cib
@@ -106,7 +105,7 @@ def read_cib_scenario(file: str, at: float | None, clock: float) -> CibScenario:
 
     Raises CibError or OSError.
     """
-    text = sys.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
+    text = read_cib_file(file)
     parsed = read(text, file=file)
     if at is None:
         written = execution_date(parsed.cib)

@@ -7,7 +7,7 @@ from difflib import get_close_matches
 
 from clusterd.config.diagnostic import Code
 from clusterd.config.report import Report, list_choices
-from clusterd.model.agent import AgentMetadata, AgentName, Parameter
+from clusterd.model.agent import LINUX_HA_BRIDGE, AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params, possible_params
 from clusterd.model.names import ResourceName
@@ -120,6 +120,8 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
                 report.error(Code.BAD_PARAMETER, message, at)
         elif primitive.agent.is_fence and name.startswith("pcmk_"):
             continue  # The `fencing` package validates these.
+        elif primitive.agent == LINUX_HA_BRIDGE:
+            continue  # Its metadata does not describe the plugin's parameters.
         elif name not in COMMON_PARAMETERS:
             report.unknown_name(
                 Code.UNKNOWN_PARAMETER,

@@ -39,8 +39,9 @@ KEY_PATTERN = r"^[A-Za-z0-9_#][A-Za-z0-9_.:/#-]{0,254}$"
 """Names of parameters and node attributes: they become environment variables."""
 
 AGENT_PATTERN = (
-    r"^[A-Za-z0-9_][A-Za-z0-9_.@-]*(:[A-Za-z0-9_][A-Za-z0-9_.@-]*)?"
-    r":[A-Za-z0-9_/][A-Za-z0-9_.@/-]*$"
+    r"^(?:(?:systemd|service):[A-Za-z0-9_/\\][A-Za-z0-9_.@/:+\\-]*"
+    r"|[A-Za-z0-9_][A-Za-z0-9_.@-]*(:[A-Za-z0-9_][A-Za-z0-9_.@+-]*)?"
+    r":[A-Za-z0-9_/][A-Za-z0-9_.@/+-]*)$"
 )
 
 _PART = re.compile(r"([0-9]+(?:\.[0-9]+)?)(ms|s|m|h|d)")

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from clusterd.model.agent import AgentMetadata
+from clusterd.model.agent import LINUX_HA_BRIDGE, AgentMetadata
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,6 +26,8 @@ def traits_of(metadata: AgentMetadata) -> AgentTraits:
     """
     words = {"enable": "on", "disable": "off"}
     actions = {words.get(e.name.lower(), e.name.lower()) for e in metadata.operations}
+    if metadata.name == LINUX_HA_BRIDGE:
+        actions.discard("status")  # It reports the device's health, not the power.
     names = [each.name for each in metadata.parameters]
     switch_on = [e for e in metadata.operations if words.get(e.name, e.name) == "on"]
     argument = next((each for each in ("plug", "port") if each in names), None)

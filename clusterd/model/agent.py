@@ -55,6 +55,8 @@ class AgentName:
         Raises ValueError with a message for the user.
         """
         parts = text.split(":")
+        if parts[0] in ("systemd", "service"):  # A unit name may have many colons.
+            parts = [parts[0], ":".join(parts[1:])]
         if not all(parts) or len(parts) not in (2, 3):
             raise ValueError(f"`{text}` is not PROVIDER:TYPE or ocf:PROVIDER:TYPE")
         if parts[0] in ("systemd", "lsb", "service", "fence"):
@@ -63,6 +65,10 @@ class AgentName:
         if len(parts) == 3:
             return cls(*parts)
         return cls("ocf", *parts)
+
+
+LINUX_HA_BRIDGE = AgentName("fence", "", "fence_legacy")
+"""Pacemaker's fence agent that runs the Linux-HA plugin named by `plugin`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

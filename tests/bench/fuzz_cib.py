@@ -1,6 +1,6 @@
 """Fuzz the CIB reader and the scheduler with mutated CIBs.
 
-`python -m tests.bench.fuzz_cib --dir DIR --seeds N [--first SEED] [--read-only]`
+`python -m tests.bench.fuzz_cib --dir DIR --seeds N [--read-only | --convert]`
 
 Each seed mutates one file in DIR. A failure is an exception other than `CibError`, a
 crash, or a run of more than ten seconds. Each kind of failure is reported once, with
@@ -19,6 +19,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from random import Random
 
+from clusterd.config.cib.convert import import_cib
 from clusterd.config.cib.errors import CibError
 from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
@@ -41,6 +42,8 @@ def main(arguments: Sequence[str]) -> int:
         sys.stderr.write(f"no `*.xml` in `{options.dir}`\n")
         return 2
     attempt = _read_only if options.read_only else _decide
+    if options.convert:
+        attempt = _convert
     found: Counter[str] = Counter()
     for seed in range(options.first, options.first + options.seeds):
         random = Random(seed)  # noqa: S311  # Must be reproducible.
@@ -96,6 +99,10 @@ def _read_only(text: bytes) -> None:
     read_cib(text)
 
 
+def _convert(text: bytes) -> None:
+    import_cib(text)
+
+
 def _decide(text: bytes) -> None:
     decide(read_cib(text), NOW_WALL, scores=True)
 
@@ -127,6 +134,9 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument(
         "--read-only", action="store_true", help="parse only; do not run the scheduler"
+    )
+    parser.add_argument(
+        "--convert", action="store_true", help="run `config import`, not the scheduler"
     )
     return parser.parse_args(arguments)
 

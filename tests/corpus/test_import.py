@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.config.cib.convert import import_cib
+from clusterd.config.cib.convert import to_configuration
 from clusterd.config.cib.reader import read_cib
 from clusterd.config.loader import load
 from clusterd.config.writer import write
@@ -56,7 +56,7 @@ def _outcome(cases: Path, name: str) -> Outcome:
     args = json.loads((cases / "expected" / f"{name}.json").read_text())["args"]
     cib = read_cib(text, file=name)
     now = case_time(args, cib.get("execution-date"))
-    imported = import_cib(text, file=name).configuration
+    imported = to_configuration(cib).configuration
     again = load(write(imported), file=name, metadata=None).configuration
     return Outcome(
         imported=imported,

@@ -20,7 +20,6 @@ from clusterd.cli.config_files import (
     file_argument,
     file_options,
     read_config_file,
-    read_file,
 )
 from clusterd.cli.config_rebase import fetch_versions
 from clusterd.cli.errors import CommandLineError, os_error_text
@@ -223,18 +222,26 @@ def import_(
     """Convert a Pacemaker CIB to an equivalent configuration.
 
     Works without a daemon and does not change the cluster. Parts that were changed or
-    not imported are reported with their line in the CIB. Exits with 64 if the file is
-    not a valid CIB.
+    not imported are reported with their line in the CIB. The file may be compressed
+    with bzip2, and may hold only the configuration section. Exits with 64 if it is not
+    a valid CIB.
 
     Examples:
       clusterctl config import cib.xml > site.yaml
       clusterctl config import cib.xml --out site.yaml --report
     """
     # Deferred: these load lxml and yaml.
+    from clusterd.cli.cib_files import read_cib_file  # noqa: PLC0415
     from clusterd.cli.config_import import import_text  # noqa: PLC0415
-    from clusterd.config.cib.document import SIZE_MAX  # noqa: PLC0415
 
-    data, name = read_file(file, file_option, SIZE_MAX)
+    if (file is None) == (file_option is None):
+        raise CommandLineError("specify exactly one file (- for stdin)")
+    path = file or file_option or "-"
+    name = "<stdin>" if path == "-" else path
+    try:
+        data = read_cib_file(path)
+    except OSError as error:
+        raise CommandLineError(f"{name}: {os_error_text(error)}") from None
     result = import_text(data, name)
     if result.text is None:
         session.inform(result.errors)

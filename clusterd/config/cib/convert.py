@@ -4,9 +4,12 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from clusterd.config.cib.convert_alerts import add_alerts
 from clusterd.config.cib.convert_blocks import merge_blocks
 from clusterd.config.cib.convert_constraints import ConstraintConverter
+from clusterd.config.cib.convert_coverage import report_unused
 from clusterd.config.cib.convert_fencing import convert_fencing_levels
+from clusterd.config.cib.convert_live import adapt
 from clusterd.config.cib.convert_references import references_of
 from clusterd.config.cib.convert_report import Disposition, ImportNote, ImportReport
 from clusterd.config.cib.convert_resources import convert_resources
@@ -17,18 +20,13 @@ from clusterd.config.cib.convert_settings import (
     convert_properties,
 )
 from clusterd.config.cib.document import Element, line_of, parse
-from clusterd.config.cib.reader import read
+from clusterd.config.cib.reader import read_document
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.loader import load
 from clusterd.config.writer import write
 from clusterd.model.cib import Cib
 from clusterd.model.configuration import Configuration
-
-_UNSUPPORTED_SECTIONS = {
-    "acls": "ACLs; clusterd manages access with its own users and roles",
-    "alerts": "alerts; use clusterd's metrics and events instead",
-}
-"""Sections that are not imported, with the note for the report."""
+from clusterd.model.resource import Clone
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,47 +41,47 @@ class ImportResult:
 
 def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
     """Parse and convert a CIB. Raises CibError if it is invalid."""
-    found = read(text, file=file)
-    root = parse(text, file).root
-    imported = to_configuration(found.cib)
-    configuration = imported.configuration
-    report = ImportReport(list(imported.report))
-    for warning in found.warnings:
-        report.left_behind(warning.span.line, warning.message)
-    for section in _unsupported_sections(root):
-        report.left_behind(line_of(section), _UNSUPPORTED_SECTIONS[section.tag])
+    document = parse(text, file)
+    cib = read_document(document).cib
+    report = ImportReport()
+    configuration = _convert(cib, report)
     levels = convert_fencing_levels(
-        root,
+        document.root,
         {each.name for each in configuration.primitives()},
         {each.name for each in configuration.nodes},
         report,
     )
     configuration = replace(configuration, fencing_levels=tuple(levels))
-    notes = sorted(report.notes, key=lambda each: each.line)
-    return ImportResult(
-        configuration=configuration,
-        report=(*_summary(configuration), *notes),
-        errors=imported.errors,
-    )
+    report_unused(document.root, set(_kept_ids(cib, configuration)), report)
+    configuration = adapt(configuration, _lines(document.root), report)
+    configuration = add_alerts(configuration, document, report)
+    for line, message in document.diagnostics.omissions:
+        report.left_behind(line, message)
+    return _validated(configuration, (*_summary(configuration), *report.notes()))
 
 
 def to_configuration(cib: Cib) -> ImportResult:
-    """Convert the configuration section of a CIB; the status is ignored.
+    """Convert only the scheduler's input; nothing is adapted to a live cluster.
 
     Values whose clusterd default differs are set explicitly, so the result is scheduled
     like the CIB.
     """
     report = ImportReport()
+    configuration = _convert(cib, report)
+    return _validated(configuration, report.notes())
+
+
+def _convert(cib: Cib, report: ImportReport) -> Configuration:
     name, properties = convert_properties(cib, report)
     resources = convert_resources(
         cib.resources, merge_blocks(cib.rsc_defaults, ImportReport()), report
     )
-    references = references_of(cib, resources)
+    references = references_of(cib, resources, report)
     constraints = ConstraintConverter(
         references=references, properties=properties, report=report
     ).convert(cib.constraints)
     defaults, default_rules = convert_defaults(cib.rsc_defaults, report)
-    configuration = Configuration(
+    return Configuration(
         cluster_name=name,
         properties=properties,
         nodes=tuple(convert_nodes(cib, report)),
@@ -94,7 +92,12 @@ def to_configuration(cib: Cib) -> ImportResult:
         constraints=constraints,
         tags=references.all_tags(),
     )
-    notes = tuple(sorted(report.notes, key=lambda each: each.line))
+
+
+def _validated(
+    configuration: Configuration, notes: tuple[ImportNote, ...]
+) -> ImportResult:
+    """Load the result, with `tolerant` if the loader rejects it otherwise."""
     if not _load_errors(configuration):
         return ImportResult(configuration=configuration, report=notes)
     properties = replace(configuration.properties, tolerant=True)
@@ -110,11 +113,28 @@ def _load_errors(configuration: Configuration) -> tuple[Diagnostic, ...]:
     return loaded.diagnostics if loaded.configuration is None else ()
 
 
-def _unsupported_sections(root: Element) -> Iterator[Element]:
-    for name in _UNSUPPORTED_SECTIONS:
-        section = root.find(f"configuration/{name}")
-        if section is not None and len(section):
-            yield section
+def _kept_ids(cib: Cib, configuration: Configuration) -> Iterator[str]:
+    """Yield the ids of the imported resources and of the templates in use."""
+    yield from (each.template for each in cib.primitives())
+    for top in configuration.resources:
+        yield top.name
+        if isinstance(top, Clone):
+            yield top.child.name
+    yield from (each.name for each in configuration.primitives())
+
+
+def _lines(root: Element) -> dict[str, int]:
+    """Return the line of each id, node name and cluster property."""
+    found: dict[str, int] = {}
+    for path, key in (
+        ("configuration/resources//*", "id"),
+        ("configuration/constraints/*", "id"),
+        ("configuration/nodes/node", "uname"),
+        ("configuration/crm_config/*/nvpair", "name"),
+    ):
+        for each in root.iterfind(path):
+            found.setdefault(each.get(key, ""), line_of(each))
+    return found
 
 
 def _summary(configuration: Configuration) -> Iterator[ImportNote]:

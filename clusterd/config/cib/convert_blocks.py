@@ -47,7 +47,10 @@ def merge_blocks(blocks: Sequence[Block], report: ImportReport) -> MergedBlocks:
     last = max((n for n, each in enumerate(ordered, 1) if each.rules), default=0)
     return MergedBlocks(
         _merged(ordered[last:], report),
-        [(_when(each.rules), _merged([each], report)) for each in ordered[:last]],
+        [
+            (_when(each.rules, report), _merged([each], report))
+            for each in ordered[:last]
+        ],
     )
 
 
@@ -71,18 +74,31 @@ def _merged(blocks: Iterable[Block], report: ImportReport) -> dict[str, str]:
     return values
 
 
-def _when(rules: Sequence[Rule]) -> Condition | None:
+def _when(rules: Sequence[Rule], report: ImportReport) -> Condition | None:
     """Return the condition of a block: all of its rules."""
     if not rules:
         return None
     if len(rules) == 1:
-        return normalize_condition(rules[0])
+        return convert_rule(rules[0], report)
     return Rule(
-        boolean_op="and", conditions=tuple(normalize_condition(each) for each in rules)
+        boolean_op="and", conditions=tuple(convert_rule(each, report) for each in rules)
     )
 
 
-def normalize_condition(condition: Condition) -> Condition:
+def convert_rule(rule: Rule, report: ImportReport) -> Condition:
+    """Return the condition of a rule, and report the parts that can never pass."""
+    converted = _normalize(rule)
+    waiting = [converted]
+    while waiting:
+        each = waiting.pop()
+        if isinstance(each, Rule):
+            waiting += each.conditions
+        elif isinstance(each, Malformed):
+            report.left_behind(rule.line, f"rule `{rule.id}`: {each.text}; it is false")
+    return converted
+
+
+def _normalize(condition: Condition) -> Condition:
     """Return a condition without ids, line numbers, scores and roles.
 
     A rule with a single condition is replaced by that condition.
@@ -96,7 +112,7 @@ def normalize_condition(condition: Condition) -> Condition:
     )
     if operator is None:
         return Malformed(text=f"unknown boolean-op {condition.boolean_op}")
-    conditions = tuple(normalize_condition(each) for each in condition.conditions)
+    conditions = tuple(_normalize(each) for each in condition.conditions)
     if len(conditions) == 1:
         return conditions[0]
     return Rule(boolean_op=operator, conditions=conditions)

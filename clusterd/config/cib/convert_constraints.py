@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from clusterd.config.cib.constraints import KINDS
-from clusterd.config.cib.convert_blocks import normalize_condition
+from clusterd.config.cib.convert_blocks import convert_rule
 from clusterd.config.cib.convert_references import References
 from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import flag_of, loose_score, role_of, score_of
@@ -132,7 +132,7 @@ class ConstraintConverter:
             resource=resource,
             pattern=pattern,
             sets=sets,
-            when=normalize_condition(rule),
+            when=convert_rule(rule, self.report),
             score=None if by_attribute else self._score(points, found.line),
             score_attribute=rule.score_attribute if by_attribute else None,
             role=self._role_of(rule.role),
@@ -240,6 +240,10 @@ class ConstraintConverter:
         if not ticket:
             raise _InvalidConstraintError("the constraint names no ticket")
         policy = (found.get("loss-policy") or "").lower()
+        loss_policy = next((each for each in LossPolicy if each.value == policy), None)
+        if policy and loss_policy is None:
+            text = f"unknown loss-policy `{policy}` of `{found.id}`"
+            self.report.left_behind(found.line, text)
         return [
             Ticket(
                 name=self._name(found),
@@ -247,7 +251,7 @@ class ConstraintConverter:
                 resource=None if found.sets else self._referenced(found, "rsc"),
                 sets=self._sets(found),
                 role=None if found.sets else self._role_of(found.get("rsc-role")),
-                loss_policy=next((e for e in LossPolicy if e.value == policy), None),
+                loss_policy=loss_policy,
             )
         ]
 
@@ -259,6 +263,9 @@ class ConstraintConverter:
         require_all = flag_of(found.get("require-all")) is not False
         action, score = found.get("action"), found.get("score")
         kind = found.get("kind")
+        if action is not None and action not in ORDER_ACTIONS:
+            text = f"unknown action `{action}` of set `{found.id}`"
+            self.report.left_behind(within.line, text)
         return ResourceSet(
             members=members,
             # Without require-all, the set's name appears in a pseudo action's name.

@@ -23,8 +23,21 @@ def convert_fencing_levels(
         problem = _invalid_reason(each, resources, nodes)
         if problem is None:
             yield _level(each)
+        elif _is_for_absent_node(each, root):
+            report.ignored(line_of(each), f"fencing level: {problem}")
         else:
             report.left_behind(line_of(each), f"fencing level: {problem}")
+
+
+def _is_for_absent_node(level: Element, root: Element) -> bool:
+    """Return whether the target is no node, remote node or guest node of the CIB."""
+    names = (
+        "configuration/nodes/node[@uname=$name]"
+        " | configuration/resources//primitive[@id=$name]"
+        " | configuration/resources//nvpair[@name='remote-node'][@value=$name]"
+    )
+    target = level.get("target")
+    return target is not None and not root.xpath(names, name=target)
 
 
 def _invalid_reason(

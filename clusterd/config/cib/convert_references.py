@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_resources import is_unique
 from clusterd.model.cib import Cib, CibClone
 from clusterd.model.configuration import Tag
@@ -42,7 +43,9 @@ class References:
         )
 
 
-def references_of(cib: Cib, kept: tuple[Resource, ...]) -> References:
+def references_of(
+    cib: Cib, kept: tuple[Resource, ...], report: ImportReport
+) -> References:
     """Index the imported resources and the CIB's tags and templates."""
     found = References()
     unique = {
@@ -56,6 +59,8 @@ def references_of(cib: Cib, kept: tuple[Resource, ...]) -> References:
     for tag in cib.tags:
         if tag.id not in found.targets:
             found.tags[tag.id] = tag.members
+        else:
+            report.ignored(0, f"tag `{tag.id}`: a resource has the same id")
     for template in cib.templates:
         if template not in found.targets:
             found.templates[template] = tuple(

@@ -10,6 +10,8 @@ class Disposition(Enum):
     CARRIED = "carried over"
     CHANGED = "changed"
     LEFT = "left behind"
+    REVIEW = "review"
+    """Imported, but the operator must act or expect different behaviour."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -19,6 +21,8 @@ class ImportNote:
     disposition: Disposition
     line: int
     text: str
+    is_loss: bool = False
+    """Configuration that may have an effect in Pacemaker has none after the import."""
 
     def render(self, file: str) -> str:
         """Return `cib.xml:12: left behind: ...`."""
@@ -30,7 +34,11 @@ class ImportNote:
 class ImportReport:
     """Collects the notes of an import, without duplicates."""
 
-    notes: list[ImportNote] = field(default_factory=list)
+    _notes: dict[ImportNote, None] = field(default_factory=dict)
+
+    def notes(self) -> tuple[ImportNote, ...]:
+        """Return the notes in the order of their lines."""
+        return tuple(sorted(self._notes, key=lambda each: each.line))
 
     def carried(self, line: int, text: str) -> None:
         """Note that something was imported under another name."""
@@ -40,11 +48,22 @@ class ImportReport:
         """Note that something was imported in another form with the same effect."""
         self._add(Disposition.CHANGED, line, text)
 
-    def left_behind(self, line: int, text: str) -> None:
-        """Note that something was not imported."""
-        self._add(Disposition.LEFT, line, text)
+    def review(self, line: int, text: str) -> None:
+        """Note that something was imported but needs the operator's attention."""
+        self._add(Disposition.REVIEW, line, text)
 
-    def _add(self, disposition: Disposition, line: int, text: str) -> None:
-        note = ImportNote(disposition=disposition, line=line, text=text)
-        if note not in self.notes:
-            self.notes.append(note)
+    def left_behind(self, line: int, text: str) -> None:
+        """Note that something was not imported, or has no effect in clusterd."""
+        self._add(Disposition.LEFT, line, text, is_loss=True)
+
+    def ignored(self, line: int, text: str) -> None:
+        """Note that something was not imported and has no effect in Pacemaker."""
+        self._add(Disposition.LEFT, line, f"{text} (no effect in Pacemaker either)")
+
+    def _add(
+        self, disposition: Disposition, line: int, text: str, *, is_loss: bool = False
+    ) -> None:
+        note = ImportNote(
+            disposition=disposition, line=line, text=text, is_loss=is_loss
+        )
+        self._notes[note] = None

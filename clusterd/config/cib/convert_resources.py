@@ -117,9 +117,10 @@ class _ResourceConverter:
         members = [self.primitive(each) for each in found.members]
         kept = tuple(each for each in members if each is not None)
         if name is None or not kept:
-            self.report.left_behind(
-                found.line, f"group `{found.id}`: it has no members"
-            )
+            if not kept:
+                self.report.ignored(
+                    found.line, f"group `{found.id}`: it has no members"
+                )
             return None
         parts = self._parts(found)
         values = parts.values
@@ -228,15 +229,17 @@ class _ResourceConverter:
         return None
 
     def _agent(self, found: CibPrimitive) -> AgentName | None:
-        standard = _STANDARDS.get(found.standard, found.standard)
-        agent = AgentName(standard, found.provider, found.type)
-        known = any(standard == each.value for each in Standard)
+        # Pacemaker ignores the case of a class, and a provider outside class `ocf`.
+        standard = _STANDARDS.get(found.standard.lower(), found.standard.lower())
         is_ocf = standard == Standard.OCF.value
-        is_well_formed = re.fullmatch(AGENT_PATTERN[1:-1], str(agent)) is not None
-        if not known or not is_well_formed or is_ocf != bool(found.provider):
+        agent = AgentName(standard, found.provider if is_ocf else "", found.type)
+        if not _is_valid_agent(agent):
             text = f"`{found.id}`: `{agent}` is not a valid agent name"
             self.report.left_behind(found.line, text)
             return None
+        if found.provider and not is_ocf:
+            text = f"provider `{found.provider}` of `{found.id}`"
+            self.report.ignored(found.line, text)
         if standard != found.standard:
             text = f"class `{found.standard}` of `{found.id}` renamed to `{standard}`"
             self.report.carried(found.line, text)
@@ -265,6 +268,17 @@ class _ResourceConverter:
 
     def _has_default(self, word: str) -> bool:
         return word in self.defaults.plain or word in self.defaults.names_in_rules()
+
+
+def _is_valid_agent(agent: AgentName) -> bool:
+    """Return whether the loader reads the agent's name back as the same agent."""
+    standards = [each.value for each in Standard]
+    return (
+        agent.standard in standards
+        and agent.provider not in standards
+        and re.fullmatch(AGENT_PATTERN[1:-1], str(agent)) is not None
+        and AgentName.parse(str(agent)) == agent
+    )
 
 
 def is_unique(clone: CibClone) -> bool:

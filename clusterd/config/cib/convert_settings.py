@@ -61,24 +61,30 @@ def _convert_property(
         case PropertyType.BOOLEAN:
             return values.flag(*names)
         case PropertyType.INTEGER:
-            return _clamp(values.number(*names), spec)
+            return _clamp(values.number(*names), spec, report)
         case PropertyType.DURATION:
-            return _clamp(values.seconds(*names), spec)
+            return _clamp(values.seconds(*names), spec, report)
         case PropertyType.SCORE:
             return values.score(*names)
         case PropertyType.CHOICE:
             return _convert_choice(spec, values, report)
 
 
-def _clamp(value: float | None, spec: PropertySpec) -> float | None:
+def _clamp(
+    value: float | None, spec: PropertySpec, report: ImportReport
+) -> float | None:
     """Limit a number to the property's range; a 0 below it selects the default."""
-    if value is None or (not value and spec.minimum):
+    if value is None:
         return None
+    limited: float | None = value
     if spec.minimum is not None and value < spec.minimum:
-        return type(value)(spec.minimum)
-    if spec.maximum is not None and value > spec.maximum:
-        return type(value)(spec.maximum)
-    return value
+        limited = type(value)(spec.minimum) if value else None
+    elif spec.maximum is not None and value > spec.maximum:
+        limited = type(value)(spec.maximum)
+    if limited != value:
+        used = spec.default if limited is None else f"{limited:g}"
+        report.review(0, f"`{spec.key}`: {value:g} is out of range; using {used}")
+    return limited
 
 
 def _convert_choice(

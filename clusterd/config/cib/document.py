@@ -38,7 +38,7 @@ class Document:
     """A parsed CIB. `root` has no comments or processing instructions."""
 
     def __init__(self, tree: ParsedTree, diagnostics: CibDiagnostics) -> None:
-        self.root = tree.root
+        self.root = _as_cib(tree.root)
         self.histories = tree.histories
         """Resource histories, keyed by their `<lrm_resources>` element."""
         self.packer = tree.packer
@@ -109,6 +109,15 @@ class Document:
                 mark=f"<{target.tag}",
             )
             self.diagnostics.raise_if_errors()
+
+
+def _as_cib(root: Element) -> Element:
+    """Wrap a bare `<configuration>`, as `pcs cluster cib --config` prints it."""
+    if root.tag != "configuration":
+        return root
+    cib = root.makeelement("cib")
+    cib.append(root)
+    return cib
 
 
 def line_of(element: Element) -> int:

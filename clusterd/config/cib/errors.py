@@ -37,6 +37,8 @@ class CibDiagnostics:
         self._errors: list[Diagnostic] = []
         self._warnings: list[Diagnostic] = []
         self._seen_warnings: set[str] = set()
+        self.omissions: list[tuple[int, str]] = []
+        """Line and message of everything that was ignored, for the import report."""
 
     def error(
         self,
@@ -62,6 +64,7 @@ class CibDiagnostics:
         self, code: Code, message: str, line: int, *, mark: str = "", hint: str = ""
     ) -> None:
         """Record a warning, unless the same message was already recorded."""
+        self.omissions.append((line, message[:MESSAGE_MAX]))
         if message not in self._seen_warnings and len(self._warnings) < SHOWN_MAX:
             self._seen_warnings.add(message)
             warning = self._diagnostic(code, message, line, mark, hint)

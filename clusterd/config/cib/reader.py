@@ -40,7 +40,11 @@ def read(text: bytes, *, file: str = "cib.xml") -> CibRead:
 
     `file` only names the text in diagnostics.
     """
-    document = parse(text, file)
+    return read_document(parse(text, file))
+
+
+def read_document(document: Document) -> CibRead:
+    """Return the CIB of a parsed document. Raises CibError."""
     _check_root(document)
     warn_unknown_elements(document)
     cib = _cib(document)
@@ -95,4 +99,11 @@ def _cib(document: Document) -> Cib:
     )
     if is_legacy_schema(document):
         cib = upgrade_schema(cib)
-    return drop_references(cib, read.obsolete)
+    reduced = drop_references(cib, read.obsolete)
+    kept = {each.id: each for each in reduced.constraints}
+    document.diagnostics.omissions += (
+        (each.line, f"{each.kind} `{each.id}`: it refers to a dropped resource")
+        for each in cib.constraints
+        if read.obsolete and kept.get(each.id) != each
+    )
+    return reduced

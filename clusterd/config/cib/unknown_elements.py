@@ -9,10 +9,10 @@ _RULES = ("expression", "date_expression", "rsc_expression", "op_expression", "r
 _BLOCK = ("nvpair", "rule")
 _SETTINGS = ("instance_attributes", "meta_attributes")
 _RESOURCES = ("primitive", "group", "clone", "master", "bundle", "template")
-_OPAQUE = frozenset({"acls", "alerts", "fencing-topology"})
-"""Sections that do not affect placement; their content is not checked."""
+_OPAQUE = frozenset({"acls", "select_attributes"})
+"""Elements that the import reports as a whole; their content is not checked."""
 
-_CHILDREN: Mapping[str, frozenset[str]] = {
+CHILDREN: Mapping[str, frozenset[str]] = {
     tag: frozenset(children)
     for tag, children in {
         "cib": ("configuration", "status"),
@@ -60,6 +60,14 @@ _CHILDREN: Mapping[str, frozenset[str]] = {
         "rsc_order": ("resource_set", "lifetime"),
         "rsc_ticket": ("resource_set",),
         "resource_set": ("resource_ref",),
+        "fencing-topology": ("fencing-level",),
+        "alerts": ("alert",),
+        "alert": (*_SETTINGS, "recipient", "select"),
+        "recipient": _SETTINGS,
+        "select": (
+            *("select_nodes", "select_fencing"),
+            *("select_resources", "select_attributes"),
+        ),
         "node_state": ("lrm", "transient_attributes"),
         "transient_attributes": ("instance_attributes", "utilization"),
         "lrm": ("lrm_resources",),
@@ -75,7 +83,7 @@ def warn_unknown_elements(document: Document) -> None:
     waiting: list[Element] = [document.root]
     while waiting:
         parent = waiting.pop()
-        known = _CHILDREN.get(parent.tag, frozenset())
+        known = CHILDREN.get(parent.tag, frozenset())
         for each in parent:
             if each.tag not in known:
                 effect = "evaluates to false" if parent.tag == "rule" else "is ignored"

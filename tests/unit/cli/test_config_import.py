@@ -21,7 +21,7 @@ CIB = """\
     <constraints>
       <rsc_order id="o" first="db" then="gone"/>
     </constraints>
-    <alerts><alert id="a" path="/x"/></alerts>
+    <acls><acl_role id="a"/></acls>
   </configuration>
   <status/>
 </cib>
@@ -48,7 +48,7 @@ def test_import_prints_yaml_on_stdout_and_report_on_stderr(file: Path) -> None:
     loaded = load(found.stdout, file="site.yaml", metadata=None)
     assert loaded.configuration is not None
     assert f"{file}:9: left behind: " in found.stderr
-    assert f"{file}:11: left behind: alerts" in found.stderr
+    assert f"{file}:11: left behind: ACLs" in found.stderr
     assert "2 not imported" in found.stderr
     assert "resources: 1" not in found.stderr
 

@@ -1,0 +1,227 @@
+"""Adapt an imported configuration to a live clusterd cluster.
+
+The other converters preserve the scheduler's input. This step rewrites what Pacemaker's
+executor and fencer interpret (secrets, fence devices), and reports what is scheduled
+alike but does not behave alike.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import TypeVar
+
+from clusterd.config.cib.convert_report import ImportReport
+from clusterd.config.live_bundles import unsupported_reason
+from clusterd.model.agent import LINUX_HA_BRIDGE
+from clusterd.model.configuration import Configuration, NodeKind, NoQuorumPolicy
+from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
+
+R = TypeVar("R", bound=Resource)
+
+_CIB_SECRET = "lrm://"  # noqa: S105  # The placeholder that `cibsecret` writes.
+_SECRETS = "/var/lib/pacemaker/lrm/secrets"
+_NATIVE_AGENTS = {
+    "external/ipmi": "fence_ipmilan",
+    "ipmilan": "fence_ipmilan",
+    "external/sbd": "fence_sbd",
+    "external/libvirt": "fence_virsh",
+    "external/vcenter": "fence_vmware_rest",
+    "external/riloe": "fence_ilo",
+    "external/ec2": "fence_aws",
+    "apcmastersnmp": "fence_apc_snmp",
+    "external/rackpdu": "fence_apc_snmp",
+}
+"""The fence agent for the same hardware as a Linux-HA plugin."""
+
+_WITHOUT_QUORUM = {
+    NoQuorumPolicy.IGNORE: "resources keep running, but none is started or recovered",
+    NoQuorumPolicy.DEMOTE: "promoted resources are stopped, not only demoted",
+}
+"""The policies that clusterd carries out differently from Pacemaker."""
+
+_BOOKKEEPING = frozenset(
+    {"dc-version", "cluster-infrastructure", "last-lrm-refresh"}
+    | {"expected-quorum-votes"}
+)
+"""Properties that Pacemaker and its tools write for themselves."""
+
+_DAEMON_OPTIONS = frozenset(
+    {"cluster-delay", "dc-deadtime", "election-timeout", "shutdown-escalation"}
+    | {"join-integration-timeout", "join-finalization-timeout", "cluster-ipc-limit"}
+    | {"pe-error-series-max", "pe-warn-series-max", "pe-input-series-max"}
+)
+"""Properties that tune Pacemaker's own daemons and protocols."""
+
+_UNSUPPORTED_OPTIONS = {
+    "migration-limit": ("-1",),
+    "transition-delay": ("0", "0s"),
+    "enable-acl": ("false", "no", "off", "0"),
+    "load-threshold": (),
+    **dict.fromkeys(("fence-reaction", "fencing-reaction"), ()),
+    **dict.fromkeys(("stonith-max-attempts", "fencing-max-attempts"), ()),
+    **dict.fromkeys(
+        ("stonith-watchdog-timeout", "fencing-watchdog-timeout"), ("0", "0s")
+    ),
+}
+"""Pacemaker properties that clusterd lacks, with the values that turn them off."""
+
+
+def adapt(
+    configuration: Configuration, lines: Mapping[str, int], report: ImportReport
+) -> Configuration:
+    """Return the adapted configuration. `lines` maps ids and options to CIB lines."""
+    adapter = _Adapter(lines, report)
+    adapter.report_properties(configuration)
+    adapter.report_nodes(configuration)
+    adapter.report_resources(configuration)
+    resources = tuple(adapter.resource(each) for each in configuration.resources)
+    return replace(configuration, resources=resources)
+
+
+@dataclass(frozen=True, slots=True)
+class _Adapter:
+    lines: Mapping[str, int]
+    report: ImportReport
+
+    def _line(self, name: str) -> int:
+        return self.lines.get(name, 0)
+
+    def resource(self, found: R) -> R:
+        rules = tuple(
+            replace(each, params=self._secrets(found, each.params))
+            for each in found.rules
+        )
+        made: Resource = replace(
+            found, params=self._secrets(found, found.params), rules=rules
+        )
+        match made:
+            case Primitive() if made.agent.is_fence:
+                made = self._linux_ha_plugin(self._fence_parameters(made))
+            case Group():
+                made = replace(made, members=tuple(map(self.resource, made.members)))
+            case Clone(child=Primitive() | Group() as child):
+                made = replace(made, child=self.resource(child))
+            case Bundle(child=Primitive() as child):
+                made = replace(made, child=self.resource(child))
+            case _:
+                pass
+        assert isinstance(made, type(found))
+        return made
+
+    def _secrets(self, owner: Resource, params: Mapping[str, str]) -> dict[str, str]:
+        made = dict(params)
+        for name, value in params.items():
+            subject = f"parameter `{name}` of `{owner.name}`"
+            if value == _CIB_SECRET:
+                secret = f"{owner.name}.{name}".replace("/", "_")
+                made[name] = f"secret:{secret}"
+                text = (
+                    f"{subject} is a secret; before you apply, run: clusterctl secret"
+                    f" set {secret} < {_SECRETS}/{owner.name}/{name}"
+                )
+                self.report.review(self._line(owner.name), text)
+            elif value.startswith("secret:"):
+                text = (
+                    f"{subject} begins with `secret:`, which clusterd reads as the name"
+                    " of a secret; store the value with `clusterctl secret set`"
+                )
+                self.report.review(self._line(owner.name), text)
+        return made
+
+    def _fence_parameters(self, device: Primitive) -> Primitive:
+        """Remove the parameters that Pacemaker's fencer keeps from the agent."""
+        params, meta = dict(device.params), device.meta
+        line, action = self._line(device.name), params.pop("action", None)
+        subject = f"`action={action}` of `{device.name}`"
+        if action in ("", "reboot"):
+            self.report.ignored(line, subject)
+        elif action == "off":
+            params.setdefault("pcmk_reboot_action", "off")
+            self.report.changed(line, f"{subject} is now `pcmk_reboot_action=off`")
+        elif action is not None:
+            # Mapping `status` or `on` would report a running node as fenced.
+            text = "if it isolates the node, set it as `pcmk_reboot_action` and"
+            self.report.left_behind(line, f"{subject}; {text} `pcmk_off_action`")
+        for name in ("stonith-timeout", "fencing-timeout"):
+            if params.pop(name, None) is not None:
+                self.report.ignored(line, f"parameter `{name}` of `{device.name}`")
+        if (provides := params.pop("provides", None)) is not None:
+            meta = replace(meta, extra={"provides": provides, **meta.extra})
+            text = f"`provides` of `{device.name}` is now a meta attribute"
+            self.report.changed(line, text)
+        return replace(device, params=params, meta=meta)
+
+    def _linux_ha_plugin(self, device: Primitive) -> Primitive:
+        plugin = device.agent.type
+        if plugin.startswith("fence_"):
+            return device
+        native = _NATIVE_AGENTS.get(plugin)
+        text = (
+            f"`{device.name}` uses the Linux-HA plugin `{plugin}` through"
+            f" `{LINUX_HA_BRIDGE}`: keep cluster-glue and Pacemaker's"
+            " /usr/sbin/fence_legacy on every node, or change to"
+            f" {f'`fence:{native}`' if native else 'an agent from fence-agents'}"
+        )
+        self.report.review(self._line(device.name), text)
+        params = {**device.params, "plugin": plugin}
+        return replace(device, agent=LINUX_HA_BRIDGE, params=params)
+
+    def report_properties(self, configuration: Configuration) -> None:
+        properties = configuration.properties
+        for values in (properties.extra, *(each.meta for each in properties.rules)):
+            for name, off in _UNSUPPORTED_OPTIONS.items():
+                if name in values and values[name].lower() not in off:
+                    text = f"property `{name}` has no effect in clusterd"
+                    self.report.left_behind(self._line(name), text)
+        for name in properties.extra:
+            if name in _DAEMON_OPTIONS:
+                text = f"property `{name}` tunes Pacemaker's daemons and has no effect"
+                self.report.review(self._line(name), text)
+            elif name not in _UNSUPPORTED_OPTIONS and name not in _BOOKKEEPING:
+                text = f"property `{name}` is unknown or invalid; kept under `extra`"
+                self.report.review(self._line(name), text)
+        if effect := _WITHOUT_QUORUM.get(policy := properties.no_quorum_policy):
+            text = f"`no-quorum-policy={policy.value}`: without quorum, {effect}"
+            self.report.review(self._line("no-quorum-policy"), text)
+
+    def report_nodes(self, configuration: Configuration) -> None:
+        members = (e for e in configuration.nodes if e.kind is NodeKind.MEMBER)
+        for each in members:
+            if "." in each.name:
+                text = (
+                    f"node `{each.name}`: `init` and `join` use the short host name"
+                    f" unless you pass `--name {each.name}`"
+                )
+                self.report.review(self._line(each.name), text)
+
+    def report_resources(self, configuration: Configuration) -> None:
+        for name, text in _unsupported(configuration):
+            self.report.left_behind(self._line(name), f"`{name}` {text}")
+        for name, text in _drbd_notes(configuration):
+            self.report.review(self._line(name), f"`{name}`: {text}")
+
+
+def _unsupported(configuration: Configuration) -> Iterator[tuple[str, str]]:
+    for each in configuration.primitives():
+        if each.agent.is_remote_node or each.meta.remote_node:
+            yield each.name, "defines a remote or guest node, which is only simulated"
+    for top in configuration.resources:
+        if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):
+            yield top.name, f"cannot run on a live cluster: {why}"
+
+
+def _drbd_notes(configuration: Configuration) -> Iterator[tuple[str, str]]:
+    for each in configuration.primitives():
+        if each.agent.type == "drbd":
+            text = (
+                "DRBD's crm-fence-peer and crm-unfence-peer handlers do not work with"
+                " clusterd, so they cannot keep an outdated peer from being promoted;"
+                " if drbd.conf names them, use DRBD 9 quorum instead"
+            )
+            yield each.name, text
+    for constraint in configuration.constraints:
+        if constraint.name.startswith("drbd-fence-by-handler"):
+            text = (
+                "DRBD's fence handler created this constraint and cannot remove it;"
+                " delete it once the peer is up to date"
+            )
+            yield constraint.name, text

@@ -1,0 +1,178 @@
+"""Importing secrets, fence devices, alerts and agent names for a live cluster."""
+
+import shlex
+
+import pytest
+
+from clusterd.agents.fence import adapt_metadata
+from clusterd.config.cib.convert import import_cib
+from clusterd.config.cib.convert_report import Disposition
+from clusterd.config.loader import load
+from clusterd.config.writer import write
+from clusterd.fencing.traits import traits_of
+from clusterd.model.agent import LINUX_HA_BRIDGE, AgentMetadata, OperationAdvice
+from clusterd.model.resource import Role
+from tests.unit.config.cib.test_convert import imported, left
+from tests.unit.config.cib.texts import DUMMY, text_of
+
+BRIDGE = adapt_metadata(
+    AgentMetadata(
+        name=LINUX_HA_BRIDGE,
+        operations=tuple(OperationAdvice(name=e, timeout=0) for e in ("off", "status")),
+    )
+)
+
+
+def block(tag: str = "instance_attributes", **values: str) -> str:
+    """Return a block of name-value pairs."""
+    pairs = (f'<nvpair name="{name}" value="{v}"/>' for name, v in values.items())
+    return f"<{tag}>{''.join(pairs)}</{tag}>"
+
+
+def device(agent: str, **params: str) -> str:
+    """Return a fence device."""
+    head = f'<primitive id="f" class="stonith" type="{agent}">'
+    return f"{head}{block(**params)}</primitive>"
+
+
+def review(**sections: str) -> str:
+    """Import a CIB and return the notes that ask for attention."""
+    report = import_cib(text_of(**sections)).report
+    return "\n".join(e.text for e in report if e.disposition is Disposition.REVIEW)
+
+
+def test_cib_secret_becomes_a_secret_reference_at_every_level() -> None:
+    secret = block(v="lrm://")
+    resources = (
+        f'<clone id="c">{secret}<group id="g">{secret}'
+        f'<primitive id="a" {DUMMY}>{secret}</primitive></group></clone>'
+    )
+
+    text = write(imported(resources=resources))
+
+    assert "lrm://" not in text
+    assert all(f"secret:{name}.v" in text for name in "cga")
+    command = "clusterctl secret set a.v < /var/lib/pacemaker/lrm/secrets/a/v"
+    assert command in review(resources=resources)
+
+
+@pytest.mark.parametrize(
+    ("action", "expected"),
+    [("reboot", {}), ("off", {"pcmk_reboot_action": "off"}), ("status", {})],
+)
+def test_fence_action_is_removed_and_reported(
+    action: str, expected: dict[str, str]
+) -> None:
+    resources = device("fence_ipmilan", action=action)
+
+    (found,) = imported(resources=resources).primitives()
+
+    assert found.params == expected
+    report = import_cib(text_of(resources=resources)).report
+    assert any(f"`action={action}`" in each.text for each in report)
+
+
+def test_linux_ha_plugin_runs_through_fence_legacy() -> None:
+    resources = device("external/ipmi", ipaddr="192.0.2.1")
+    configuration = imported(resources=resources)
+
+    metadata = {str(LINUX_HA_BRIDGE): BRIDGE}
+    loaded = load(write(configuration), file="f", metadata=metadata)
+
+    assert loaded.configuration is not None, loaded.diagnostics
+    (found,) = loaded.configuration.primitives()
+    assert found.params == {"ipaddr": "192.0.2.1", "plugin": "external/ipmi"}
+    assert "`fence:fence_ipmilan`" in review(resources=resources)
+
+
+def test_fence_legacy_is_not_asked_for_the_power_status() -> None:
+    """Its `status` succeeds whenever the device responds, which reads as "on"."""
+    assert "status" not in traits_of(BRIDGE).actions
+
+
+@pytest.mark.parametrize(
+    ("attributes", "expected"),
+    [
+        ('class="OCF" provider="heartbeat" type="IPaddr2"', "ocf:heartbeat:IPaddr2"),
+        ('class="lsb" provider="heartbeat" type="ntp"', "lsb:ntp"),
+        ('class="lsb" type="/opt/init/c++d"', "lsb:/opt/init/c++d"),
+        ('class="Stonith" provider="x" type="fence_xvm"', "fence:fence_xvm"),
+        ('class="systemd" type="tunnel@fd00::1"', "systemd:tunnel@fd00::1"),
+        (r'class="systemd" type="srv-a\x2db.mount"', r"systemd:srv-a\x2db.mount"),
+        ('class="service" type="getty@tty1"', "service:getty@tty1"),
+    ],
+)
+def test_agent_spelling_is_imported(attributes: str, expected: str) -> None:
+    (found,) = imported(resources=f'<primitive id="a" {attributes}/>').primitives()
+
+    assert str(found.agent) == expected
+
+
+def test_value_that_looks_like_a_variable_stays_text() -> None:
+    resources = f'<primitive id="a" {DUMMY}>{block(v="${HOME} #1")}</primitive>'
+
+    (found,) = imported(resources=resources).primitives()
+
+    assert found.params == {"v": "${HOME} #1"}
+
+
+def test_bare_configuration_section_is_imported() -> None:
+    text = f'<configuration>\n<resources><primitive id="a" {DUMMY}/></resources>\n<x/>'
+
+    found = import_cib(f"{text}</configuration>".encode())
+
+    assert [each.name for each in found.configuration.resources] == ["a"]
+    assert found.report[-1].line == 3
+
+
+def test_each_alert_recipient_becomes_a_resource() -> None:
+    alerts = (
+        f'<alerts><alert id="mail" path="/opt/my alert">{block(sender="a b")}'
+        "<select><select_fencing/></select>"
+        '<recipient id="ops" value="ops@example.org"/>'
+        f'<recipient id="off" value="x">{block("meta_attributes", enabled="no")}'
+        "</recipient></alert></alerts>"
+    )
+
+    first, second = imported(more=alerts).primitives()
+
+    assert (first.name, str(first.agent)) == ("ops", "ocf:clusterd:Alert")
+    assert shlex.split(first.params["command"]) == [
+        *("env", "sender=a b", "CRM_alert_recipient=ops@example.org"),
+        "/opt/my alert",
+    ]
+    assert first.params["events"] == "fenced fencing-failed"
+    assert second.meta.target_role is Role.STOPPED
+
+
+def test_alert_can_run_in_an_opt_in_cluster() -> None:
+    options = block("cluster_property_set", **{"symmetric-cluster": "false"})
+    alerts = '<alerts><alert id="log" path="/bin/log"/></alerts>'
+
+    found = imported(options=options, more=alerts)
+
+    assert [each.name for each in found.constraints] == ["log-anywhere"]
+
+
+def test_unsupported_alert_settings_are_reported() -> None:
+    alerts = (
+        f'<alerts><alert id="a" path="/x">{block("meta_attributes", timeout="5s")}'
+        "<select><select_nodes/><select_attributes/></select></alert></alerts>"
+    )
+
+    texts = " ".join(text for _, text in left(more=alerts))
+
+    assert "`timeout`" in texts
+    assert "node attribute changes" in texts
+
+
+def test_long_node_name_drbd_and_granted_ticket_ask_for_review() -> None:
+    notes = review(
+        nodes='<node id="1" uname="n1.example.org"/>',
+        resources='<primitive id="d" class="ocf" provider="linbit" type="drbd"/>',
+        status='<tickets><ticket_state id="site" granted="true"/></tickets>',
+    )
+
+    assert "--name n1.example.org" in notes
+    assert "crm-fence-peer" in notes
+    assert "clusterctl ticket grant site" in notes

@@ -105,7 +105,10 @@ def test_entity_bomb_is_rejected_before_parsing() -> None:
         '<!ENTITY b "&a;&a;&a;&a;">\n]>\n<resource-agent>&b;</resource-agent>'
     )
 
-    assert (error.line, error.message) == (3, "entities are not allowed")
+    assert (error.line, error.message) == (
+        3,
+        "XML entities are not allowed in agent metadata",
+    )
 
 
 def test_external_entity_is_rejected() -> None:

@@ -72,7 +72,7 @@ def test_move_that_would_revert_is_refused_with_scores() -> None:
     later = _plan(state_after_move(move, N2, state))
 
     with pytest.raises(
-        RequestRefusedError, match=r"return to n1 at once\.\n  n1 total"
+        RequestRefusedError, match=r"move back to n1 immediately\.\n  n1 total"
     ):
         require_stable_move(move, N2, later, state)
 

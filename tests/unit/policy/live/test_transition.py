@@ -166,5 +166,5 @@ def test_unsupported_action_raises() -> None:
     probe = decision.graph.synapses[0].action
     probe.task = "teleport"
 
-    with pytest.raises(ValueError, match="cannot teleport"):
+    with pytest.raises(ValueError, match="`teleport` is not supported"):
         to_transition(state, decision)

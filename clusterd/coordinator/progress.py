@@ -11,7 +11,7 @@ from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition
 
 IN_FLIGHT_PER_NODE = 200
-"""The default for `node-action-limit`.
+"""Operations dispatched to a node at once if `node-action-limit` is 0.
 
 The executor has its own concurrency limit. A node gets more operations once half of
 them are done, because dispatching them one by one would cost more than running them.

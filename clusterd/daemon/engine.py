@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import math
+import os
 import secrets
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -102,6 +103,7 @@ class Engine:
             version=__version__,
             seeds={number: (name, at) for number, name, at in identity.seeds},
             is_witness=identity.is_witness,
+            cores=os.cpu_count() or 1,
         )
         machine = NodeMachine(
             settings, WireCodec(), store.restored, system_rng, boot_time()

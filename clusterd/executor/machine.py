@@ -57,9 +57,12 @@ class ExecutorMachine:
     """Runs the operations dispatched to this node; `now` is boot-time seconds.
 
     `force_stops`: after a failed stop, kill the resource and retry the stop once.
+    `cores`: the number of CPUs, for the default of `node-action-limit`.
     """
 
-    def __init__(self, node: NodeName, *, force_stops: bool = True) -> None:
+    def __init__(
+        self, node: NodeName, *, force_stops: bool = True, cores: int = 16
+    ) -> None:
         self._node, self._force_stops = node, force_stops
         self._start = ""
         self._run_count = 0
@@ -71,7 +74,7 @@ class ExecutorMachine:
         """The queues that the current input may have changed, in order."""
         self._timers = QueueTimers()
         self._running: dict[str, ResourceQueue] = {}
-        self._limit = ConcurrencyLimit()
+        self._limit = ConcurrencyLimit(cores)
         self._parameters = ActiveParameters()
         self._reports = UncommittedResults()
         self._known = BoundedSet(_KNOWN_MAX)
@@ -83,6 +86,10 @@ class ExecutorMachine:
     def active_count(self) -> int:
         """The number of agents that are running or waiting for a slot."""
         return len(self._running) + len(self._limit)
+
+    def use_default_limit(self, *, is_enabled: bool) -> None:
+        """Switch the default concurrency limits on or off, from the next input."""
+        self._limit.is_enabled = is_enabled
 
     def deadline(self) -> float | None:
         """Return when the next `Wake` is needed, or None."""

@@ -3,6 +3,7 @@
 import heapq
 from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from itertools import count, islice
 
 from clusterd.executor.job import CHANGES, DEACTIVATING, Job, RunningJob
@@ -10,7 +11,9 @@ from clusterd.executor.recurring import EVENT_SPACING, Recurrence
 from clusterd.model.names import ResourceName
 
 CONCURRENT_AGENTS_MAX = 32
-"""Agents that may run at once, not counting recurring monitors and stops."""
+"""The default limit for the one-off agents that `STARTS_PER_CORE` does not cover."""
+STARTS_PER_CORE = 2
+"""The default limit for starts of non-exclusive resources, as in Pacemaker."""
 
 
 class ResourceQueue:
@@ -128,50 +131,72 @@ def _urgency(monitor: Recurrence) -> tuple[bool, float]:
     return not monitor.operation.interval, monitor.operation.interval
 
 
-class ConcurrencyLimit:
-    """Limits the number of running agents, and queues the resources that must wait."""
+@dataclass(slots=True)
+class _Slots:
+    size: int
+    runs: set[str] = field(default_factory=set)
+    waiting: dict[ResourceQueue, None] = field(default_factory=dict)
 
-    def __init__(self) -> None:
-        self._runs: set[str] = set()
-        self._waiting: dict[ResourceQueue, None] = {}
+
+class ConcurrencyLimit:
+    """The default of `node-action-limit`, with the queues that wait for a slot.
+
+    Starts of non-exclusive resources, mostly clone instances, are the load after a
+    boot. They have slots of their own, so a probe or a failover never waits for them.
+    Stops and recurring operations need no slot.
+    """
+
+    def __init__(self, cores: int) -> None:
+        self.is_enabled = True
+        """False if a limit is configured: the coordinator enforces that one."""
+        self._starts = _Slots(STARTS_PER_CORE * cores)
+        self._others = _Slots(CONCURRENT_AGENTS_MAX)
+        self._all = (self._starts, self._others)
 
     def __contains__(self, queue: ResourceQueue) -> bool:
         """Tell whether this queue is waiting for a slot."""
-        return queue in self._waiting
+        return queue in self._starts.waiting or queue in self._others.waiting
 
     def __len__(self) -> int:
         """Return the number of waiting queues."""
-        return len(self._waiting)
+        return len(self._starts.waiting) + len(self._others.waiting)
 
     def must_wait(self, queue: ResourceQueue, job: Job) -> bool:
         """Tell whether the job must wait until `release` returns its queue."""
-        if _counts_toward_limit(job) and len(self._runs) >= CONCURRENT_AGENTS_MAX:
-            self._waiting[queue] = None
-            return True
-        self._waiting.pop(queue, None)
-        return False
+        needed = self._slots_for(job)
+        for slots in self._all:
+            if slots is needed and self.is_enabled and len(slots.runs) >= slots.size:
+                slots.waiting[queue] = None
+            else:
+                slots.waiting.pop(queue, None)
+        return queue in self
 
     def begin(self, job: Job) -> None:
         """Record that a job has started."""
-        if _counts_toward_limit(job):
-            self._runs.add(job.run)
+        if (slots := self._slots_for(job)) is not None:
+            slots.runs.add(job.run)
 
     def end(self, run: str) -> None:
         """Record that a run has ended."""
-        self._runs.discard(run)
+        for slots in self._all:
+            slots.runs.discard(run)
 
     def release(self) -> list[ResourceQueue]:
         """Return one waiting queue per free slot, in order of arrival."""
-        free = list(
-            islice(self._waiting, max(0, CONCURRENT_AGENTS_MAX - len(self._runs)))
-        )
-        for each in free:
-            del self._waiting[each]
-        return free
+        released: list[ResourceQueue] = []
+        for slots in self._all:
+            free = max(0, slots.size - len(slots.runs)) if self.is_enabled else None
+            for each in list(islice(slots.waiting, free)):
+                del slots.waiting[each]
+                released.append(each)
+        return released
 
-
-def _counts_toward_limit(job: Job) -> bool:
-    return job.recurrence is None and job.operation.operation not in DEACTIVATING
+    def _slots_for(self, job: Job) -> _Slots | None:
+        operation = job.operation
+        if job.recurrence is not None or operation.operation in DEACTIVATING:
+            return None
+        is_start = operation.operation == "start" and not operation.exclusive
+        return self._starts if is_start else self._others
 
 
 class QueueTimers:

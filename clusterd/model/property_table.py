@@ -120,7 +120,11 @@ PROPERTY_TABLE = (
         default="0",
         minimum=0,
         maximum=100_000,
-        description="Maximum number of concurrent actions per node; 0 means 200.",
+        description="Maximum number of concurrent actions per node, not counting"
+        " recurring monitors. With 0, a node starts at most twice as many"
+        " non-exclusive resources (such as clone instances) at once as it has CPU"
+        " cores. Probes, starts of exclusive resources and other actions do not wait"
+        " for those, and run up to 32 at once; stops are not counted.",
     ),
     PropertySpec(
         key="recheck-interval",

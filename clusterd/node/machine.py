@@ -145,7 +145,7 @@ class NodeMachine:
         self._membership = MembershipMachine(
             identity, timing.heartbeat, timing.loss, now
         )
-        self._executor = ExecutorMachine(settings.name)
+        self._executor = ExecutorMachine(settings.name, cores=settings.cores)
         self._operations = OperationInbox(settings.name)
         self._coordinator = CoordinatorMachine(settings.name, timing)
         self._fencing = FencingDriver(rng)
@@ -494,6 +494,8 @@ class NodeMachine:
         return self._renew_lease()
 
     def _feed_executor(self, event: ExecutorInput) -> list[Effect]:
+        limit = self.state.configuration.properties.node_action_limit
+        self._executor.use_default_limit(is_enabled=not limit)
         return self._route_executor_effects(self._executor.handle(event, self._now))
 
     def _route_executor_effects(

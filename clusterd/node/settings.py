@@ -28,3 +28,5 @@ class NodeSettings:
     snapshot_every: int = 1000
     tail_kept: int = 500
     append_bytes: int = 1 << 20
+    cores: int = 16
+    """The CPUs available to agents, for the default of `node-action-limit`."""

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName, NodeName, history_name
+from clusterd.model.replicas import numbered_name
 from clusterd.model.result import ExitCode, Outcome, exit_code
 from clusterd.model.status import Operation
 
@@ -73,7 +74,7 @@ def _constants(agent: AgentName) -> dict[str, str]:
 def _instance(operation: Operation) -> InstanceName | str:
     """Return the resource name; only a unique clone keeps its instance number."""
     if operation.meta.get(UNIQUE, "false") == "true":
-        return operation.instance
+        return numbered_name(operation.instance)
     return history_name(operation.instance)
 
 

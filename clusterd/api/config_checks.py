@@ -9,7 +9,9 @@ from contextlib import suppress
 from dataclasses import replace
 
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
+from clusterd.config.ignored_settings import ignored_settings
 from clusterd.config.live_bundles import unsupported_reason
+from clusterd.config.live_clones import anonymous_reason, expand_clones
 from clusterd.config.loader import Loaded
 from clusterd.fencing.configuration import read_fencing_config
 from clusterd.fencing.traits import AgentTraits
@@ -18,11 +20,14 @@ from clusterd.host.agent_addresses import configured_address
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration, NodeKind
 from clusterd.model.inheritance import possible_params
-from clusterd.model.membership import Member
-from clusterd.model.names import NodeName
+from clusterd.model.membership import Member, MemberState, Proof
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Bundle, Clone, Primitive
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
+from clusterd.state.activity import may_be_active
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.replicated import Replicated
 
 _QUOTED = re.compile(r"`([^`]+)`")
 
@@ -125,10 +130,55 @@ def _managed_addresses(
             yield address.ip, parameters[address.parameter]
 
 
+def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) -> Loaded:
+    """Name the instances of globally unique clones, and warn where that must wait.
+
+    An earlier version ran them as anonymous clones. Renaming the instances restarts
+    them, which must not be a side effect of an unrelated change.
+    """
+    if (new := loaded.configuration) is None:
+        return loaded
+    postponed: dict[ResourceName, str] = {}
+    for top in new.resources:
+        if isinstance(top, Clone) and top.lacks_named_instances:
+            why = anonymous_reason(top, new) or _postponed_reason(top, state)
+            postponed |= {top.name: why} if why else {}
+    messages = (
+        f"`{name}` runs as an anonymous clone, with one instance per node: {why}"
+        for name, why in postponed.items()
+    )
+    nodes = {*(each.name for each in state.hosts), *(each.name for each in new.nodes)}
+    expanded = expand_clones(new, max(1, len(nodes)), postponed)
+    return _warn(replace(loaded, configuration=expanded), messages, text, file)
+
+
+def _postponed_reason(clone: Clone, state: Replicated) -> str:
+    if state.format < FORMAT_2:
+        return "globally unique clones need a finalized upgrade"
+    old = state.configuration.top_of(clone.name)
+    if not isinstance(old, Clone) or old.copies:
+        return ""
+    for each in state.hosts:
+        # Anonymous instances outlive a lease, and an offline node has no history.
+        is_away = each.state in (MemberState.LOST, MemberState.OFFLINE)
+        if is_away and each.proof not in (Proof.FENCED, Proof.CONFIRMED):
+            return f"{each.name} is not online and may still run such an instance"
+    if not old.lacks_named_instances:
+        return ""
+    histories = (state.status.of(each.name, old.child.name) for each in state.hosts)
+    if not any(each is not None and may_be_active(each) for each in histories):
+        return ""
+    return "it was started that way; stop it and start it again to make it unique"
+
+
 def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:
     """Add a warning for each feature that only the simulator supports."""
     if loaded.configuration is None:
         return loaded
+    return _warn(loaded, _unsupported_features(loaded.configuration), text, file)
+
+
+def _warn(loaded: Loaded, messages: Iterable[str], text: str, file: str) -> Loaded:
     found = tuple(
         replace(
             locate_diagnostic(each, text, file),
@@ -136,19 +186,22 @@ def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:
             severity=Severity.WARNING,
             hint="clusterctl simulate shows what it would do",
         )
-        for each in _unsupported_features(loaded.configuration)
+        for each in messages
     )
     return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
 
 
 def _unsupported_features(configuration: Configuration) -> Iterator[str]:
+    yield from ignored_settings(configuration)
     for each in configuration.primitives():
         if each.agent.is_remote_node or each.meta.remote_node:
             yield f"`{each.name}`: remote and guest nodes are not supported yet"
     for top in configuration.resources:
         if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):
             yield f"`{top.name}` cannot run on a live cluster yet: {why}"
-        if isinstance(top, Clone) and top.maximum_per_node > 1 and not top.copies:
+        if not isinstance(top, Clone):
+            continue
+        if top.globally_unique is False and top.maximum_per_node > 1:
             yield f"`{top.name}`: `max-per-node` is ignored; one instance runs per node"
 
 

@@ -366,7 +366,11 @@ CLONE = Shape(
         Field(
             "globally-unique",
             Kind.FLAG,
-            "Each instance has its own identity, for example one shard of the data.",
+            "Each instance has its own identity, for example one shard of the data."
+            " Instance 0 of `web` is `web-0` in commands and `web:0` to its agent, and"
+            " is exclusive. Without `max`, there are as many instances as there were"
+            " nodes at the last configuration change. Needs an OCF resource, not a"
+            " group.",
             unset="true if `max-per-node` is above 1",
         ),
         Field(

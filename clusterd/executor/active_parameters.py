@@ -58,8 +58,13 @@ class ActiveParameters:
         last = self._last.get(history_name(operation.instance))
         if operation.operation != "stop" or last is None:
             return operation
+        kept = {k: v for k, v in operation.meta.items() if k not in operation.identity}
         return replace(
-            operation, instance=last.instance, agent=last.agent, params=last.params
+            operation,
+            instance=last.instance,
+            agent=last.agent,
+            params=last.params,
+            meta=kept | last.identity,
         )
 
     def event_monitor(self, instance: InstanceName) -> Operation | None:
@@ -76,5 +81,5 @@ class ActiveParameters:
             timeout=EVENT_MONITOR_TIMEOUT,
             start_delay=0.0,
             expected=_PROMOTED if promoted else 0,
-            meta={},
+            meta=last.identity,
         )

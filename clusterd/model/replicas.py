@@ -7,6 +7,9 @@ from clusterd.model.resource import Bundle
 REPLICAS_MAX = 200
 """Replicas per bundle. Each lists all others, so the cost is quadratic."""
 
+INSTANCES_MAX = 300
+"""Upper bound for `clone-max`, so that a typo cannot stall the scheduler."""
+
 _LAST_OCTET = 253
 """The highest last octet that is assigned (INP-72)."""
 
@@ -14,6 +17,12 @@ _LAST_OCTET = 253
 def replica_name(bundle: str, number: int) -> str:
     """Return a replica's name, used as its host name and for its directories."""
     return f"{bundle}-{number}"
+
+
+def numbered_name(name: str) -> str:
+    """Return the agent's name for a unique clone instance: `web:0` for `web-0`."""
+    base, _, number = name.rpartition("-")
+    return f"{base}:{number}" if ":" not in name and number.isdecimal() else name
 
 
 def replica_addresses(start: str, count: int) -> tuple[str, ...]:

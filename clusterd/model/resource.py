@@ -248,6 +248,14 @@ class Clone:
     If there are any, `child` is only their template and does not run.
     """
 
+    @property
+    def lacks_named_instances(self) -> bool:
+        """Whether it is configured as globally unique, but has anonymous instances."""
+        is_unique = self.globally_unique
+        if is_unique is None:
+            is_unique = self.maximum_per_node > 1
+        return is_unique and not self.copies and self.maximum != 0
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bundle:

@@ -106,6 +106,14 @@ class Operation:
         """The name of the instance's clone; empty if none was recorded."""
         return self.meta.get("clone_name", "")
 
+    @property
+    def identity(self) -> dict[str, str]:
+        """The meta attributes by which an agent tells unique clone instances apart."""
+        if self.meta.get("globally_unique") != "true":
+            return {}
+        names = ("globally_unique", "clone", "clone_max", "clone_node_max")
+        return {name: self.meta[name] for name in names if name in self.meta}
+
 
 RESTART_ASKED = "restart-asked"
 """A placeholder digest that matches no parameters and so forces a restart."""

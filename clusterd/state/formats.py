@@ -48,6 +48,25 @@ def readable(configuration: Configuration, number: int) -> Configuration:
     return replace(configuration, resources=resources)
 
 
+def with_declarations(old: Configuration, new: Configuration) -> Configuration:
+    """Return `old` with the format 2 agent metadata of the same primitives in `new`."""
+    tops = new.resources
+    templates = (e.child for e in tops if isinstance(e, Clone) and e.copies)
+    known = {
+        (each.name, each.agent): each
+        for each in (*new.primitives(), *templates)
+        if isinstance(each, Primitive)
+    }
+
+    def upgrade(primitive: Primitive) -> Primitive:
+        same = known.get((primitive.name, primitive.agent), primitive)
+        release, private = same.declared_release, same.private
+        return replace(primitive, declared_release=release, private=private)
+
+    resources = tuple(_map_primitives(each, upgrade) for each in old.resources)
+    return replace(old, resources=resources)
+
+
 def uses_release_stop(configuration: Configuration) -> bool:
     """Tell whether `release: stop`, which needs format 2, is set anywhere."""
     parts: list[Resource] = [*configuration.resources, *configuration.primitives()]

@@ -58,6 +58,8 @@ class Call:
         if not name:
             words = "-p/--promotion must be called from an OCF resource agent"
             raise ToolError(USAGE, words + " or with a resource ID specified")
+        if self.environment.get(META + "globally_unique") == "true":
+            return "master-" + name.replace(":", "-")  # Each instance has its own.
         return "master-" + name.partition(":")[0]
 
 

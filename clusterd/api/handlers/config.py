@@ -9,6 +9,7 @@ from clusterd.api.config_checks import (
     check_fencing,
     warn_non_members,
     warn_unsupported,
+    with_live_clones,
 )
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
@@ -24,7 +25,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.secrets import HIDDEN, is_secret
 from clusterd.model.user import Role
 from clusterd.state.command import Configure
-from clusterd.state.formats import readable
+from clusterd.state.formats import readable, with_declarations
 from clusterd.state.protection import with_verifications_done
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.views.protection import protection_documents
@@ -181,7 +182,9 @@ async def reload_agent_metadata(context: RequestContext) -> None:
     text = state.versions[-1].text
     new = (await _load_text(context, text, f"version {state.version}")).configuration
     old = state.configuration
-    if new is None or new != old or _declarations(new) == _declarations(old):
+    if new is not None and new != old:  # This version reads the text differently.
+        new = with_declarations(old, new)
+    if new is None or _declarations(new) == _declarations(old):
         return
     await context.commit(
         Configure(
@@ -233,6 +236,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = warn_non_members(checked, text, file, nodes)
+    checked = with_live_clones(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)
 
 

@@ -302,4 +302,12 @@ def param_blocks(config: Resource) -> tuple[Block, ...]:
 
 def tags(configuration: Configuration) -> tuple[Tag, ...]:
     """Return the `tags` section."""
-    return tuple(Tag(id=each.name, members=each.members) for each in configuration.tags)
+    # The template of named instances never runs, so it stands for its clone.
+    tops = configuration.resources
+    clones: dict[str, str] = {
+        e.child.name: e.name for e in tops if isinstance(e, Clone) and e.copies
+    }
+    return tuple(
+        Tag(id=each.name, members=tuple(clones.get(n, n) for n in each.members))
+        for each in configuration.tags
+    )

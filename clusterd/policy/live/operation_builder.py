@@ -10,6 +10,7 @@ from clusterd.model.agent import RELOAD
 from clusterd.model.cib import Op
 from clusterd.model.exclusive import ORPHAN_POLICY
 from clusterd.model.names import NodeName
+from clusterd.model.replicas import numbered_name
 from clusterd.model.resource import Clone
 from clusterd.model.status import NodeHistory, Operation, monitor_key
 from clusterd.policy.digest import digest_of, resolve_operation
@@ -78,7 +79,7 @@ class _OperationBuilder:
             expected=int(action.meta.get(_EXPECTED, "0")),
             agent=str(source.agent) if source else "",
             params={**source.params, **spec.params} if source else {},
-            meta=dict(self._meta()),
+            meta=dict(self._meta()) | (recorded.identity if recorded else {}),
             exclusive=exclusive,
             release=loss_policy.release.value if loss_policy and exclusive else "",
             watch=is_true(self.resource.meta.get("events", "true")),
@@ -122,12 +123,17 @@ class _OperationBuilder:
         # The scheduler's value is capped at the number of nodes.
         yield "clone_max", str(max(top.clone_max, clone.maximum or 0))
         yield "clone_node_max", str(top.clone_node_max)
-        yield "globally_unique", "false"
+        yield "globally_unique", boolean(_is_unique(clone))
         yield "notify", boolean(top.notify)
         if top.promotable:
             for prefix in ("promoted", "master"):  # Older agents read `master_*`.
                 yield f"{prefix}_max", str(top.promoted_max)
                 yield f"{prefix}_node_max", str(top.promoted_node_max)
+
+
+def _is_unique(clone: Clone | None) -> bool:
+    """Tell whether its agents see numbered instances; those of a bundle do not."""
+    return clone is not None and bool(clone.copies and clone.globally_unique)
 
 
 def _operation_meta(action: Action) -> Iterator[Pair]:
@@ -149,7 +155,12 @@ def _notify_meta(context: DecisionContext, action: Action) -> Iterator[Pair]:
     """
     if action.task not in _NOTIFIED_TASKS or not action.notify_tables:
         return
-    names = {leaf.id: str(context.name(leaf)) for leaf in leaves(context.world)}
+    names = {
+        leaf.id: numbered_name(leaf.id)
+        if _is_unique(context.clones.get(base_name(leaf)))
+        else str(context.name(leaf))
+        for leaf in leaves(context.world)
+    }
     for key, text in action.notify_tables.items():
         if key.endswith("_resource") and text.strip():
             yield key, " ".join(names.get(each, each) for each in text.split(" "))

@@ -1,13 +1,11 @@
 """Parse clone meta-attributes: instance limits, uniqueness, promotion (INP-43)."""
 
 from clusterd.model.cib import CibClone, CibGroup, CibPrimitive
+from clusterd.model.replicas import INSTANCES_MAX
 from clusterd.policy.unpack.errors import InvalidResourceError
 from clusterd.policy.unpack.values import is_true, parse_bool, parse_int
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-
-INSTANCES_MAX = 300
-"""Upper bound for `clone-max`, so that a typo cannot stall the scheduler."""
 
 _UNIQUE_STANDARDS = frozenset({"ocf", "stonith"})
 

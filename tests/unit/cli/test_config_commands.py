@@ -381,7 +381,7 @@ def test_unsupported_features_warn_and_do_not_affect_placement(
         tmp_path,
         "resource create r ocf:pacemaker:remote server=192.0.2.9",
         "bundle create b image 'network={ip-range-start: 10.0.0}'",
-        "clone update haproxy-clone max-per-node=2",
+        "clone update haproxy-clone max-per-node=2 globally-unique=false",
     )
 
     assert [each.code for each in (remote, bundle, many)] == [0, 0, 0]

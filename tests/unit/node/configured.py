@@ -1,6 +1,7 @@
 """Run a YAML configuration on the in-memory cluster and see what its agents get."""
 
 from clusterd.config.live_bundles import expand_bundles
+from clusterd.config.live_clones import expand_clones
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
 from tests.unit.node.harness import N1, three
@@ -29,7 +30,7 @@ def loaded(text):
     """Return the configuration as a daemon would commit it."""
     found = load(text, file="test.yaml", metadata={str(ECHO.name): ECHO})
     assert found.configuration is not None, found.diagnostics
-    return expand_bundles(found.configuration)
+    return expand_clones(expand_bundles(found.configuration), nodes=3)
 
 
 def running(text):

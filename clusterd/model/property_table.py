@@ -132,7 +132,8 @@ PROPERTY_TABLE = (
         type=PropertyType.DURATION,
         default="15m",
         minimum=1,
-        description="How often the scheduler runs when nothing changes.",
+        description="How often rules that test the time are evaluated when nothing"
+        " else changes; 0 disables this.",
     ),
     PropertySpec(
         key="fencing",

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from itertools import count
+from math import inf
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import InstanceName, NodeName
@@ -43,8 +44,17 @@ def build_transition(context: DecisionContext) -> Transition:
         actions=tuple(_actions(context, action_order, causes)),
         placements=place_instances(context, action_order, causes),
         summary=summarize(context, action_order, causes),
-        recheck_wall=next_recheck(context),
+        recheck_wall=_recheck(context),
     )
+
+
+def _recheck(context: DecisionContext) -> float | None:
+    """Return when to plan again; date rules are checked every `recheck-interval`."""
+    known, state = next_recheck(context), context.state
+    interval = state.configuration.properties.recheck_interval
+    if not interval or not context.world.time_dependent:
+        return known
+    return min(state.now_wall + interval, known or inf)
 
 
 def _actions(

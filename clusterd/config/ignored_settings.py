@@ -1,0 +1,73 @@
+"""Find settings that are accepted for Pacemaker's sake but do nothing live."""
+
+from collections.abc import Iterable, Iterator
+
+from clusterd.model.configuration import Configuration, NodeKind, Properties
+from clusterd.model.inheritance import ancestry
+from clusterd.model.property_table import PROPERTY_TABLE
+from clusterd.model.resource import Meta, OnFail, Primitive, Ruled
+
+_FORWARDED = {each.pacemaker_names[0] for each in PROPERTY_TABLE if each.forwarded}
+_UNSUPPORTED_OPTIONS = ("migration-limit", "load-threshold")
+"""Pacemaker's throttles. Its other options in `extra` tune daemons or are notes."""
+_OWN_META = ("on-doubt", "release")
+"""Safety settings, which must not depend on a rule."""
+
+
+def ignored_settings(configuration: Configuration) -> Iterator[str]:
+    """Yield a warning for each; its quoted words lead to the place in the file."""
+    yield from _properties(configuration.properties)
+    for node in configuration.nodes:
+        if node.kind is NodeKind.REMOTE:
+            yield f"`{node.name}`: `kind` has no effect; remote nodes are not supported"
+    if configuration.resource_defaults.remote_node is not None:
+        yield "`defaults`: `remote-node` has no effect; guest nodes are not supported"
+    rules = configuration.resource_default_rules
+    yield from _meta("defaults", configuration.resource_defaults, rules)
+    seen: set[str] = set()
+    for primitive in configuration.primitives():
+        for each in ancestry(configuration, primitive):
+            if each.name not in seen:
+                seen.add(each.name)
+                yield from _meta(each.name, each.meta, each.rules)
+        yield from _primitive(configuration, primitive)
+
+
+def _properties(properties: Properties) -> Iterator[str]:
+    if properties.watchdog:
+        yield "`watchdog` has no effect; start the daemons with --watchdog"
+    if properties.concurrent_fencing is False:
+        yield "`concurrent-fencing` has no effect; each device gets one call at a time"
+    if properties.startup_fencing:
+        yield "`startup-fencing` has no effect; only a member that was lost is fenced"
+    if properties.fence_remote_without_quorum:
+        yield "`fence-remote-without-quorum` has no effect without remote nodes"
+    if properties.node_pending_timeout:
+        yield "`node-pending-timeout` has no effect; a joining node is never fenced"
+    for name in _UNSUPPORTED_OPTIONS:
+        if name in properties.extra:
+            yield f"`{name}` has no effect; use node-action-limit or batch-limit"
+    for name in dict.fromkeys(name for each in properties.rules for name in each.meta):
+        if name not in _FORWARDED:
+            yield f"`rules`: `{name}` cannot be set by a rule, and has no effect there"
+
+
+def _meta(owner: str, meta: Meta, rules: Iterable[Ruled]) -> Iterator[str]:
+    names = {*meta.extra, *(name for each in rules for name in each.meta)}
+    if meta.requires is not None or "requires" in names:
+        yield f"`{owner}`: `requires` has no effect; use on-doubt and release"
+    for name in _OWN_META:
+        if name in names:
+            yield f"`{owner}`: `{name}` has no effect in a rule or under extra"
+
+
+def _primitive(configuration: Configuration, primitive: Primitive) -> Iterator[str]:
+    name = primitive.name
+    if any(each.on_fail is OnFail.RESTART_CONTAINER for each in primitive.operations):
+        yield f"`{name}`: `restart-container` restarts only the resource itself"
+    if primitive.agent.is_fence and any(
+        rule.when is not None and rule.params
+        for each in ancestry(configuration, primitive)
+        for rule in each.rules
+    ):
+        yield f"`{name}`: fencing does not use parameters from conditional `rules`"

@@ -3,9 +3,11 @@
 from collections.abc import Iterable, Iterator
 
 from clusterd.model.configuration import Configuration, NodeKind, Properties
+from clusterd.model.constraint import Discovery, Location, RuledLocation
+from clusterd.model.exclusive import release_of
 from clusterd.model.inheritance import ancestry
 from clusterd.model.property_table import PROPERTY_TABLE
-from clusterd.model.resource import Meta, OnFail, Primitive, Ruled
+from clusterd.model.resource import Meta, OnFail, Primitive, Ruled, primitives_of
 
 _FORWARDED = {each.pacemaker_names[0] for each in PROPERTY_TABLE if each.forwarded}
 _UNSUPPORTED_OPTIONS = ("migration-limit", "load-threshold")
@@ -22,6 +24,7 @@ def ignored_settings(configuration: Configuration) -> Iterator[str]:
             yield f"`{node.name}`: `kind` has no effect; remote nodes are not supported"
     if configuration.resource_defaults.remote_node is not None:
         yield "`defaults`: `remote-node` has no effect; guest nodes are not supported"
+    yield from _probes(configuration)
     rules = configuration.resource_default_rules
     yield from _meta("defaults", configuration.resource_defaults, rules)
     seen: set[str] = set()
@@ -50,6 +53,22 @@ def _properties(properties: Properties) -> Iterator[str]:
     for name in dict.fromkeys(name for each in properties.rules for name in each.meta):
         if name not in _FORWARDED:
             yield f"`rules`: `{name}` cannot be set by a rule, and has no effect there"
+
+
+def _probes(configuration: Configuration) -> Iterator[str]:
+    always = "exclusive resources are probed on every node before they start"
+    if configuration.properties.startup_probes is False:
+        yield f"`startup-probes` has a limited effect: {always}"
+    for each in configuration.constraints:
+        if not isinstance(each, Location | RuledLocation):
+            continue
+        if each.discovery in (None, Discovery.ALWAYS):
+            continue
+        top = configuration.top_of(each.resource) if each.resource else None
+        parts = primitives_of(top) if top else configuration.primitives()
+        if any(release_of(configuration, part.name) for part in parts):
+            yield f"`discovery` has a limited effect: {always}"
+            return
 
 
 def _meta(owner: str, meta: Meta, rules: Iterable[Ruled]) -> Iterator[str]:

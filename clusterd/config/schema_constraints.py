@@ -104,7 +104,8 @@ LOCATION = Shape(
             "discovery",
             Kind.WORD,
             "Whether to probe for the resource on these nodes. `exclusive`: probe on"
-            " these nodes only.",
+            " these nodes only. Exclusive resources are probed on every node"
+            " regardless.",
             choices=choices_of(Discovery),
             unset="always",
         ),

@@ -293,7 +293,8 @@ PROPERTY_TABLE = (
         type=PropertyType.BOOLEAN,
         unset="true",
         forwarded=True,
-        description="Probe for running resources when a node joins.",
+        description="Probe for running resources when a node joins. Exclusive resources"
+        " are always probed.",
     ),
     PropertySpec(
         key="advice",

@@ -18,6 +18,9 @@ from clusterd.policy.world.order_flags import (
 from clusterd.policy.world.resource import Replica, Resource
 from clusterd.policy.world.world import World
 
+ALWAYS_PROBE = "#always-probe"
+"""A meta-attribute that only a live cluster sets, on its exclusive resources."""
+
 
 def create_probes(w: World) -> None:
     """Schedule the probes on every clean online node (ACT-40)."""
@@ -28,6 +31,21 @@ def create_probes(w: World) -> None:
         elif not node.unclean and node.probes_allowed:
             for resource in w.resources:
                 _probe(w, resource, node)
+
+
+def create_required_probes(w: World) -> None:
+    """Probe the `ALWAYS_PROBE` primitives wherever the settings left them out."""
+    nodes = [e for e in w.nodes if e.online and not e.unclean and e.probes_allowed]
+    for top in w.resources:
+        if not any(ALWAYS_PROBE in leaf.meta for leaf in top.leaves()):
+            continue
+        for node in nodes:
+            is_anonymous = top.is_clone and not top.unique
+            for leaf in (_representative(top, node) if is_anonymous else top).leaves():
+                is_unknown = ALWAYS_PROBE in leaf.meta and node not in leaf.probed
+                key = op_key(leaf.id, "monitor")
+                if is_unknown and not leaf.removed and not find_first(leaf, key, node):
+                    _create_probe(w, leaf, node)
 
 
 def _probe(w: World, resource: Resource, node: Node) -> None:
@@ -116,6 +134,11 @@ def _probe_primitive(w: World, resource: Resource, node: Node) -> bool:
     top = resource.top_below_bundle
     if not _may_probe(resource, top, node) or _skips_guest(w, top, node):
         return False
+    _create_probe(w, resource, node)
+    return True
+
+
+def _create_probe(w: World, resource: Resource, node: Node) -> None:
     key = op_key(resource.id, "monitor")
     probe = ensure_action(w, resource, key, "monitor", node, optional=False)
     probe.optional = False
@@ -124,8 +147,7 @@ def _probe_primitive(w: World, resource: Resource, node: Node) -> bool:
         probe.meta["op_target_rc"] = "7"
     elif resource.role is Role.PROMOTED:
         probe.meta["op_target_rc"] = "8"
-    _order_before_start(w, resource, top, probe)
-    return True
+    _order_before_start(w, resource, resource.top_below_bundle, probe)
 
 
 def _order_before_start(

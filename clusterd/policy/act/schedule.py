@@ -3,7 +3,7 @@
 from clusterd.policy.act.actions import clear_failcount, stop_key
 from clusterd.policy.act.collective import create_resource
 from clusterd.policy.act.fence_and_shutdown import fence_and_shut_down
-from clusterd.policy.act.probes import create_probes
+from clusterd.policy.act.probes import create_probes, create_required_probes
 from clusterd.policy.act.remote import order_remote_actions
 from clusterd.policy.history.failcount import fail_count
 from clusterd.policy.order.orderings import order
@@ -15,6 +15,7 @@ def create_actions(w: World) -> None:
     """Create probes, resource actions, fencing and shutdowns, in that order."""
     if w.options.startup_probes:
         create_probes(w)
+    create_required_probes(w)
     if w.options.stop_removed_resources:
         _clear_removed_failures(w)
     for resource in w.resources:

@@ -20,7 +20,8 @@ from clusterd.model.cib import (
 )
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration, NoQuorumPolicy
-from clusterd.model.constraint import Colocation
+from clusterd.model.constraint import Colocation, Location, RuledLocation
+from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.names import ResourceName
 from clusterd.model.property_table import PROPERTY_TABLE
 from clusterd.model.resource import (
@@ -32,6 +33,7 @@ from clusterd.model.resource import (
     Resource,
     Ruled,
 )
+from clusterd.policy.act.probes import ALWAYS_PROBE
 from clusterd.policy.live.cib_constraints import constraint
 from clusterd.policy.live.cib_operations import configured_operations
 from clusterd.policy.live.cib_options import meta_pairs, property_pairs
@@ -102,6 +104,7 @@ def resources(state: ClusterState) -> tuple[CibResource, ...]:
         anti_colocated=frozenset(_anti_colocated_clones(state.configuration)),
         may_fence=may_fence(state),
         needs=_needs(state),
+        always_probed=_always_probed(state.configuration),
     )
     found = (writer.resource(each) for each in state.configuration.resources)
     return tuple(each for each in found if each is not None)
@@ -124,6 +127,7 @@ class _Writer:
     may_fence: bool
     needs: Mapping[str, Mapping[str, str]]
     """Resource utilization as set by the agents."""
+    always_probed: frozenset[ResourceName]
 
     def resource(self, resource: Resource) -> CibResource | None:
         """Convert a resource; None if the live cluster does not support it.
@@ -192,6 +196,8 @@ class _Writer:
         name = primitive.name
         waits = "fencing" if awaits_some_proof(self.state, name) else "quorum"
         own: list[Pair] = [("requires", waits)]
+        if name in self.always_probed:
+            own.append((ALWAYS_PROBE, "true"))
         if name in self.held:
             own.append(("maintenance", "true"))
         fences = self.may_fence and may_fence_for(self.state, name)
@@ -211,6 +217,26 @@ class _Writer:
             ),
             operations=configured_operations(primitive, may_fence=fences),
         )
+
+
+def _always_probed(configuration: Configuration) -> frozenset[ResourceName]:
+    """Return the exclusive primitives, if any setting can suppress a probe.
+
+    The log refuses their start while an online node has not been probed.
+    """
+    properties = configuration.properties
+    if not (
+        properties.startup_probes is False
+        or properties.rules
+        or "enable-startup-probes" in properties.extra
+        or any(
+            isinstance(each, Location | RuledLocation) and each.discovery is not None
+            for each in configuration.constraints
+        )
+    ):
+        return frozenset()
+    policies = lease_loss_policies(configuration)
+    return frozenset(name for name, each in policies.items() if each and each.proof)
 
 
 def _needs(state: ClusterState) -> dict[str, dict[str, str]]:

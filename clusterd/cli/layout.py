@@ -38,6 +38,7 @@ Cell: TypeAlias = str | Span
 BLANK_LINE: Line = ()
 _WORD = re.compile(r"(?:clusterctl [^,]*,?|\S+)\s*|\s+")
 """A unit that is never wrapped: a word, or a whole command to copy."""
+_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f]|\r(?!\n|$)")
 _ASCII = str.maketrans(
     {"✖": "x", "✔": "+", "⚠": "!", "•": "*", "→": "->", "▶": ">", "…": "...", "—": "-"}
 )
@@ -173,7 +174,7 @@ def indented(content: Lines, by: str = "  ") -> Lines:
 
 def plain_text(content: Lines) -> str:
     """Return the lines as text without styles."""
-    return "\n".join("".join(_sanitize(s.text) for s in each) for each in content)
+    return "\n".join("".join(sanitize(s.text) for s in each) for each in content)
 
 
 def ansi_text(content: Lines) -> str:
@@ -182,13 +183,13 @@ def ansi_text(content: Lines) -> str:
 
 
 def _ansi_span(span: Span) -> str:
-    text = _sanitize(span.text)
+    text = sanitize(span.text)
     if span.style is Style.PLAIN or not text:
         return text
     return f"\x1b[{span.style.value}m{text}\x1b[0m"
 
 
-def _sanitize(text: str) -> str:
+def sanitize(text: str) -> str:
     """Replace control characters, because the text may come from an agent."""
     if text.isprintable():
         return text
@@ -196,6 +197,14 @@ def _sanitize(text: str) -> str:
         each if each.isprintable() else " " if each.isspace() else "�" for each in text
     )
     return "".join(shown)
+
+
+def without_controls(text: str) -> str:
+    """Replace the characters that control a terminal, but keep lines and tabs.
+
+    A lone carriage return becomes a line break, which is what it means in YAML.
+    """
+    return _CONTROL.sub(lambda found: "\n" if found[0] == "\r" else "�", text)
 
 
 def for_encoding(text: str, encoding: str | None) -> str:

@@ -24,6 +24,7 @@ from clusterd.cli.layout import (
     line,
     plain_text,
     table,
+    without_controls,
     wrap_lines,
 )
 
@@ -132,7 +133,7 @@ class Session:
     def print_lines(self, lines: Lines) -> None:
         """Print styled lines on stdout."""
         text = ansi_text(lines) if self.is_colored else plain_text(lines)
-        self.write(text)
+        _print_output(text)
 
     def print_table(
         self, header: Sequence[str], rows: Iterable[Sequence[Cell]]
@@ -141,11 +142,8 @@ class Session:
         self.print_lines(table(header, rows, self.table_width))
 
     def write(self, text: str) -> None:
-        """Print text on stdout, replacing characters that its encoding lacks."""
-        try:
-            _print(text, sys.stdout)
-        except BrokenPipeError:
-            raise OutputClosedError from None
+        """Print text on stdout, without control characters."""
+        _print_output(without_controls(text))
 
     def print_document(self, shape: type[T], document: T) -> None:
         """Print one document in the selected data format."""
@@ -219,10 +217,25 @@ class Session:
 
 def inform(text: str) -> None:
     """Print a message on stderr, word-wrapped on a terminal."""
+    text = without_controls(text)
     if sys.stderr.isatty():
         width = shutil.get_terminal_size((120, 40)).columns
         text = plain_text(wrap_lines(map(line, text.split("\n")), width))
     _print(text, sys.stderr)
+
+
+def inform_lines(lines: Lines, *, is_colored: bool) -> None:
+    """Print styled lines on stderr, word-wrapped on a terminal."""
+    if sys.stderr.isatty():
+        lines = wrap_lines(lines, shutil.get_terminal_size((120, 40)).columns)
+    _print(ansi_text(lines) if is_colored else plain_text(lines), sys.stderr)
+
+
+def _print_output(text: str) -> None:
+    try:
+        _print(text, sys.stdout)
+    except BrokenPipeError:
+        raise OutputClosedError from None
 
 
 def _print(text: str, stream: TextIO) -> None:

@@ -2,6 +2,8 @@
 
 from collections.abc import Mapping, Sequence
 
+from clusterd.cli.layout import sanitize
+
 
 def format_tsv(documents: Sequence[Mapping[str, object]]) -> str:
     """Return a header line and one line per document.
@@ -33,4 +35,4 @@ def _format_cell(value: object) -> str:
         case list():
             return ",".join(map(_format_cell, value))
         case _:
-            return " ".join(str(value).split())
+            return sanitize(" ".join(str(value).split()))

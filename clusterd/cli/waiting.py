@@ -9,9 +9,8 @@ from clusterd.api.client import ApiError, Stream
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import Reached
 from clusterd.cli.durations import format_seconds
-from clusterd.cli.layout import ansi_text, plain_text
 from clusterd.cli.render.history import progress_line
-from clusterd.cli.session import Session, inform
+from clusterd.cli.session import Session, inform, inform_lines
 from clusterd.state.documents import HistoryDocument
 
 WAIT_TIMEOUT = 600.0
@@ -71,8 +70,7 @@ def _show_progress(session: Session, stream: Stream) -> Iterator[HistoryDocument
             entry = cast("HistoryDocument", event)
             progress = None if session.is_data_output else progress_line(entry)
             if progress is not None:
-                lines = (progress,)
-                inform(ansi_text(lines) if session.is_colored else plain_text(lines))
+                inform_lines((progress,), is_colored=session.is_colored)
             yield entry
 
 

@@ -44,11 +44,17 @@ def log(note: Note) -> None:
     if note.level < _SETTINGS.min_level:
         return
     fields = "".join(f" {key}={value}" for key, value in note.fields.items())
-    # Escape newlines, so that agent output cannot forge a log line.
-    text = note.text.replace("\n", "\\n")
+    text = _escape(f"{note.name}: {note.text}{fields}")
     head = _PRIORITY[note.level] if _SETTINGS.for_journal else _stamp(note.level)
     with suppress(OSError, ValueError):  # A closed stderr is not fatal.
-        sys.stderr.write(f"{head}{note.name}: {text}{fields}\n")
+        sys.stderr.write(f"{head}{text}\n")
+
+
+def _escape(text: str) -> str:
+    """Escape control characters, which could forge a line or drive a terminal."""
+    if text.isprintable():
+        return text
+    return "".join(each if each.isprintable() else ascii(each)[1:-1] for each in text)
 
 
 def _stamp(level: Level) -> str:

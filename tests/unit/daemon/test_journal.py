@@ -85,3 +85,15 @@ def test_broken_stderr_pipe_is_ignored(
     with io.TextIOWrapper(io.FileIO(writing, "w"), write_through=True) as broken:
         monkeypatch.setattr(sys, "stderr", broken)
         journal.log(LOST)
+
+
+def test_control_characters_are_escaped_in_text_and_fields(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    journal.configure("info", for_journal=True)
+
+    journal.log(
+        Note(name="it", level=Level.INFO, text="\x1b[1mé\r", fields={"a": "\n"})
+    )
+
+    assert capsys.readouterr().err == "<6>it: \\x1b[1mé\\r a=\\n\n"

@@ -3,7 +3,7 @@
 import ipaddress
 import socket
 
-from clusterd.net.addresses import PEER_PORT, complete_address, format_address
+from clusterd.net.addresses import PEER_PORT, complete_address, format_address, hosts_of
 from clusterd.net.errors import NetworkError
 from clusterd.netlink.addresses import AddressManager
 
@@ -36,6 +36,43 @@ def advertised_address(requested: str, peer_address: str | None) -> str:
     if ipaddress.ip_address(found).is_loopback:
         raise AddressError("found only a loopback address; specify --address HOST")
     return format_address(found, PEER_PORT)
+
+
+def reject_loopback_names(address: str, peer_address: str | None) -> None:
+    """Raise AddressError if a host name in `address` resolves only to loopback here.
+
+    Debian's installer maps the host's own name to 127.0.1.1. The node would listen
+    there, while the others connect to its real address. A loopback address that is
+    written as such is accepted, and so is joining a member on this machine. May block
+    on DNS.
+    """
+    for host in hosts_of(address):
+        if _is_literal(host) or not (found := _loopback_address(host)):
+            continue
+        if peer_address is None or not _loopback_address(hosts_of(peer_address)[0]):
+            raise AddressError(
+                f"`{host}` resolves to the loopback address {found} on this machine,"
+                " where other nodes cannot connect; correct its line in /etc/hosts, or"
+                " specify --address IP"
+            )
+
+
+def _is_literal(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return "localhost" in host.lower().replace("-", ".").split(".")
+    return True
+
+
+def _loopback_address(host: str) -> str | None:
+    """Return an address of `host` if all of its addresses are loopback."""
+    try:
+        found = [str(each[4][0]) for each in socket.getaddrinfo(host, None)]
+    except (OSError, UnicodeError):
+        return None  # Reported when the node starts to listen.
+    is_loopback = all(ipaddress.ip_address(each).is_loopback for each in found)
+    return found[0] if is_loopback else None
 
 
 def _only_address() -> str:

@@ -18,7 +18,11 @@ from clusterd.api.backend import (
 from clusterd.api.errors import from_refusal, request_error
 from clusterd.api.remote_server import RemoteServer
 from clusterd.daemon import peer_commands
-from clusterd.daemon.advertised_address import AddressError, advertised_address
+from clusterd.daemon.advertised_address import (
+    AddressError,
+    advertised_address,
+    reject_loopback_names,
+)
 from clusterd.daemon.boot_blocks import keep_boot_blocks
 from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.codec import WireCodec
@@ -171,7 +175,7 @@ class Lifecycle:
             self._require_no_cluster()
             name = options.node or _host_name()
             timing = self._timing_profile(options.timing)
-            address = _address(options.address, None)
+            address = await _address(options.address, None)
             now = wall_time()
             authority = tls.create_ca(options.cluster, now)
             credentials = tls.issue_node_credentials(
@@ -213,7 +217,7 @@ class Lifecycle:
     async def _join(self, options: JoinOptions) -> ClusterMembership:
         token = parse_token(options.token)
         name = options.node or _host_name()
-        address = _address(options.address, token.addresses[0])
+        address = await _address(options.address, token.addresses[0])
         joined = await join(
             token,
             name,
@@ -454,11 +458,13 @@ async def _wait_until_online(engine: Engine) -> None:
         member = engine.local_member()
 
 
-def _address(requested: str, peer_address: str | None) -> str:
+async def _address(requested: str, peer_address: str | None) -> str:
     try:
-        return advertised_address(requested, peer_address)
+        address = advertised_address(requested, peer_address)
+        await asyncio.to_thread(reject_loopback_names, address, peer_address)
     except AddressError as error:
         raise request_error("E-ADDRESS", str(error)) from error
+    return address
 
 
 def _host_name() -> NodeName:

@@ -2,7 +2,11 @@
 
 import pytest
 
-from clusterd.daemon.advertised_address import AddressError, advertised_address
+from clusterd.daemon.advertised_address import (
+    AddressError,
+    advertised_address,
+    reject_loopback_names,
+)
 from clusterd.net.addresses import PEER_PORT
 
 
@@ -41,3 +45,18 @@ def test_invalid_port_is_rejected_and_quoted(requested: str) -> None:
 def test_detected_loopback_address_is_rejected() -> None:
     with pytest.raises(AddressError, match="--address HOST"):
         advertised_address("", peer_address="127.0.0.1:7448")
+
+
+LOOPBACK_NAME = "127.257:7447"
+"""Not an IP literal, but the resolver turns it into 127.0.1.1 without DNS."""
+
+
+@pytest.mark.parametrize("peer", [None, "192.0.2.1:7448"])
+def test_name_that_resolves_to_loopback_is_rejected(peer: str | None) -> None:
+    with pytest.raises(AddressError, match=r"127\.0\.1\.1.*/etc/hosts"):
+        reject_loopback_names(f"192.0.2.7:7447,{LOOPBACK_NAME}", peer)
+
+
+def test_intended_loopback_address_is_accepted() -> None:
+    reject_loopback_names("127.0.0.1:7447,localhost:7447,[::1]:7447", None)
+    reject_loopback_names(LOOPBACK_NAME, "127.0.0.1:7448")

@@ -8,7 +8,7 @@ ERROR_CODES = {
     "E-CONFIGURED": "The setting is in the configuration file and must be changed"
     " there.",
     "E-CONFLICT": "The configuration was changed concurrently; nothing was applied.",
-    "E-EDIT": "The configuration uses YAML that cannot be edited automatically.",
+    "E-EDIT": "The configuration cannot be edited or expanded automatically.",
     "E-EXISTS": "An object with that name already exists, with other settings.",
     "E-FORBIDDEN": "The user lacks permission for the socket or the operation.",
     "E-IN-CLUSTER": "The node is already a member of a cluster.",

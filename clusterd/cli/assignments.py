@@ -1,11 +1,13 @@
 """Parse `NAME=VALUE` command-line arguments."""
 
+import sys
 from collections.abc import Sequence
+from contextlib import nullcontext
 from pathlib import Path
 
 from clusterd.cli.errors import CommandLineError, os_error_text
 
-_VALUE_MAX = 64 << 10
+VALUE_MAX = 64 << 10
 """Maximum bytes per value; Linux limits one environment entry to 128 KiB."""
 
 
@@ -24,9 +26,9 @@ def parse_assignments(arguments: Sequence[str]) -> dict[str, str]:
                 f"the value of `{name}` contains a NUL byte, which an environment"
                 " variable cannot hold"
             )
-        if len(values[name].encode(errors="surrogateescape")) > _VALUE_MAX:
+        if len(values[name].encode(errors="surrogateescape")) > VALUE_MAX:
             raise CommandLineError(
-                f"the value of `{name}` is longer than {_VALUE_MAX} bytes"
+                f"the value of `{name}` is longer than {VALUE_MAX} bytes"
             )
     return values
 
@@ -34,8 +36,25 @@ def parse_assignments(arguments: Sequence[str]) -> dict[str, str]:
 def _read_value(name: str, file: str) -> str:
     """Return the content of a file without its trailing newline."""
     try:
-        text = Path(file).read_text(encoding="utf-8", errors="surrogateescape")
+        # Line ends may shrink by half; the caller checks the exact limit.
+        data = read_limited(Path(file), 2 * (VALUE_MAX + 1))
+    except CommandLineError as error:
+        raise CommandLineError(f"`{name}`: {error.message}") from None
+    text = data.decode("utf-8-sig", "surrogateescape")
+    return text.replace("\r\n", "\n").replace("\r", "\n").removesuffix("\n")
+
+
+def read_limited(path: Path | None, limit: int) -> bytes:
+    """Read a file, or stdin for None, but never beyond `limit` bytes.
+
+    Raises CommandLineError.
+    """
+    name = path or "<stdin>"
+    try:
+        with path.open("rb") if path else nullcontext(sys.stdin.buffer) as stream:
+            data = stream.read(limit + 1)
     except OSError as error:
-        why = os_error_text(error)
-        raise CommandLineError(f"`{name}`: {file}: {why}") from None
-    return text.removesuffix("\n")
+        raise CommandLineError(f"{name}: {os_error_text(error)}") from None
+    if len(data) > limit:
+        raise CommandLineError(f"{name}: file is larger than {limit} bytes")
+    return data

@@ -8,6 +8,7 @@ import click
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.changes import ChangeOptions, wait_after_change
+from clusterd.cli.config_files import ConfigFile
 from clusterd.cli.config_rebase import CONFLICT, rebase_request
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.layout import plain_text
@@ -51,9 +52,12 @@ def add_preview(session: Session, response: ComparisonDocument) -> None:
 class _ApplyRequest:
     """A `config-apply` request that is rebased when it hits a version conflict."""
 
-    def __init__(self, session: Session, args: dict[str, Json]) -> None:
+    def __init__(
+        self, session: Session, args: dict[str, Json], file: ConfigFile | None
+    ) -> None:
         self._session = session
         self._args = args
+        self._file = file
 
     def submit(self, *, dry_run: bool = False) -> ApplyAnswer:
         """Apply the text, or only validate and plan it. Raises ApiError."""
@@ -69,6 +73,8 @@ class _ApplyRequest:
     def _send(self, *, dry_run: bool) -> ApplyAnswer:
         args = {**self._args, "dry_run": dry_run, "with_configuration": dry_run}
         response = cast("ApplyAnswer", self._session.change("config-apply", args))
+        if self._file is not None:
+            response["diagnostics"] = self._file.relocate(response["diagnostics"])
         add_preview(self._session, response)
         return response
 
@@ -79,15 +85,19 @@ def apply_text(
     options: ChangeOptions,
     check: PreviewCheck | None = None,
     *,
-    is_whole_file: bool = False,
+    file: ConfigFile | None = None,
 ) -> int:
     """Apply a configuration and return the exit code. Raises ApiError.
 
     With `if_version` in `args`, the text is based on that version, and later changes to
     other settings are merged in. `check` sees the preview before anything is committed.
-    `is_whole_file`: report the protection of all resources, not only where it changes.
+    If the text comes from `file`, diagnostics point there, and the protection of all
+    resources is reported, not only where it changes.
     """
-    request = _ApplyRequest(session, {**args, "request_id": options["request_id"]})
+    is_whole_file = file is not None
+    request = _ApplyRequest(
+        session, {**args, "request_id": options["request_id"]}, file
+    )
     must_confirm = session.is_interactive and not options["yes"]
     if options["dry_run"] or must_confirm or check is not None:
         preview = request.submit(dry_run=True)

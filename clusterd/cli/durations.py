@@ -1,9 +1,12 @@
 """Parse and format durations and times of day."""
 
+import math
 import re
 import time
 from collections.abc import Callable
 from typing import TypeAlias
+
+from clusterd.model.durations import is_number, parse_seconds
 
 Calendar: TypeAlias = Callable[[float], time.struct_time]
 """Converts a Unix timestamp to a date: `time.localtime`, or `time.gmtime` in tests."""
@@ -11,17 +14,6 @@ Calendar: TypeAlias = Callable[[float], time.struct_time]
 MINUTE = 60.0
 HOUR = 3600.0
 DAY = 86_400.0
-_UNITS = {
-    "ms": 0.001,
-    "s": 1.0,
-    "sec": 1.0,
-    "m": MINUTE,
-    "min": MINUTE,
-    "h": HOUR,
-    "d": DAY,
-    "w": 7 * DAY,
-}
-_PART = re.compile(r"(\d+(?:\.\d+)?)\s*([a-z]+)\s*")
 _TIME = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?")
 
 
@@ -30,20 +22,9 @@ def parse_duration(text: str) -> float:
 
     Raises ValueError with a message for the user.
     """
-    normalized = text.strip().lower()
-    if re.fullmatch(r"\d+(\.\d+)?", normalized):
-        return float(normalized)
-    seconds, end = 0.0, 0
-    while match := _PART.match(normalized, end):
-        unit = _UNITS.get(match[2])
-        if unit is None:
-            raise ValueError(
-                f"unknown time unit `{match[2]}`; use ms, s, min, h, d or w"
-            )
-        seconds += float(match[1]) * unit
-        end = match.end()
-    if not end or end != len(normalized):
-        raise ValueError(f"invalid duration `{text}`; examples: 30s, 15min, 2h, 1d12h")
+    seconds = float(text) if is_number(text) else parse_seconds(text)
+    if not math.isfinite(seconds):
+        raise ValueError(f"duration `{text[:20]}...` is too long")
     return seconds
 
 

@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import cast
 
 from clusterd.api.protocol import Json
+from clusterd.cli.config_files import ConfigFile
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.preview_documents import ComparisonDocument, OutlookDocument
 from clusterd.cli.render.config import format_diagnostics
@@ -21,19 +22,21 @@ def preview_configuration(session: Session, configuration: Json) -> OutlookDocum
 
 
 def with_config_text(
-    session: Session, scenario: LiveScenario, text: str, file: str
+    session: Session, scenario: LiveScenario, file: ConfigFile
 ) -> LiveScenario:
     """Return the scenario with another configuration, parsed by the daemon.
 
     Raises ApiError or CommandLineError.
     """
-    args: dict[str, Json] = {"text": text, "file": file, "with_configuration": True}
+    args: dict[str, Json] = {**file.request, "with_configuration": True}
     response = cast("ComparisonDocument", session.change("config-diff", args))
     if "configuration" not in response:
-        raise CommandLineError(format_diagnostics(response["diagnostics"]))
+        raise CommandLineError(
+            format_diagnostics(file.relocate(response["diagnostics"]))
+        )
     return replace(
         _with_configuration(scenario, response["configuration"]),
-        title=f"live state with {file}",
+        title=f"live state with {file.path}",
     )
 
 

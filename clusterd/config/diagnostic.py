@@ -41,6 +41,8 @@ class Code(Enum):
     TOO_LARGE = ("C112", "The file is too long, nested too deep, or a YAML bomb.")
     EMPTY = ("C113", "The file holds no configuration.")
     UNSUPPORTED_YAML = ("C114", "Tags, merge keys, several documents and the like.")
+    VARIABLE = ("C115", "A variable is undefined, or is not a string.")
+    INCLUDE = ("C116", "An included file cannot be read, or includes itself.")
     TOO_MANY = ("C119", "More faults than are shown.")
     CLAIMED_TWICE = ("C120", "A resource stands in two groups or clones.")
     WRONG_KIND = ("C121", "A group of groups, a clone of a clone and the like.")

@@ -16,13 +16,13 @@ from clusterd.config.rules import ONE_OF
 from clusterd.config.schema import ROOT, SHAPES
 from clusterd.config.values import (
     AGENT_PATTERN,
-    DURATION_PATTERN,
     KEY_PATTERN,
     NAME_PATTERN,
     SCORE_WORDS,
     read_flag,
     read_integer,
 )
+from clusterd.model.durations import DURATION_PATTERN
 from clusterd.model.score import INFINITY
 
 Json: TypeAlias = dict[str, "Json"] | list["Json"] | str | int | float | bool | None
@@ -160,7 +160,7 @@ def _scalar_definitions() -> dict[str, Json]:
     words = "|".join(re.escape(each) for each in SCORE_WORDS)
     return {
         "duration": {
-            "description": "A number with unit ms, s, m, h or d (10s, 1m30s), or 0.",
+            "description": "Numbers with units (10s, 1m30s, 10 min), ISO 8601, or 0.",
             "anyOf": [{"type": "string", "pattern": DURATION_PATTERN}, {"const": 0}],
         },
         "score": {

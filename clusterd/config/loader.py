@@ -20,6 +20,7 @@ from clusterd.config.schema_properties import PROPERTIES
 from clusterd.config.schema_resources import OPERATION_DEFAULTS
 from clusterd.config.schema_rules import NODE_RULE, OPERATION_RULE, PROPERTY_RULE
 from clusterd.config.symbols import SECTIONS, SymbolTable
+from clusterd.config.text_checks import check_utilization
 from clusterd.config.yaml_tree import decode, read
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.configuration import (
@@ -85,6 +86,7 @@ def load(
     root = MappingReader(node, ROOT, (), report)
     configuration, agents = _configuration(root, metadata or {})
     check_constraints(configuration, report)
+    check_utilization(configuration, report)
     if metadata is not None:
         check_agents(configuration, metadata, installed, unusable, report)
     return Loaded(
@@ -118,6 +120,7 @@ def _configuration(
     cluster = root.mapping("cluster", CLUSTER)
     name = cluster.name("name")
     properties = _read_properties(cluster)
+    root.report.is_tolerant = properties.tolerant
     nodes = _nodes(root)
     tags = tuple(Tag(name=tag, members=names) for tag, names in root.name_lists("tags"))
     symbols = SymbolTable(

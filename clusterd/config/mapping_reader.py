@@ -7,17 +7,21 @@ from typing import TypeVar
 from clusterd.config.diagnostic import Code, Span
 from clusterd.config.field import Field, Kind, Shape
 from clusterd.config.report import Path, Report
+from clusterd.config.text_checks import checked_texts
 from clusterd.config.values import (
     InvalidValueError,
     duration_text,
+    read_count,
     read_duration,
     read_flag,
     read_integer,
     read_key,
     read_name,
     read_score,
+    read_word,
 )
 from clusterd.config.yaml_tree import MappingNode, Node, Scalar, SequenceNode
+from clusterd.model.score import INFINITY
 
 T = TypeVar("T")
 E = TypeVar("E", bound=Enum)
@@ -112,7 +116,8 @@ class MappingReader:
 
     def maybe_integer(self, key: str) -> int | None:
         """Return an integer within the field's bounds."""
-        return self._read(key, Kind.INTEGER, read_integer)
+        is_count = self.shape.field(key).maximum == INFINITY
+        return self._read(key, Kind.INTEGER, read_count if is_count else read_integer)
 
     def duration(self, key: str) -> float:
         """Return seconds; the field has a default."""
@@ -142,7 +147,7 @@ class MappingReader:
     def plain_word(self, key: str) -> str | None:
         """Return one of the field's choices as a string."""
         field = self.shape.field(key)
-        return self._read(key, Kind.WORD, lambda text: _one_of(text, field))
+        return self._read(key, Kind.WORD, lambda text: read_word(text, field.choices))
 
     def name(self, key: str) -> str | None:
         """Return a well-formed name."""
@@ -202,7 +207,7 @@ class MappingReader:
             text = self._text_value(name, value, (*self.path, key))
             if text is not None:
                 found[name.text] = text
-        return found
+        return checked_texts(found, self.shape.name, (*self.path, key), self.report)
 
     def mapping(self, key: str, shape: Shape) -> "MappingReader":
         """Return the reader of a nested mapping, empty if it is absent."""
@@ -332,15 +337,6 @@ def kind_of(node: Node) -> str:
 def _not_none(value: T | None) -> T:
     assert value is not None, "a field without default was read as if it had one"
     return value
-
-
-def _one_of(text: str, field: Field) -> str:
-    if text not in field.choices:
-        listed = ", ".join(f"`{each}`" for each in field.choices)
-        raise InvalidValueError(
-            f"invalid value `{text[:40]}`", f"expected one of {listed}"
-        )
-    return text
 
 
 def _bounded(value: T, field: Field) -> T:

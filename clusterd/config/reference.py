@@ -33,15 +33,16 @@ placed first. A group or clone takes the position of its first member.
 _VALUES = (
     (
         "duration",
-        "a number with `ms`, `s`, `m`, `h` or `d`: `10s`, `200ms`, `1m30s`;"
-        " `0` needs no unit",
+        "a number with `ms`, `s`, `m`, `h`, `d` or `w`: `10s`, `200ms`, `1m30s`; also"
+        " `10 sec`, `5min` or `PT10S`; `0` needs no unit",
     ),
     (
         "score",
         "an integer up to 1000000; `mandatory` or `inf` (always), `-inf` (never),"
         " `strongly` (1000)",
     ),
-    ("boolean", "`true` or `false`"),
+    ("boolean", "`true` or `false`; also `yes`/`no`, `y`/`n`, `on`/`off`, `1`/`0`"),
+    ("word", "one of the listed choices, in any case; `-` and `_` are the same"),
     ("name", "letters, digits, `-`, `_` and `.`; at most 127 characters"),
     ("text", "any string; parameters reach the agent exactly as written"),
 )

@@ -35,10 +35,12 @@ class Report:
         self._file = file
         self._lines = lines
         self._found: list[Diagnostic] = []
-        self._dropped = 0
+        self._dropped: list[Severity] = []
         self._places: dict[Path, Span] = {}
         self._keys: dict[Path, Span] = {}
         self._worst = Severity.ERROR
+        self.is_tolerant = False
+        """Whether `properties.tolerant` is set; known once the properties are read."""
 
     def lenient(self) -> "Report":
         """Return a view of this report that records errors as warnings."""
@@ -102,9 +104,10 @@ class Report:
         """Return the diagnostics in file order, then a count of any omitted."""
         ordered = sorted(self._found, key=lambda each: (each.span, each.code.number))
         if self._dropped:
-            more = f"{self._dropped} more diagnostics are not shown"
+            more = f"{len(self._dropped)} more diagnostics are not shown"
+            severity = Severity.ERROR if self.has_errors else Severity.WARNING
             ordered.append(
-                self._diagnostic(Severity.ERROR, Code.TOO_MANY, more, ordered[-1].span)
+                self._diagnostic(severity, Code.TOO_MANY, more, ordered[-1].span)
             )
         return tuple(ordered)
 
@@ -112,8 +115,11 @@ class Report:
         self, severity: Severity, code: Code, message: str, at: Span, hint: str | None
     ) -> None:
         if self.is_full:
-            self._dropped += 1
-            return
+            if severity is Severity.WARNING or self.has_errors:
+                self._dropped.append(severity)
+                return
+            # Warnings must not crowd out the error that rejects the file.
+            self._dropped.append(self._found.pop().severity)
         made = self._diagnostic(severity, code, message, at, hint)
         # Report a value only once, even if several aliases refer to it.
         if made not in self._found:

@@ -143,7 +143,7 @@ def _agent(entry: MappingReader) -> AgentName | None:
     if text is None:
         return None
     at = entry.value_span("agent")
-    if not re.fullmatch(AGENT_PATTERN[1:-1], text):
+    if not re.fullmatch(AGENT_PATTERN[1:-1], AgentName.canonical(text)):
         entry.report.error(
             Code.BAD_VALUE,
             f"`{text[:60]}` is not a valid agent name",

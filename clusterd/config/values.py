@@ -7,6 +7,7 @@ Each `read_*` function raises InvalidValueError with a message for the user. Eac
 import re
 from decimal import Decimal
 
+from clusterd.model.durations import is_number, parse_seconds
 from clusterd.model.score import INFINITY
 
 DURATION_MAX = 366 * 86400.0
@@ -17,10 +18,6 @@ PREFERENCE = 100
 
 STRONG_PREFERENCE = 1000
 """The score of `strongly`: ten ordinary preferences, but not mandatory."""
-
-_UNITS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
-
-DURATION_PATTERN = r"^([0-9]+(\.[0-9]+)?(ms|s|m|h|d))+$|^0$"
 
 SCORE_WORDS = {
     "mandatory": INFINITY,
@@ -44,16 +41,12 @@ AGENT_PATTERN = (
     r":[A-Za-z0-9_/][A-Za-z0-9_.@/+-]*)$"
 )
 
-_PART = re.compile(r"([0-9]+(?:\.[0-9]+)?)(ms|s|m|h|d)")
-
 _FLAGS = {
-    "true": True,
-    "yes": True,
-    "on": True,
-    "false": False,
-    "no": False,
-    "off": False,
+    **dict.fromkeys(("true", "yes", "on", "y", "1"), True),
+    **dict.fromkeys(("false", "no", "off", "n", "0"), False),
 }
+
+_OLD_ROLE_NAMES = {"master": "promoted", "slave": "unpromoted"}
 
 
 class InvalidValueError(ValueError):
@@ -66,7 +59,7 @@ class InvalidValueError(ValueError):
 
 
 def read_flag(text: str) -> bool:
-    """Read `true` or `false`, also spelled yes/no or on/off."""
+    """Read `true` or `false`, also spelled yes/no, y/n, on/off or 1/0."""
     if text.lower() not in _FLAGS:
         raise InvalidValueError(f"`{_short(text)}` is not `true` or `false`")
     return _FLAGS[text.lower()]
@@ -84,28 +77,42 @@ def read_integer(text: str) -> int:
     return int(text)
 
 
+def read_count(text: str) -> int:
+    """Read a decimal integer, or `INFINITY` for the highest score."""
+    is_infinite = text.lower().lstrip("+.") in ("inf", "infinity")
+    return INFINITY if is_infinite else read_integer(text)
+
+
+def read_word(text: str, choices: tuple[str, ...]) -> str:
+    """Return the choice that `text` spells, ignoring case and `-` versus `_`."""
+    if text in choices:
+        return text
+    folded = text.lower().replace("_", "-")
+    for each in choices:
+        if each.lower().replace("_", "-") in (folded, _OLD_ROLE_NAMES.get(folded)):
+            return each
+    listed = ", ".join(f"`{each}`" for each in choices)
+    raise InvalidValueError(f"invalid value `{text[:40]}`", f"expected one of {listed}")
+
+
 def read_duration(text: str) -> float:
-    """Read `10s`, `200ms`, `1m30s` as seconds."""
+    """Read `10s`, `200ms`, `1m30s`, `10 min` or `PT10S` as seconds."""
     if text == "0":
         return 0.0
-    if re.fullmatch(r"[0-9]+(\.[0-9]+)?", text):
+    if is_number(text):
         raise InvalidValueError(
             f"`{_short(text)}` has no unit", f"write `{_short(text)}s` for seconds"
         )
-    if not re.fullmatch(DURATION_PATTERN, text):
+    try:
+        seconds = parse_seconds(text)
+    except ValueError:
         raise InvalidValueError(
             f"`{_short(text)}` is not a duration",
             "durations look like `10s`, `200ms`, `5m`, `1h`",
-        )
-    seconds = sum(_part_seconds(*part) for part in _PART.findall(text))
+        ) from None
     if seconds > DURATION_MAX:
         raise InvalidValueError(f"`{_short(text)}` is longer than a year")
     return seconds
-
-
-def _part_seconds(number: str, unit: str) -> float:
-    # 200 ms is 200 / 1000, the float nearest to 0.2; 200 * 0.001 is not.
-    return float(number) / 1000 if unit == "ms" else float(number) * _UNITS[unit]
 
 
 def duration_text(seconds: float) -> str:

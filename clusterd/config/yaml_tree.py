@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import NoReturn, TypeAlias
 
-import yaml
 from yaml import events
 
 from clusterd.config.diagnostic import Code, Span
 from clusterd.config.report import START, Report, split_lines
 from clusterd.config.yaml_errors import report_yaml_error
+from clusterd.config.yaml_parser import PARSER_ERRORS, parse_events
 
 SIZE_MAX = 1 << 20
 """Characters in one file. A thousand resources take about 200 000."""
@@ -24,6 +24,15 @@ DEPTH_MAX = 16
 
 VALUES_MAX = 200_000
 """Limit on values after alias expansion, against "billion laughs" input."""
+
+EXPANDED_SIZE_MAX = 8 << 20
+"""Characters in all keys and values after alias expansion."""
+
+EXPANDED_DEPTH_MAX = 100
+"""Levels of nesting after alias expansion."""
+
+NULLS = frozenset({"", "~", "null", "Null", "NULL"})
+"""The unquoted scalars that mean null."""
 
 _UNUSABLE = re.compile("[\x00\ud800-\udfff]")
 """Characters that a YAML escape can produce but the environment cannot hold."""
@@ -40,7 +49,7 @@ class Scalar:
     @property
     def is_null(self) -> bool:
         """Return whether the value is empty, `~` or `null`, without quotes."""
-        return self.is_plain and self.text in ("", "~", "null", "Null", "NULL")
+        return self.is_plain and self.text in NULLS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,6 +58,7 @@ class SequenceNode:
 
     span: Span
     items: tuple["Node", ...]
+    is_flow: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,6 +67,7 @@ class MappingNode:
 
     span: Span
     entries: tuple[tuple[Scalar, "Node"], ...]
+    is_flow: bool = False
 
 
 Node: TypeAlias = Scalar | SequenceNode | MappingNode
@@ -101,11 +112,10 @@ def read(text: str, report: Report) -> Node | None:
         return None
     composer = _Composer(text, report)
     try:
-        return composer.document()
+        return parse_events(text, composer.document)
     except _UnreadableError:
         return None
-    except (yaml.YAMLError, ValueError, OverflowError) as error:
-        # PyYAML raises ValueError for "\UFFFFFFFF" and some malformed directives.
+    except PARSER_ERRORS as error:
         report_yaml_error(error, text, composer.last, report)
         return None
 
@@ -114,17 +124,17 @@ class _Composer:
     """Builds nodes from parser events, with bounded recursion."""
 
     def __init__(self, text: str, report: Report) -> None:
-        self._text = text
         self._lines = split_lines(text)
         self._report = report
         self._events: Iterator[events.Event] = iter(())
         self._anchors: dict[str, Node | None] = {}
-        self._sizes: dict[int, int] = {}
+        self._sizes: dict[int, tuple[int, int, int]] = {}
+        """Values, characters and depth of each collection, with aliases expanded."""
         self.last = START
 
-    def document(self) -> Node:
+    def document(self, stream: Iterator[events.Event]) -> Node:
         """Return the only document of the stream."""
-        self._events = yaml.parse(self._text, Loader=yaml.SafeLoader)
+        self._events, self._anchors, self._sizes = stream, {}, {}
         self._next()
         if isinstance(self._next(), events.StreamEndEvent):
             self._reject_empty()
@@ -164,14 +174,15 @@ class _Composer:
         return made
 
     def _built(self, event: events.NodeEvent, depth: int) -> Node:
-        span = self._span(event)
+        span = self.last
         if getattr(event, "tag", None) not in (None, "!"):
             self._reject("YAML tags are not supported", event, "remove the tag")
         if isinstance(event, events.ScalarEvent):
             return self._scalar(event, span)
-        if isinstance(event, events.SequenceStartEvent):
-            return self._sequence(span, depth)
-        return self._mapping(span, depth)
+        assert isinstance(event, events.CollectionStartEvent)
+        is_list = isinstance(event, events.SequenceStartEvent)
+        build = self._sequence if is_list else self._mapping
+        return build(span, depth, is_flow=bool(event.flow_style))
 
     def _scalar(self, event: events.ScalarEvent, span: Span) -> Scalar:
         if _UNUSABLE.search(event.value):
@@ -180,19 +191,19 @@ class _Composer:
                 "a value cannot contain a NUL or surrogate character",
                 span,
             )
-        return Scalar(span=span, text=event.value, is_plain=event.style is None)
+        return Scalar(span=span, text=event.value, is_plain=not event.style)
 
-    def _sequence(self, span: Span, depth: int) -> SequenceNode:
+    def _sequence(self, span: Span, depth: int, *, is_flow: bool) -> SequenceNode:
         items: list[Node] = []
         event = self._next()
         while not isinstance(event, events.SequenceEndEvent):
             items.append(self._node(event, depth + 1))
             event = self._next()
-        made = SequenceNode(span=span, items=tuple(items))
-        self._count_values(made, items)
+        made = SequenceNode(span=span, items=tuple(items), is_flow=is_flow)
+        self._measure(made, items, 0)
         return made
 
-    def _mapping(self, span: Span, depth: int) -> MappingNode:
+    def _mapping(self, span: Span, depth: int, *, is_flow: bool) -> MappingNode:
         entries: dict[str, tuple[Scalar, Node]] = {}
         children: list[Node] = []
         event = self._next()
@@ -209,8 +220,8 @@ class _Composer:
             else:
                 entries[key.text] = (key, value)
             event = self._next()
-        made = MappingNode(span=span, entries=tuple(entries.values()))
-        self._count_values(made, children)
+        made = MappingNode(span=span, entries=tuple(entries.values()), is_flow=is_flow)
+        self._measure(made, children, sum(map(len, entries)))
         return made
 
     def _key(self, event: events.Event, depth: int) -> Scalar:
@@ -236,16 +247,27 @@ class _Composer:
             self._reject(f"alias `*{name}` is recursive", event, None)
         return node
 
-    def _count_values(self, node: Node, children: list[Node]) -> None:
-        """Count the values below `node` with aliases expanded; enforce the limit."""
-        size = 1 + sum(self._sizes.get(id(child), 1) for child in children)
-        self._sizes[id(node)] = size
-        if size > VALUES_MAX:
-            self._stop(
-                Code.TOO_LARGE,
-                f"aliases expand to more than {VALUES_MAX} values",
-                node.span,
+    def _measure(self, node: Node, children: list[Node], characters: int) -> None:
+        """Enforce the limits on `node` with its aliases expanded."""
+        values, depth = 1, 1
+        for child in children:
+            size = (
+                (1, len(child.text), 1)
+                if isinstance(child, Scalar)
+                else self._sizes[id(child)]
             )
+            values, characters = values + size[0], characters + size[1]
+            depth = max(depth, size[2] + 1)
+        self._sizes[id(node)] = values, characters, depth
+        for found, limit, unit in (
+            (values, VALUES_MAX, "values"),
+            (characters, EXPANDED_SIZE_MAX, "characters"),
+            (depth, EXPANDED_DEPTH_MAX, "levels"),
+        ):
+            if found > limit:
+                verb = "aliases expand to" if self._anchors else "the file has"
+                message = f"{verb} more than {limit} {unit}"
+                self._stop(Code.TOO_LARGE, message, node.span)
 
     def _reject_empty(self) -> NoReturn:
         hint = "start with a `cluster:` section"
@@ -264,6 +286,8 @@ class _Composer:
         start, end = event.start_mark, event.end_mark
         if start is None or end is None:
             return self.last
+        if start.line >= len(self._lines):  # libyaml adds a final line break.
+            return Span(len(self._lines), len(self._lines[-1]) + 1)
         if end.line == start.line:
             width = end.column - start.column
         else:

@@ -48,13 +48,21 @@ class AgentName:
         """Tell whether this is `ocf:pacemaker:remote`, a remote node connection."""
         return (self.provider, self.type) == ("pacemaker", "remote")
 
+    @staticmethod
+    def canonical(text: str) -> str:
+        """Translate Pacemaker's spellings `ocf::PROVIDER:TYPE` and `stonith:TYPE`."""
+        if text.startswith("ocf::"):
+            return text.replace("::", ":", 1)
+        is_fence = text.startswith("stonith:fence_")
+        return text.replace("stonith", "fence", 1) if is_fence else text
+
     @classmethod
     def parse(cls, text: str) -> "AgentName":
         """Read `ocf:PROVIDER:TYPE`, `PROVIDER:TYPE` (ocf) or `STANDARD:TYPE`.
 
         Raises ValueError with a message for the user.
         """
-        parts = text.split(":")
+        parts = cls.canonical(text).split(":")
         if parts[0] in ("systemd", "service"):  # A unit name may have many colons.
             parts = [parts[0], ":".join(parts[1:])]
         if not all(parts) or len(parts) not in (2, 3):

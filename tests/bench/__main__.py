@@ -14,6 +14,7 @@ from tests.bench import (
     fleet,
     heartbeats,
     killing,
+    loading,
     policy,
     recovery,
     status,
@@ -30,6 +31,7 @@ BENCHMARKS = {
         fleet,
         heartbeats,
         killing,
+        loading,
         recovery,
         status,
     )

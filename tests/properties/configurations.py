@@ -79,6 +79,7 @@ texts = st.one_of(
 keys = st.from_regex(r"[A-Za-z_][A-Za-z0-9_]{0,8}", fullmatch=True)
 params = st.dictionaries(keys, texts, max_size=4)
 extras = st.sampled_from(({}, {"a-b": "no"}, {"x": "", "#y": "1"}))
+amounts = st.sampled_from(({}, {"a-b": "8G"}, {"x": "0", "#y": "1"}))
 
 
 metas = st.builds(
@@ -189,7 +190,7 @@ def primitives(name: ResourceName) -> st.SearchStrategy[Primitive]:
         params=params,
         operations=operation_lists(),
         meta=metas,
-        utilization=extras,
+        utilization=amounts,
         rules=rule_lists("params", "meta", "utilization"),
     )
 
@@ -443,7 +444,7 @@ def configurations(draw: st.DrawFn) -> Configuration:
                 kind=draw(st.sampled_from(NodeKind)),
                 number=draw(st.sampled_from(("", "1", "no"))),
                 score=draw(maybe_scores),
-                utilization=draw(extras),
+                utilization=draw(amounts),
                 rules=draw(rule_lists("attributes", "utilization")),
             )
             for name in NODES

@@ -70,6 +70,8 @@ _SOME: tuple[Condition | None, ...] = (
 def rule_lists(*parts: str) -> st.SearchStrategy[tuple[Ruled, ...]]:
     """Draw lists of rules that set some of `parts`."""
     pool = [
-        Ruled(when=when, **{part: {"key": "no"}}) for when in _SOME for part in parts
+        Ruled(when=when, **{part: {"key": "1" if part == "utilization" else "no"}})
+        for when in _SOME
+        for part in parts
     ]
     return st.sampled_from(((), tuple(pool[:1]), tuple(pool)))

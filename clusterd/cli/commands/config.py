@@ -11,12 +11,14 @@ from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import (
     ConfigurationAnswer,
     ConfigVersionDocument,
-    DiagnosticDocument,
     ValidationAnswer,
 )
 from clusterd.cli.click_types import Group
 from clusterd.cli.config_files import (
+    ConfigFile,
     FileOptions,
+    InvalidFileError,
+    diagnostic_document,
     file_argument,
     file_options,
     read_config_file,
@@ -101,13 +103,15 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
       clusterctl config validate site.yaml
       clusterctl config validate site.yaml --offline -o json
     """
-    text, name = read_config_file(options)
-    response = None if offline else _validate_online(session, text, name)
-    if response is None:
-        response = _validate_offline(text, name)
-        session.inform(
-            "agents and their parameters were not checked (no daemon was contacted)"
-        )
+    try:
+        file = read_config_file(options)
+    except InvalidFileError as error:
+        path, response = "", ValidationAnswer(ok=False, diagnostics=error.diagnostics)
+    else:
+        path = file.path
+        online = None if offline else _validate_online(session, file)
+        response = online or _validate_offline(session, file)
+        response["diagnostics"] = file.relocate(response["diagnostics"])
     if session.is_data_output:
         session.print_document(ValidationAnswer, response)
     else:
@@ -115,26 +119,26 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
         if diagnostics:
             session.inform(diagnostics)
         if response["ok"]:
-            session.write(f"{name}: valid")
+            session.write(f"{path}: valid")
     return Exit.DONE if response["ok"] else Exit.USAGE
 
 
-def _validate_offline(text: str, name: str) -> ValidationAnswer:
+def _validate_offline(session: Session, file: ConfigFile) -> ValidationAnswer:
     """Return the same result as the daemon, but without checking agents."""
     from clusterd.config.loader import load  # noqa: PLC0415  # Loads yaml.
 
-    loaded = load(text, file=name, metadata=None)
-    found = [
-        cast("DiagnosticDocument", {**each.as_data(), "rendered": each.render()})
-        for each in loaded.diagnostics
-    ]
+    session.inform(
+        "agents and their parameters were not checked (no daemon was contacted)"
+    )
+    loaded = load(file.expanded.text, file=file.name, metadata=None)
+    found = [diagnostic_document(each) for each in loaded.diagnostics]
     return {"ok": loaded.configuration is not None, "diagnostics": found}
 
 
-def _validate_online(session: Session, text: str, name: str) -> ValidationAnswer | None:
+def _validate_online(session: Session, file: ConfigFile) -> ValidationAnswer | None:
     """Return the daemon's result, or None if it is unreachable or denies access."""
     try:
-        response = session.query("config-validate", {"text": text, "file": name})
+        response = session.query("config-validate", file.request)
     except ApiError as error:
         if error.fault.exit in (Exit.UNREACHABLE, Exit.FORBIDDEN):
             return None
@@ -157,10 +161,11 @@ def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) 
       clusterctl config diff site.yaml
       clusterctl config diff --version 12  changes since version 12
     """
-    args: dict[str, Json] = {"version": version}
-    if version is None:
-        args["text"], args["file"] = read_config_file(options)
+    file = read_config_file(options) if version is None else None
+    args: dict[str, Json] = {"version": version, **(file.request if file else {})}
     response = cast("ComparisonDocument", session.change("config-diff", args))
+    if file is not None:
+        response["diagnostics"] = file.relocate(response["diagnostics"])
     if session.is_data_output:
         session.print_document(ComparisonDocument, response)
     else:

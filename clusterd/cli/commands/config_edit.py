@@ -52,14 +52,13 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
       clusterctl config apply site.yaml --if-version 14 -m "CHG123"
       clusterctl config apply site.yaml --var vip=203.0.113.10
     """
-    text, name = read_config_file(options)
+    file = read_config_file(options)
     args: dict[str, Json] = {
-        "text": text,
-        "file": name,
+        **file.request,
         "if_version": options["if_version"],
         "message": options["message"],
     }
-    return apply_text(session, args, options, is_whole_file=True)
+    return apply_text(session, args, options, file=file)
 
 
 @click.command(cls=Command)

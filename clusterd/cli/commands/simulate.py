@@ -164,7 +164,7 @@ def _live_scenario(session: Session, at: float | None, file: str | None) -> Scen
     if file is None:
         return scenario
     written: FileOptions = {"file": file, "file_option": None, "variables": ()}
-    return with_config_text(session, scenario, *read_config_file(written))
+    return with_config_text(session, scenario, read_config_file(written))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

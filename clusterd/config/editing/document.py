@@ -8,16 +8,14 @@ from typing import Any, TypeAlias
 
 import yaml
 
+from clusterd.config.yaml_parser import PARSER_ERRORS, parse_events
+from clusterd.config.yaml_tree import EXPANDED_DEPTH_MAX, NULLS
+
 Path: TypeAlias = tuple[str | int, ...]
 """Keys and list indexes from the root to a value."""
 
 Plain: TypeAlias = dict[str, "Plain"] | list["Plain"] | str | None
 """Data without formatting: every scalar is a string, and empty values are None."""
-
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-"""Ten times faster where PyYAML was built with libyaml."""
-
-_NULLS = frozenset({"", "~", "null", "Null", "NULL"})
 
 
 class EditError(Exception):
@@ -95,8 +93,8 @@ class YamlDocument:
         """Parse a text. Raises EditError if it is not valid YAML."""
         text = text.removeprefix("\ufeff")
         try:
-            return cls(text, _Composer(text).document())
-        except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
+            return cls(text, parse_events(text, _Composer(text).document))
+        except PARSER_ERRORS as error:
             raise EditError(f"invalid YAML: {error}") from None
 
     def plain(self) -> Plain:
@@ -137,11 +135,13 @@ class _Composer:
     def __init__(self, text: str) -> None:
         self._text = text
         self._anchors: set[str] = set()
+        self._depth = 0
         # Events of both parsers have the same attributes, but no common type.
-        self._events: Iterator[Any] = iter(yaml.parse(text, Loader=_LOADER))
+        self._events: Iterator[Any] = iter(())
 
-    def document(self) -> Node | None:
+    def document(self, stream: Iterator[Any]) -> Node | None:
         """Return the root of the only document; None if there is none."""
+        self._events, self._anchors, self._depth = stream, set(), 0
         next(self._events)
         if isinstance(next(self._events), yaml.StreamEndEvent):
             return None
@@ -168,7 +168,7 @@ class _Composer:
                 begin=begin,
                 end=self._trimmed(begin, end),
                 text=event.value,
-                is_null=event.style is None and event.value in _NULLS,
+                is_null=not event.style and event.value in NULLS,
             )
         is_mapping = isinstance(event, yaml.MappingStartEvent)
         entries, last = self._entries(is_mapping=is_mapping)
@@ -183,6 +183,9 @@ class _Composer:
 
     def _entries(self, *, is_mapping: bool) -> tuple[tuple[Entry, ...], int]:
         """Return the entries and the offset at which the collection ends."""
+        self._depth += 1
+        if self._depth > EXPANDED_DEPTH_MAX:
+            raise EditError("values are nested too deep")
         found: list[Entry] = []
         event: Any = next(self._events)
         while not isinstance(event, yaml.CollectionEndEvent):
@@ -191,6 +194,7 @@ class _Composer:
             key = first.text if is_mapping else ""
             found.append(Entry(begin=first.begin, value=value, key=key))
             event = next(self._events)
+        self._depth -= 1
         closed: Any = event
         return tuple(found), int(closed.end_mark.index)
 

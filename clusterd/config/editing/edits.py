@@ -64,7 +64,8 @@ def add(text: str, path: Path, tree: Tree) -> str:
 def drop(text: str, path: Path) -> str:
     """Remove the value at `path`, its leading comment and any emptied parents.
 
-    Raises KeyError if the value does not exist, or EditError.
+    The last section is emptied instead of removed. Raises KeyError if the value does
+    not exist, or EditError.
     """
     document = YamlDocument.of(text)
     container = document.find(path[:-1])
@@ -74,6 +75,9 @@ def drop(text: str, path: Path) -> str:
     is_free = len(path) == 3 and path[0] == _KEEP_WHEN_EMPTY
     if len(container.entries) == 1 and len(path) > 1 and not is_free:
         return drop(text, path[:-1])
+    if len(container.entries) == 1 and len(path) == 1:
+        # The loader rejects a text without any section.
+        return put(text, path, "[]" if found.value.form is Form.SEQUENCE else "{}")
     begin, end = extent(document, container, found)
     return _verify(text[:begin] + text[end:], document, path, lambda _: None)
 

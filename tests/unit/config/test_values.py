@@ -31,7 +31,7 @@ def test_duration_is_parsed(text: str, seconds: float) -> None:
     assert read_duration(text) == seconds
 
 
-@pytest.mark.parametrize("text", ["10", "ten", "-5s", "5 s", "1y", "", "s", "9999d"])
+@pytest.mark.parametrize("text", ["10", "ten", "-5s", "5 x", "1y", "", "s", "9999d"])
 def test_invalid_duration_is_rejected(text: str) -> None:
     with pytest.raises(InvalidValueError):
         read_duration(text)

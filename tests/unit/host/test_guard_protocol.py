@@ -1,5 +1,7 @@
 """Parsing and validation of guard messages."""
 
+import socket
+
 import pytest
 
 from clusterd.host.guard_protocol import (
@@ -12,6 +14,8 @@ from clusterd.host.guard_protocol import (
     StatusRequest,
     lease_datagram,
     parse_request,
+    receive_message,
+    send_message,
 )
 from clusterd.netlink.addresses import Address
 
@@ -77,3 +81,13 @@ def test_messages_without_arguments_are_parsed() -> None:
 def test_invalid_message_is_rejected_with_a_reason(datagram: bytes, said: str) -> None:
     with pytest.raises(GuardProtocolError, match=said.replace("[", r"\[")):
         parse_request(datagram)
+
+
+def test_lease_for_10_000_resources_arrives_whole() -> None:
+    exclusive = {f"resource-{n}": "process" for n in range(10_000)}
+    lease = Lease(until=1.0, session=1, exclusive=exclusive)
+    daemon, guard = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+
+    with daemon, guard:
+        send_message(daemon, lease_datagram(lease))
+        assert parse_request(receive_message(guard)) == lease

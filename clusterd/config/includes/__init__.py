@@ -1,0 +1,1 @@
+"""Expand `include`, `variables` and `${name}` into one configuration text."""

@@ -1,0 +1,123 @@
+"""The documented limits are the enforced ones, and oversized input is refused early."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from clusterd.agents import metadata
+from clusterd.api import arguments, protocol, server
+from clusterd.cli import assignments
+from clusterd.config import report, text_checks, values, yaml_tree
+from clusterd.config.cib import document
+from clusterd.config.includes import expansion, variables
+from clusterd.config.loader import load
+from clusterd.host.runner_protocol import LINE_MAX
+from clusterd.model import attribute, replicas, score
+from clusterd.policy.unpack import clone_options
+from clusterd.state import attributes, configuration, users
+
+PAGE = Path(__file__).parents[3] / "docs/reference/limits.md"
+
+ENFORCED = {
+    "Configuration text": yaml_tree.SIZE_MAX,
+    "Configuration file": protocol.REQUEST_BYTES,
+    "YAML nesting": yaml_tree.DEPTH_MAX,
+    "YAML nesting with aliases": yaml_tree.EXPANDED_DEPTH_MAX,
+    "YAML values with aliases": yaml_tree.VALUES_MAX,
+    "YAML text with aliases": yaml_tree.EXPANDED_SIZE_MAX,
+    "Include depth": expansion.DEPTH_MAX,
+    "Inclusions": expansion.INCLUDES_MAX,
+    "Included and inserted text": variables.CHARACTERS_MAX,
+    "Parameter or meta attribute": text_checks.VARIABLE_BYTES_MAX,
+    "One `params` mapping": text_checks.PARAMETERS_BYTES_MAX,
+    "`NAME=VALUE` argument": assignments.VALUE_MAX,
+    "Name in the configuration": max(n for n in range(999) if values.is_name("a" * n)),
+    "Parameter name": max(n for n in range(999) if values.is_key("a" * n)),
+    "Duration in the configuration": values.DURATION_MAX,
+    "Score": score.INFINITY,
+    "Clone instances": clone_options.INSTANCES_MAX,
+    "Bundle replicas": replicas.REPLICAS_MAX,
+    "Diagnostics": report.SHOWN_MAX,
+    "Configuration versions": configuration.VERSIONS_KEPT,
+    "Node attribute name": attribute.NAME_MAX,
+    "Node attribute value": attribute.VALUE_MAX,
+    "Node attributes": attributes.ATTRIBUTES_MAX,
+    "Member, cluster or user name": arguments.NAME_MAX,
+    "Change message": arguments.MESSAGE_MAX,
+    "Remote users": users.USERS_MAX,
+    "API request": protocol.REQUEST_BYTES,
+    "API response": protocol.RESPONSE_BYTES,
+    "Open API requests": server.REQUESTS_MAX,
+    "CIB": document.SIZE_MAX,
+    "CIB tags": document.TAGS_MAX,
+    "CIB elements copied by `id-ref`": document.COPIED_MAX,
+    "Agent metadata": metadata.SIZE_MAX,
+}
+
+
+def _codes(text: str) -> list[str]:
+    return [
+        each.code.number for each in load(text, file="f", metadata=None).diagnostics
+    ]
+
+
+def _with_params(params: str) -> str:
+    return f"resources:\n  r:\n    agent: a:b\n    params: {{{params}}}\n"
+
+
+def test_page_lists_the_enforced_limits() -> None:
+    rows = re.findall(r"^\| (.+?) \| ([0-9,]+) \|", PAGE.read_text(), re.MULTILINE)
+
+    assert {name: int(limit.replace(",", "")) for name, limit in rows} == ENFORCED
+
+
+def test_longest_valid_parameter_fits_the_environment() -> None:
+    value = "x" * (text_checks.VARIABLE_BYTES_MAX - len("OCF_RESKEY_v=\0"))
+
+    assert _codes(_with_params(f"v: {value}")) == []
+    assert _codes(_with_params(f"v: é{value[1:]}")) == ["C112"]
+    subprocess.run(["/bin/true"], env={"OCF_RESKEY_v": value}, check=True)
+
+
+def test_parameters_of_a_resource_must_fit_a_runner_message() -> None:
+    copies = ", ".join(f"v{n}: *v" for n in range(10))
+
+    assert _codes(_with_params(f"v: &v {'x' * 100_000}, {copies}")) == ["C112"]
+    assert text_checks.PARAMETERS_BYTES_MAX < LINE_MAX
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"a: &a {'x' * 100_000}\nb: [{'*a, ' * 100}]\n",
+        "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}]\n" for n in range(120)),
+    ],
+    ids=["characters", "depth"],
+)
+def test_alias_expansion_is_limited(text: str) -> None:
+    assert _codes(text) == ["C112"]
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("words", ["big", "including", "including --var v=@big"])
+def test_huge_file_is_refused_under_a_memory_cap(tmp_path: Path, words: str) -> None:
+    (tmp_path / "including").write_text("include: big\n")
+    (tmp_path / "big").touch()
+    os.truncate(tmp_path / "big", 4 << 30)
+    program = Path(sys.executable).with_name("clusterctl")
+    script = f'ulimit -v 500000; exec "$0" config validate --offline {words}'
+
+    done = subprocess.run(
+        ["/bin/sh", "-c", script, program],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+    assert done.returncode == 64
+    assert "big: file is larger than" in done.stderr

@@ -155,6 +155,9 @@ class NodeHistory:
     pending: tuple[Operation, ...] = ()
     protection: Protection | None = None
     """Set for an exclusive resource that may be active; None in log format 1."""
+    refused_reload: OperationResult | None = None
+    """A reload that the agent refused while the service kept running (log format 2).
+    The next reload, start, stop or cleanup clears it."""
 
     @property
     def needs_probe(self) -> bool:

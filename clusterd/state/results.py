@@ -11,9 +11,11 @@ from clusterd.model.status import NodeHistory, Operation, Status, monitor_key
 from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.operations import with_history
 from clusterd.state.protection import after_result
+from clusterd.state.reloads import after_reload, is_refused_reload
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.resource_state import parts_of
@@ -35,7 +37,10 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
         history = state.status.of(result.node, history_name(result.instance))
         if history is None or not _is_awaited(history, result):
             continue
-        state = _apply_result(state, history, result)
+        if is_refused_reload(history, result, state.format):
+            state = _apply_refused_reload(state, history, result)
+        else:
+            state = _apply_result(state, history, result)
         taken += 1
     return finish_moves(state), Accepted(index=state.index, detail=taken)
 
@@ -142,6 +147,26 @@ def _apply_result(
     return _record_history(replace(state, status=status), result, transition)
 
 
+def _apply_refused_reload(
+    state: Replicated, history: NodeHistory, result: OperationResult
+) -> Replicated:
+    """Report the reload as failed, without a fail count or a recovery."""
+    refusal = result if state.format >= FORMAT_2 else None
+    status = with_history(state.status, after_reload(history, result, refusal))
+    operation = _pending(history, result)
+    event = entry(
+        "failed",
+        f"reload of {result.instance} failed on {result.node}",
+        result.finished_wall,
+        node=result.node,
+        resource=result.instance,
+        cause=result.reason or f"exit {result.code.value}",
+        transition=operation.transition if operation is not None else "",
+    )
+    event = replace(event, duration=result.duration)
+    return append_history(replace(state, status=status), event)
+
+
 def _is_same_failure(history: NodeHistory, result: OperationResult) -> bool:
     """Tell whether a monitor repeats the failure that is being recovered."""
     known = history.failure
@@ -185,13 +210,14 @@ def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory
     if result.is_failure and not _is_discovery(result):
         return replace(new, failure=result, last_failure=result)
     if result.operation == RELOAD:
-        return _with_parameters(replace(history, pending=pending), result, history)
+        return after_reload(history, result)
     new = replace(new, failure=None)
     if not is_active(new):
-        return replace(new, started=None)
+        return replace(new, started=None, refused_reload=None)
     if result.operation not in _SETS_PARAMETERS:
         return new  # Promotion and demotion keep the parameters of the start.
-    return replace(new, last_start=result, started=_pending(history, result))
+    started = _pending(history, result)
+    return replace(new, last_start=result, started=started, refused_reload=None)
 
 
 def _pending(history: NodeHistory, result: OperationResult) -> Operation | None:
@@ -205,23 +231,6 @@ def _verifies(history: NodeHistory, result: OperationResult) -> bool:
     """Tell whether this answers a probe that only renews the release evidence."""
     operation = _pending(history, result)
     return operation is not None and operation.verifies
-
-
-def _with_parameters(
-    new: NodeHistory, result: OperationResult, history: NodeHistory
-) -> NodeHistory:
-    """Record the new parameters after a reload."""
-    operation = next(
-        p for p in history.pending if p.operation_id == result.operation_id
-    )
-    last, start, started = new.last, new.last_start, new.started
-    return replace(
-        new,
-        last=last and replace(last, digest=result.digest),
-        last_start=start and replace(start, digest=result.digest),
-        started=started
-        and replace(started, params=operation.params, digest=operation.digest),
-    )
 
 
 def _is_discovery(result: OperationResult) -> bool:
@@ -307,7 +316,7 @@ def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
     """
     runs_well = is_active(history) and history.failure is None
     if history.pending or runs_well:
-        return replace(history, failure=None, last_failure=None)
+        return replace(history, failure=None, last_failure=None, refused_reload=None)
     is_configured = state.configuration.top_of(history_name(history.instance))
     if history.protection is not None and is_configured:
         # Its release class holds until the probe's result.

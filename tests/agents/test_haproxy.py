@@ -189,6 +189,7 @@ def test_reload_of_an_invalid_configuration_keeps_the_old_one(
 
     assert outcome.code == 1
     assert "the old configuration stays in use" in outcome.reason
+    assert balancer.run("reload-agent").code == 190
     assert balancer.run("monitor").code == 0
     assert get(port) == "one"
 

@@ -1,4 +1,4 @@
-"""`clusterctl lb` against a real HAProxy in a two-node cluster."""
+"""`clusterctl lb` and `resource reload` with real daemons and a real HAProxy."""
 
 import shutil
 
@@ -48,3 +48,28 @@ def test_server_can_be_drained_from_a_node_that_does_not_run_haproxy() -> None:
     states = {tuple(line.split()[:2]): line for line in shown.splitlines()}
     assert "DRAIN" in states["api", "a"]
     assert "no check" in states["api", "b"]
+
+
+@pytest.mark.long
+def test_reload_of_an_invalid_file_leaves_haproxy_running() -> None:
+    with machines("n1") as (node,):
+        node.bootstrap()
+        file, valid = node.directory / "haproxy.cfg", CONFIG.format(port=reserve_port())
+        file.write_text(valid)
+        assert node.apply(RESOURCE.format(file=file)).returncode == 0
+        node.wait("it runs", lambda: node.resource("lb")["state"] == "started")
+        node.must("wait")
+        before = set(node.processes("master.sock"))
+
+        file.write_text(valid + "    bogus\n")
+        refused = node.ctl("resource", "reload", "lb", "--wait")
+        (problem,) = node.status()["problems"]
+
+        assert refused.returncode == 1
+        assert "unknown keyword 'bogus'" in refused.stdout + refused.stderr
+        assert "invalid configuration" in problem["cause"]
+        assert set(node.processes("master.sock")) == before != set()
+
+        file.write_text(valid)
+        node.must("resource", "reload", "lb", "--wait")
+        assert node.status()["problems"] == []

@@ -8,6 +8,7 @@ from clusterd.model.fencing import FencingState
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, Group, Release, Resource, primitives_of
+from clusterd.model.result import OperationResult
 from clusterd.state.documents import ProblemDocument, ResourceDocument, Severity
 from clusterd.state.held_resources import (
     leased_resources,
@@ -52,6 +53,7 @@ def problems(
         *(each for member in state.members for each in _fencing(member, state)),
         *(each for member in state.members for each in _links(member, local)),
         *_resources(state, resources, failed),
+        *_refused_reloads(state),
     ]
     found += _recovered_failures(known, "\n".join(each["cause"] for each in found))
     return sorted(found, key=lambda each: each["severity"] != "error")
@@ -217,6 +219,21 @@ def _resources(
             yield _problem("error", name, text, cause, f"clusterctl cleanup {name}")
     for absent, alike in short.items():
         yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike, absent)
+
+
+def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
+    """Report each resource whose last reload was refused, with the latest reason."""
+    refused: dict[ResourceName, list[OperationResult]] = {}
+    for history in state.status.history.values():
+        if (result := history.refused_reload) is not None:
+            refused.setdefault(history_name(history.instance), []).append(result)
+    for name, results in sorted(refused.items()):
+        nodes = ", ".join(sorted(each.node for each in results))
+        last = max(results, key=lambda each: each.finished_wall)
+        text = f"the last reload of {name} failed on {nodes}; a restart may fail too"
+        cause = last.reason or f"exit {last.code.value}"
+        hint = f"correct the cause, then: clusterctl resource reload {name}"
+        yield _problem("warning", name, text, cause, hint, last.finished_wall)
 
 
 def _down_in_maintenance(

@@ -1,5 +1,7 @@
 """Reloading changed parameters without a restart."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.api.handlers import METHODS
@@ -14,6 +16,7 @@ from clusterd.model.agent import (
 )
 from clusterd.policy.plan import plan
 from clusterd.state.command import Configure
+from clusterd.state.formats import FORMAT_2
 from tests.fakes.backend import FakeBackend
 
 PROXY = AgentMetadata(
@@ -89,7 +92,8 @@ def test_failed_reload_is_recovered_by_a_restart(backend: FakeBackend) -> None:
     assert _configure(backend, port=80, limit=2) == []
 
 
-def test_requested_reload_runs_once(backend: FakeBackend) -> None:
+def _reload(backend: FakeBackend) -> list[str]:
+    """Request a reload and return the resulting events."""
     before = backend.replicated.index
     request = Request(verb="reload", args={"resource": "proxy"}, author="alice")
     build = METHODS["reload"].build
@@ -98,5 +102,29 @@ def test_requested_reload_runs_once(backend: FakeBackend) -> None:
         backend.commit(command)
     backend.settle()
 
-    events = [each.text for each in backend.replicated.history if each.index > before]
-    assert events == ["reload of proxy", "proxy reloaded on n1"]
+    return [each.text for each in backend.replicated.history if each.index > before]
+
+
+def test_requested_reload_runs_once(backend: FakeBackend) -> None:
+    assert _reload(backend) == ["reload of proxy", "proxy reloaded on n1"]
+
+
+def test_refused_reload_stops_nothing(backend: FakeBackend) -> None:
+    backend.replicated = replace(backend.replicated, format=FORMAT_2)
+    backend.failing.add(("n1", "proxy", "reload-agent"))
+
+    assert _reload(backend) == ["reload of proxy", "reload of proxy failed on n1"]
+    assert not backend.replicated.status.fail_counts
+    assert backend.replicated.status.history["n1/proxy"].refused_reload is not None
+
+    _configure(backend, port=81, limit=1)
+    assert backend.replicated.status.history["n1/proxy"].refused_reload is None
+
+
+def test_format_1_recovers_a_refused_reload_as_its_members_do(
+    backend: FakeBackend,
+) -> None:
+    backend.replicated = replace(backend.replicated, format=1)
+    backend.failing.add(("n1", "proxy", "reload-agent"))
+
+    assert "proxy stopped on n1" in _reload(backend)

@@ -67,7 +67,7 @@ class Daemon(Agent):
         "30s",
         reloadable=True,
         help="Time allowed for a graceful shutdown. At most 70 % of the stop timeout "
-        "is used.",
+        "is used. Remaining processes then get SIGTERM, and SIGKILL a second later.",
     )
     reload_signal = Text(
         "HUP",
@@ -129,7 +129,7 @@ class Daemon(Agent):
     def stop(self) -> None:
         """Send the stop signal, then kill any remaining processes."""
         signals = ((self.stop_signal, self.stop_timeout),)
-        Service(self.call).stop(polite=signals)
+        Service(self.call).stop(polite=signals, kill_after=self.stop_timeout)
         Strikes(self.call).clear()
 
     def monitor(self) -> None:

@@ -4,6 +4,7 @@ The code for start and stop is imported inside the methods, to keep monitors che
 """
 
 import os
+import time
 
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed, NotRunning
@@ -131,26 +132,35 @@ class Service:
 
         send_signal(self.require(), name)
 
-    def stop(self, *, polite: "tuple[tuple[str, float], ...]") -> None:
+    def stop(
+        self,
+        *,
+        polite: "tuple[tuple[str, float], ...]",
+        kill_after: float | None = None,
+    ) -> None:
         """Stop the process and its whole session before the operation times out.
 
         `polite` lists signals for the main process, each with the seconds to wait for
-        it to exit. Remaining processes then get SIGTERM and finally SIGKILL. Raises
-        Failed if one survives.
+        it to exit. Remaining processes then get SIGTERM and at least a second to exit.
+        SIGKILL follows `kill_after` seconds after the call, by default shortly before
+        the operation times out. Raises Failed if a process survives.
         """
         from clusterd.ocf.termination import (  # noqa: PLC0415  # See above.
             kill_parent,
+            resume,
             stop_main_process,
             stop_session,
         )
 
         process = recall(self._call)
         if process is not None:
+            kill_at = None if kill_after is None else time.monotonic() + kill_after
             known = relatives(self._call, process)
+            resume([process, *known])
             for name, limit in polite:
                 if not stop_main_process(process, name, limit, self._call):
                     break
-            stop_session(process, known, self._call)
+            stop_session(process, known, self._call, kill_at)
             kill_parent(process, self._call)
         forget(self._call)
 

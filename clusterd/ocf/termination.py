@@ -7,6 +7,7 @@ last part is reserved for SIGKILL and for verifying the result.
 import os
 import signal
 import time
+from contextlib import suppress
 
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed, NotConfigured
@@ -27,6 +28,8 @@ from clusterd.ocf.readiness import has_exited
 _FOR_TERM, _FOR_KILL = 0.3, 0.15
 _ENOUGH_FOR_KILL = 10.0
 """Most seconds reserved for SIGKILL; the process gets the rest of a long timeout."""
+_LEAST_FOR_TERM = 1.0
+"""Seconds between SIGTERM and SIGKILL when the graceful period is already over."""
 
 
 def signal_number(name: str) -> signal.Signals:
@@ -83,13 +86,28 @@ def stop_main_process(process: Process, name: str, limit: float, call: Call) -> 
         os.close(pidfd)
 
 
-def stop_session(process: Process, known: list[Process], call: Call) -> None:
+def resume(processes: list[Process]) -> None:
+    """Send SIGCONT: a stopped process handles no other signal until it continues."""
+    for process in processes:
+        with suppress(ProcessLookupError):
+            send_signal(process, "CONT")
+
+
+def stop_session(
+    process: Process, known: list[Process], call: Call, kill_at: float | None = None
+) -> None:
     """Stop every process in the session of `process`; raise Failed if one survives.
 
     `known` lists the members found while the main process still led the session.
+    SIGKILL follows SIGTERM at the monotonic time `kill_at`, and at the latest shortly
+    before the operation times out.
     """
+    after_term = min(_ENOUGH_FOR_KILL, call.timeout * _FOR_KILL)
+    if kill_at is not None:
+        grace = max(_LEAST_FOR_TERM, kill_at - time.monotonic())
+        after_term = max(after_term, call.remaining() - grace)
     for number, reserve in (
-        (signal.SIGTERM, min(_ENOUGH_FOR_KILL, call.timeout * _FOR_KILL)),
+        (signal.SIGTERM, after_term),
         (signal.SIGKILL, min(1.0, call.timeout * 0.05)),
     ):
         remaining = _remaining(process, known, call)

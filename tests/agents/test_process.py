@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import signal
 import socket
 import sys
 from collections.abc import Iterator
@@ -186,6 +187,30 @@ def test_stop_command_runs_before_signals(daemon: Resource, tmp_path: Path) -> N
     forced = asked.having(stop_command="sh -c 'echo no; exit 3'").run("stop")
     assert (forced.code, "exited 3: no" in forced.stderr) == (0, True)
     assert asked.run("monitor").code == 7
+
+
+def test_stopped_process_is_continued_to_shut_down(
+    daemon: Resource, tmp_path: Path
+) -> None:
+    ended = tmp_path / "ended"
+    script = f'trap ": >{ended}; exit" TERM; while :; do sleep 0.05; done'
+    frozen = daemon.having(command=f"sh -c '{script}'")
+    frozen.run("start")
+    os.killpg(frozen.pid(), signal.SIGSTOP)
+
+    assert frozen.run("stop").code == 0
+    assert ended.exists()
+
+
+@pytest.mark.long
+def test_stop_timeout_bounds_the_stop(daemon: Resource, tmp_path: Path) -> None:
+    survived = tmp_path / "survived"
+    script = f'trap "" TERM; sleep 15; : >{survived}'
+    hung = daemon.having(command=f"sh -c '{script}'", stop_timeout="100ms")
+    hung.run("start")
+
+    assert hung.run("stop", timeout=60).code == 0
+    assert not survived.exists()
 
 
 def _ended(told: Resource, go: Path) -> int:

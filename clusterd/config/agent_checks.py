@@ -7,6 +7,7 @@ from difflib import get_close_matches
 
 from clusterd.config.diagnostic import Code
 from clusterd.config.report import Report, list_choices
+from clusterd.config.vip_addresses import VIP, bare_address, expected_address
 from clusterd.model.agent import LINUX_HA_BRIDGE, AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params, possible_params
@@ -114,6 +115,8 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
         parameter = agent.parameter(name)
         if parameter is not None:
             problem = _expected_type(parameter, value)
+            if (primitive.agent, name) == (VIP, "ip"):
+                problem = expected_address(value, primitive.params.get("prefix", ""))
             if problem:
                 shown = "this value" if parameter.private else f"`{value[:60]}`"
                 message = f"`{name}`: {shown} is not {problem}"
@@ -147,7 +150,10 @@ def _check_inherited(
         parameter = agent.parameter(name)
         if parameter is None or primitive.params.get(name) == value:
             continue
-        if problem := _expected_type(parameter, value):
+        problem = _expected_type(parameter, value)
+        if (primitive.agent, name) == (VIP, "ip"):
+            problem = expected_address(value, "")
+        if problem:
             report.warn(
                 Code.BAD_PARAMETER,
                 f"`{name}`: the value that `{primitive.name}` gets from a rule, group"
@@ -217,6 +223,8 @@ def _check_unique(
         agent_metadata = metadata.get(str(each.agent))
         groups = agent_metadata.unique_groups() if agent_metadata else {}
         params = plain_params(configuration, each) if groups else {}
+        if "ip" in params:
+            params = {**params, "ip": bare_address(params["ip"])}
         for group, names in groups.items():
             written = [name for name in names if name in params]
             if not written:
@@ -235,7 +243,7 @@ def _check_unique(
 def _check_addresses(configuration: Configuration, report: Report) -> None:
     """Warn if a bundle replica gets an IP address that another resource uses."""
     claims = {
-        params["ip"]: each.name
+        bare_address(params["ip"]): each.name
         for each in _host_primitives(configuration)
         for params in possible_params(configuration, each)
         if "ip" in params

@@ -62,6 +62,11 @@ class Agent:
     That costs a sixth of a fork, and is safe only if no action leaves state in the
     process. The runner searches the script for the text `is_reusable = True`.
     """
+    is_stopped_if_invalid = False
+    """Whether stop succeeds if a required parameter is missing or malformed.
+
+    Set it if those parameters name the resource, so that nothing can be running.
+    """
     release = ""
     """The least cautious release class that is safe for its resources: `kernel`,
     `process`, `stop` or `fence`. Empty: the node's evidence alone decides."""

@@ -6,7 +6,7 @@ import sys
 from clusterd.ocf import exit_code
 from clusterd.ocf.agent import Agent
 from clusterd.ocf.call import Call
-from clusterd.ocf.faults import AgentFault, NotRunning
+from clusterd.ocf.faults import AgentFault, NotConfigured, NotRunning
 from clusterd.ocf.journal import exit_reason
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
@@ -93,7 +93,13 @@ def _dispatch(agent: type[Agent], call: Call) -> int:
             exit_code.UNIMPLEMENTED,
             call.environment,
         )
-    code = getattr(agent(call), method)()
+    try:
+        instance = agent(call)
+    except NotConfigured:
+        if call.action == "stop" and agent.is_stopped_if_invalid:
+            return exit_code.SUCCESS
+        raise
+    code = getattr(instance, method)()
     return exit_code.SUCCESS if code is None else int(code)
 
 

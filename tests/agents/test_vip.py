@@ -55,6 +55,28 @@ def test_start_and_stop_are_idempotent(
     assert left.addresses()[0] == "192.0.2.1/24"
 
 
+def test_prefix_length_can_follow_the_address(
+    machines: tuple[Machine, Machine], tmp_path: Path
+) -> None:
+    left, _ = machines
+    resource = vip(left, tmp_path, ip=f"{IPV4}/25")
+
+    codes = [resource.run(action).code for action in ("start", "monitor")]
+    held = left.addresses()
+    codes += [resource.run(action).code for action in ("stop", "monitor")]
+
+    assert codes == [0, 0, 0, 7]
+    assert f"{IPV4}/25" in held
+
+
+def test_stop_of_an_invalid_address_succeeds(tmp_path: Path) -> None:
+    resource = Resource(
+        agent=AGENTS / "VIP", directory=tmp_path, parameters={"ip": "192.0.2.300/24"}
+    )
+
+    assert resource.run("stop").code == 0
+
+
 def test_background_announcer_does_not_hold_the_agents_pipes(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
@@ -453,7 +475,8 @@ def test_removed_interface_means_stopped(tmp_path: Path) -> None:
     [
         pytest.param({"ip": ""}, "`ip` is required", id="missing"),
         pytest.param({"ip": "300.1.1.1"}, "IPv4 or IPv6", id="malformed"),
-        pytest.param({"ip": "192.0.2.10/24"}, "`prefix`", id="with a prefix"),
+        pytest.param({"ip": f"{IPV4}/24", "prefix": "25"}, "is 25", id="two prefixes"),
+        pytest.param({"ip": f"{IPV4}/x"}, "not a prefix length", id="bad prefix"),
         pytest.param({"prefix": "33"}, "too long", id="prefix beyond IPv4"),
         pytest.param({"prefix": "many"}, "whole number", id="not a number"),
         pytest.param({"nik": "eth0"}, "did you mean `nic`", id="misspelt"),

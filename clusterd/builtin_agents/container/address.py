@@ -22,7 +22,7 @@ class ContainerAddress:
     ) -> None:
         self._call = call
         self._agent = agent
-        self._ip = ip
+        self._ip = ip.partition("/")[0]
         self._parameters = {"ip": ip, "prefix": str(prefix or ""), "nic": nic}
 
     def acquire(self) -> None:

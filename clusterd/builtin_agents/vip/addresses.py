@@ -30,10 +30,12 @@ class IpParameter(Text):
     """An agent parameter that holds an IPv4 or IPv6 address in canonical form."""
 
     def parse(self, text: str) -> str:
-        """Normalise, so that `2001:db8:0::1` and `2001:db8::1` are one address."""
-        if "/" in text:
-            raise ValueError("must have no prefix length (use parameter `prefix`)")
-        return format_ip(parse_ip(text.strip())) if text.strip() else ""
+        """Normalise, so that `2001:db8:0::1` and `2001:db8::1` are one address.
+
+        A prefix length after a slash is dropped; the agent validates and applies it.
+        """
+        address = text.partition("/")[0].strip()
+        return format_ip(parse_ip(address)) if text.strip() else ""
 
 
 class RoutingDomain:

@@ -1,0 +1,50 @@
+"""Validation of the address of `clusterd:VIP`."""
+
+import pytest
+
+from clusterd.config.loader import load
+from clusterd.config.vip_addresses import VIP
+from clusterd.model.agent import AgentMetadata, Parameter
+
+METADATA = AgentMetadata(
+    name=VIP,
+    parameters=(Parameter(name="ip", unique_group="address"), Parameter(name="prefix")),
+)
+
+
+def _messages(*params: str) -> list[str]:
+    text = "resources:\n" + "".join(
+        f"  vip{number}: {{agent: clusterd:VIP, params: {{{each}}}}}\n"
+        for number, each in enumerate(params)
+    )
+    loaded = load(text, file="c.yaml", metadata={str(VIP): METADATA})
+    return [each.message for each in loaded.diagnostics]
+
+
+@pytest.mark.parametrize(
+    "params",
+    ["ip: 192.0.2.9/24, prefix: 24", "ip: '2001:db8::9/64'", "ip: 'secret:address'"],
+)
+def test_valid_address_is_accepted(params: str) -> None:
+    assert _messages(params) == []
+
+
+@pytest.mark.parametrize(
+    ("params", "says"),
+    [
+        ("ip: 192.0.2.300/24", "is not an IPv4 or IPv6 address"),
+        ("ip: 192.0.2.9/33", "from 1 to 32"),
+        ("ip: 'fe80::9%eth0'", "without a zone"),
+        ("ip: 192.0.2.9/24, prefix: 25", "`prefix: 25`"),
+    ],
+)
+def test_invalid_address_is_reported(params: str, says: str) -> None:
+    (message,) = _messages(params)
+
+    assert says in message
+
+
+def test_prefix_length_does_not_hide_a_duplicate() -> None:
+    (message,) = _messages("ip: 192.0.2.9/24", "ip: 192.0.2.9")
+
+    assert "should be unique" in message

@@ -14,7 +14,12 @@ from clusterd.agents.ocf import OCF_ROOT, interpret, not_started
 from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
-from clusterd.host.agent_files import AgentUnreadableError, find_agent, list_agents
+from clusterd.host.agent_files import (
+    AgentUnreadableError,
+    find_agent,
+    line_ending_problem,
+    list_agents,
+)
 from clusterd.host.agent_metadata import metadata_from_file
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.names import InstanceName
@@ -84,7 +89,7 @@ class MetadataCache:
             return f"{file} did not return `meta-data` within {METADATA_TIMEOUT:g} s"
         problem = _error_text(exited, file)
         if problem:
-            return problem
+            return line_ending_problem(file) or problem
         try:
             metadata = parse_metadata(exited.stdout, name)
         except MetadataError as error:

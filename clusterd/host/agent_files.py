@@ -136,6 +136,19 @@ def uses_sdk(file: Path) -> bool:
     return is_python_script_using("clusterd.ocf", start)
 
 
+def line_ending_problem(file: Path) -> str:
+    """Explain a failed call if the script's `#!` line ends in CR LF; else return ""."""
+    try:
+        with file.open("rb") as script:
+            first = script.readline(_SCRIPT_HEAD_BYTES)
+    except OSError:
+        return ""
+    # An agent that uses the SDK is run by Python, whatever its first line says.
+    if not first.startswith(b"#!") or not first.endswith(b"\r\n") or uses_sdk(file):
+        return ""
+    return f"{file} has CRLF (Windows) line endings; convert them with dos2unix"
+
+
 def read_metadata(
     name: AgentName, directories: Sequence[Path], timeout: float = METADATA_TIMEOUT
 ) -> str:
@@ -155,7 +168,12 @@ def read_metadata(
     try:
         return _run_metadata_action(name, command, timeout, stdin)
     except OSError as error:
-        raise AgentUnreadableError(name, f"{file}: {error.strerror}") from error
+        reason = line_ending_problem(file) or f"{file}: {error.strerror}"
+        raise AgentUnreadableError(name, reason) from error
+    except AgentUnreadableError:
+        if reason := line_ending_problem(file):
+            raise AgentUnreadableError(name, reason) from None
+        raise
 
 
 def _run_metadata_action(

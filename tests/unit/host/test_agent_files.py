@@ -139,3 +139,11 @@ def test_ocf_agent_gets_only_the_action_as_argument(tmp_path: Path) -> None:
     file = an_agent(tmp_path, "exit 0")
 
     assert agent_argv(NAME, (tmp_path,), "monitor") == (str(file), "monitor")
+
+
+@pytest.mark.parametrize("interpreter", ["/bin/sh", "/usr/bin/env sh"])
+def test_crlf_line_endings_are_named(interpreter: str, tmp_path: Path) -> None:
+    an_agent(tmp_path, f"#!{interpreter}\r\nexit 0\r\n")
+
+    with pytest.raises(AgentUnreadableError, match="CRLF"):
+        read_metadata(NAME, [tmp_path])

@@ -18,7 +18,8 @@ from tests.agents.namespaces import machines
 from tests.agents.runner import AGENTS, PATH, Outcome, Resource, execute
 from tests.agents.test_conformance import judged
 
-PROGRAMS = Path("/usr/lib/rabbitmq/bin")
+PROGRAMS = Path(os.environ.get("RABBITMQ_PROGRAMS", "/usr/lib/rabbitmq/bin"))
+"""The directory of the RabbitMQ version under test."""
 PATIENCE = 360
 """Seconds for a start, as the agent advises: it begins several Erlangs in a row."""
 pytestmark = [
@@ -53,12 +54,13 @@ def nodes(request: pytest.FixtureRequest) -> Iterator[list[Resource]]:
                     "members": members_to(count),
                     "cookie": "secret",
                     "config": str(config),
+                    "programs": str(PROGRAMS),
                     "datadir": str(folder / f"n{number}/data"),
                     "log_folder": str(folder / f"n{number}/log"),
                 },
                 instance="mq",
                 inside=machine.inside,
-                extra=board.surroundings(f"n{number}"),
+                extra=board.surroundings(f"n{number}") | {"PATH": f"{PROGRAMS}:{PATH}"},
             )
             for number, machine in enumerate(hosts, 1)
         ]
@@ -181,6 +183,25 @@ def test_start_without_the_last_stopped_node_needs_force_boot(
     assert first.run("force-boot", timeout=60).code == 0
 
     assert first.run("start", timeout=PATIENCE).code == 0
+
+
+def test_khepri_without_a_majority_is_reported(nodes: list[Resource]) -> None:
+    leader, follower = nodes  # A surviving leader could still remove the other node.
+    start_all(nodes)
+    flag = "rabbit_feature_flags:is_enabled(khepri_db)."
+    if rabbitmqctl(leader, "eval", flag).stdout.strip() != "true":
+        pytest.skip("this RabbitMQ does not use Khepri")
+    assert examine(follower).code == 0
+
+    crash(leader)
+    wait("a minority", lambda: "no majority" in examine(follower).reason)
+    kept = follower.having(members="n2=192.0.2.2").run("reload-agent", timeout=20)
+    crash(follower)
+    follower.run("stop")
+    forced = follower.run("force-boot", timeout=60)
+
+    assert (kept.code, "cannot forget" in kept.reason) == (190, True)
+    assert (forced.code, "Khepri" in forced.reason) == (1, True)
 
 
 @pytest.mark.parametrize("nodes", [3], indirect=True)

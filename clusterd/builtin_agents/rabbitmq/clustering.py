@@ -117,6 +117,15 @@ def is_minority_partition(health: Health, names: "Sequence[str]") -> bool:
     return here < there or (here == there > 0 and names[0] not in health.running)
 
 
+def describe_lost_majority(health: Health, cluster: "Sequence[str]") -> str:
+    """Describe a Khepri store whose `cluster` has no majority running; else empty."""
+    running = [each for each in cluster if each in health.running]
+    if not cluster or 2 * len(running) > len(cluster):
+        return ""
+    absent = ", ".join(each for each in cluster if each not in running)
+    return f"the metadata store (Khepri) has no majority without {absent}"
+
+
 def describe_health(health: Health) -> str:
     """Describe a partition or alarms; empty if there are none."""
     if health.split_from:

@@ -10,9 +10,6 @@ erl_ext_dist.html.
 import os
 import time
 
-# Importing `hashlib` loads OpenSSL, which costs a monitor 3 ms or more.
-from _md5 import md5  # type: ignore[import-not-found]  # No stubs exist.
-
 from clusterd.builtin_agents.rabbitmq.erlang_terms import (
     VERSION,
     Opaque,
@@ -148,7 +145,10 @@ def _check_result(response: object) -> object:
 
 
 def _digest(cookie: str, challenge: int) -> bytes:
-    return bytes(md5(f"{cookie}{challenge}".encode()).digest())
+    import hashlib  # noqa: PLC0415  # Loads OpenSSL; only a handshake needs it.
+
+    # The protocol prescribes MD5; without the flag, FIPS mode would refuse it.
+    return hashlib.md5(f"{cookie}{challenge}".encode(), usedforsecurity=False).digest()
 
 
 def _uint32(number: int) -> bytes:

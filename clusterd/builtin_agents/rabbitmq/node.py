@@ -59,7 +59,7 @@ class RabbitNode:
     @property
     def uses_khepri(self) -> bool:
         """Whether the metadata store is Khepri (RabbitMQ 4) instead of Mnesia."""
-        return os.path.isdir(f"{self.directory}/rabbitmq_metadata")
+        return "khepri_db" in read_text(f"{self.directory}-feature_flags")
 
     def cluster(self) -> list[str]:
         """Return the nodes of its cluster, including itself; empty if unknown.

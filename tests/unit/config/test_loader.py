@@ -32,7 +32,7 @@ constraints:
 
 def operations(text: str) -> tuple[OperationSpec, ...]:
     """Load the operations of a VIP, with the agent's advice."""
-    head = 'resources: {v: {agent: "clusterd:VIP", params: {ip: x}, operations: '
+    head = 'resources: {v: {agent: "clusterd:VIP", params: {ip: "::1"}, operations: '
     loaded = load(f"{head}{text}}}}}", file="c.yaml", metadata=METADATA)
     (primitive,) = accepted(loaded).primitives()
     return primitive.operations
@@ -62,12 +62,13 @@ def test_defaults_can_be_reset() -> None:
 
 
 def test_parameters_are_kept_as_written() -> None:
-    text = 'resources: {a: {agent: "clusterd:VIP", params: {ip: 010, nic: no}}}'
+    params = '{ip: "::1", prefix: 010, nic: no}'
+    text = f'resources: {{a: {{agent: "clusterd:VIP", params: {params}}}}}'
 
     loaded = load(text, file="c.yaml", metadata=METADATA)
 
     (primitive,) = accepted(loaded).primitives()
-    assert primitive.params == {"ip": "010", "nic": "no"}
+    assert primitive.params == {"ip": "::1", "prefix": "010", "nic": "no"}
 
 
 def test_agent_metadata_fills_omitted_values() -> None:
@@ -220,7 +221,7 @@ def test_installed_agents_are_suggested() -> None:
 
 def test_secret_values_are_not_shown_in_messages() -> None:
     loaded = load(
-        'resources: {a: {agent: "clusterd:VIP", params: {ip: x, secret: hush}}}',
+        'resources: {a: {agent: "clusterd:VIP", params: {ip: "::1", secret: hush}}}',
         file="c.yaml",
         metadata=METADATA,
     )

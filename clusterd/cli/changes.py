@@ -1,5 +1,6 @@
 """The flow of commands that change state: preview, confirm, commit and wait."""
 
+import functools
 from collections.abc import Callable, Mapping
 from typing import NotRequired, TypedDict, cast
 
@@ -116,13 +117,40 @@ def _request_preview(
 
 
 def _dry_run(session: Session, method: str, args: Mapping[str, Json]) -> int:
-    preview = _request_preview(session, method, args)
+    return dry_run_steps(session, method, {"": args})
+
+
+def dry_run_steps(
+    session: Session, method: str, steps: Mapping[str, Mapping[str, Json]]
+) -> int:
+    """Preview changes, by title, that would each settle before the next begins."""
+    previews = []
+    for title, args in steps.items():
+        previews.append(_request_preview(session, method, args))
+        if not session.is_data_output:
+            if title:
+                session.write(title)
+            _print_plan(session, previews[-1])
+    whole = functools.reduce(_in_sequence, previews)
     if session.is_data_output:
-        session.print_document(ChangeDocument, preview)
+        session.print_document(ChangeDocument, whole)
     else:
-        _print_plan(session, preview)
         session.inform("Nothing was changed.")
-    return Exit.DIFFERS if preview["would_change"] else Exit.DONE
+    return Exit.DIFFERS if whole["would_change"] else Exit.DONE
+
+
+def _in_sequence(first: DryRunResponse, then: DryRunResponse) -> DryRunResponse:
+    one, two = (each.get("foreseen", _EMPTY_PREVIEW) for each in (first, then))
+    return {
+        **first,
+        "would_change": first["would_change"] or then["would_change"],
+        "summary": [*first["summary"], *then["summary"]],
+        "plan": [*(first["plan"] or ()), *(then["plan"] or ())],
+        "foreseen": {
+            "steps": one["steps"] + two["steps"],
+            "interruptions": [*one["interruptions"], *two["interruptions"]],
+        },
+    }
 
 
 def _print_plan(session: Session, response: ChangeAnswer | DryRunResponse) -> None:

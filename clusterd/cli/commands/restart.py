@@ -9,7 +9,7 @@ import click
 
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import ChangeAnswer
-from clusterd.cli.changes import ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, dry_run_steps, run_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.status import find_top_level
 from clusterd.cli.errors import api_error
@@ -113,15 +113,19 @@ def _restart(session: Session, name: str, options: RestartOptions) -> int:
         "message": options["message"],
     }
 
-    if not options["rolling"] or options["dry_run"]:
+    if not options["rolling"] or options["node"]:
         return run_change(session, "restart", args, options)
     before = _running_resource(session, name)
     nodes = list(_restart_order(before))
+    titles = [f"{name} on {e} ({n} of {len(nodes)})" for n, e in enumerate(nodes, 1)]
+    if options["dry_run"]:
+        steps = {t: {**args, "node": n} for t, n in zip(titles, nodes, strict=True)}
+        return dry_run_steps(session, "restart", steps)
     if session.is_interactive and not options["yes"]:
         question = f"Restart {name} on {', then '.join(nodes)}?"
         click.confirm(question, abort=True, err=True)
     for number, node in enumerate(nodes):
-        session.inform(f"{name} on {node} ({number + 1} of {len(nodes)})")
+        session.inform(titles[number])
         try:
             problem = _restart_on_node(session, {**args, "node": node}, before, options)
         except KeyboardInterrupt:

@@ -8,7 +8,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource
 from clusterd.state.local_view import LocalView
-from clusterd.state.replicated import Replicated
+from clusterd.state.replicated import Replicated, voting
 from clusterd.state.resource_state import in_standby
 from clusterd.state.views.bans import is_banned
 from clusterd.state.views.resources import resource_document
@@ -72,13 +72,14 @@ def require_quorum_after_leave(live: LocalView) -> None:
 
 def require_quorum_without(without: NodeName, state: Replicated) -> None:
     """Raise RequestRefusedError if losing this online node would lose quorum."""
-    online = {e.name for e in state.members if e.state is MemberState.ONLINE}
+    voters = voting(state.members)
+    online = {each.name for each in voters if each.state is MemberState.ONLINE}
     if without not in online or state.can_lose_one:
         return
     raise request_error(
         "E-LAST-VOTER",
-        f"without {without} only {len(online) - 1} of {len(state.members)}"
-        " nodes would be online: the cluster would lose quorum",
+        f"without {without} only {len(online) - 1} of {len(voters)}"
+        " voters would be online: the cluster would lose quorum",
         "bring another node back first, or use --override=quorum",
         Exit.NOT_SAFE,
     )

@@ -20,7 +20,12 @@ from clusterd.policy.explain.durations import (
     durations_of_cib,
     durations_of_state,
 )
-from clusterd.policy.explain.hypothetical import Votes, apply_events, votes_of
+from clusterd.policy.explain.hypothetical import (
+    Votes,
+    apply_events,
+    votes_of,
+    witnesses_after,
+)
 from clusterd.policy.explain.live_describer import LiveDescriber
 from clusterd.policy.explain.what_if import HypotheticalDecision
 from clusterd.policy.inject import inject
@@ -29,6 +34,7 @@ from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import parse_timing
 from clusterd.state.held_resources import leased_resources, release_bound
 from clusterd.state.replicated import Replicated
+from clusterd.state.views.failover import failover_conditions
 from clusterd.wire.codec import from_data
 
 
@@ -76,6 +82,8 @@ class LiveScenario:
     waits: Mapping[tuple[str, str], float | None] = field(default_factory=dict)
     """See `lease_waits`."""
     witnesses: tuple[Member, ...] = ()
+    conditions: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """See `failover_conditions`."""
 
     @property
     def durations(self) -> Durations:
@@ -88,9 +96,10 @@ class LiveScenario:
         """Inject `events` and run the scheduler. Raises UnknownObjectError."""
         state, cib = apply_events(self.state, events, self.witnesses)
         decision = decide(cib, self.state.now_wall, scores=scores)
-        describer = LiveDescriber(state, decision)
+        describer = LiveDescriber(state, decision, self.conditions)
         found = HypotheticalDecision(decision=decision, describer=describer)
-        return ScenarioResult(hypothetical=found, votes=votes_of(state, self.witnesses))
+        votes = votes_of(state, witnesses_after(self.witnesses, events))
+        return ScenarioResult(hypothetical=found, votes=votes)
 
     def decide_unchanged(self) -> Decision:
         """Run the scheduler on the unmodified state, as the coordinator does."""
@@ -128,6 +137,7 @@ def live_scenario(session: Session, at: float | None = None) -> LiveScenario:
         state=state,
         history=replicated.history,
         witnesses=tuple(each for each in replicated.members if each.is_witness),
+        conditions=failover_conditions(replicated),
         # An older daemon does not report its timing profile.
         waits=lease_waits(replicated, status.get("timing", "")),
     )

@@ -32,8 +32,7 @@ from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.transition import Transition
 from clusterd.net.statistics import LinkStatistics
-from clusterd.node.facts import Facts
-from clusterd.safety.timing import parse_timing
+from clusterd.node.facts import Facts, local_view
 from clusterd.state.balancers import Balancer
 from clusterd.state.command import Command
 from clusterd.state.documents import StatusDocument
@@ -84,26 +83,15 @@ class DaemonBackend:
             node = NodeName("")
             return LocalView(node=node, has_quorum=False, version=__version__)
         facts = engine.machine.facts(boot_time())
-        members = engine.state().members
-        timing = parse_timing(engine.identity.timing)
-        own = engine.local_member()
+        view = local_view(facts, engine.state(), engine.machine.settings)
         removal = engine.removal()
-        is_recovering = facts.is_coordinator and not facts.settled
-        return LocalView(
-            node=engine.identity.name,
+        return replace(
+            view,
             removal=removal,
-            has_quorum=facts.leader is not None and not removal,
-            freshness=facts.leader_age,
-            heartbeat_ages=facts.heard_ages,
-            voters=frozenset(each.name for each in members if each.has_vote),
-            lease_valid=facts.lease_valid,
-            is_releasing=facts.is_releasing,
+            has_quorum=view.has_quorum and not removal,
             unreleased=() if facts.lease_valid else engine.unreleased(),
-            enforcement=_enforcement(facts, own),
-            transition="recovering" if is_recovering else "",
+            enforcement=_enforcement(facts, engine.local_member()),
             version=__version__,
-            timing=timing.name,
-            reachable_within=timing.loss,
             links=tuple(map(_link, engine.network.links())),
             dampened=engine.machine.dampened,
         )

@@ -82,6 +82,13 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     )
     nodes = [({"node": each["name"]}, each["state"]) for each in status["nodes"]]
     yield _states("node_state", "State of a node", NodeStateName, nodes)
+    heard = [({"node": e["name"]}, e["reachable"]) for e in status["nodes"]]
+    yield _family("node_reachable", "1 if this node receives its heartbeats.", heard)
+    yield _gauge(
+        "status_last_known",
+        "1 if node and resource states are only last known, for lack of quorum.",
+        status["last_known"],
+    )
     yield from _resource_metrics(status)
     holds = [
         (

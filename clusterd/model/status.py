@@ -186,6 +186,14 @@ class Status:
         return self.history.get(history_key(node, name))
 
 
+def is_drained_for_reboot(status: Status, node: NodeName) -> bool:
+    """Tell whether `node` is in a standby that ends when it has rebooted."""
+    return any(
+        each.kind is HoldKind.STANDBY and each.node == node and each.until_reboot
+        for each in status.holds
+    )
+
+
 def history_key(node: NodeName, name: ResourceName) -> str:
     """Return the key of `Status.history`."""
     return f"{node}/{name}"

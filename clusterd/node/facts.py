@@ -3,6 +3,9 @@
 from dataclasses import dataclass
 
 from clusterd.model.names import NodeName
+from clusterd.node.settings import NodeSettings
+from clusterd.state.local_view import LocalView
+from clusterd.state.replicated import Replicated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -10,7 +13,8 @@ class Facts:
     """A read-only snapshot of the node-local status.
 
     `heard_ages`: seconds since the last heartbeat of each other member. `leader_age`:
-    seconds since this node last knew a leader; 0 while it knows one.
+    seconds since this node last heard a leader; 0 while it has one. `leader` is None
+    once the leader has been silent for the longest election timeout.
     """
 
     is_leader: bool
@@ -25,3 +29,20 @@ class Facts:
     has_filter: bool
     heard_ages: dict[NodeName, float]
     term: int
+
+
+def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:
+    """Return the part of the local view that a `NodeMachine` knows."""
+    is_recovering = facts.is_coordinator and not facts.settled
+    return LocalView(
+        node=settings.name,
+        has_quorum=facts.leader is not None,
+        freshness=facts.leader_age,
+        heartbeat_ages=facts.heard_ages,
+        voters=frozenset(each.name for each in state.members if each.has_vote),
+        lease_valid=facts.lease_valid,
+        is_releasing=facts.is_releasing,
+        transition="recovering" if is_recovering else "",
+        timing=settings.timing.name,
+        reachable_within=settings.timing.loss,
+    )

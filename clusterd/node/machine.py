@@ -84,7 +84,9 @@ from clusterd.node.rollback_check import step_unless_rolled_back, verify_log
 from clusterd.node.settings import NodeSettings
 from clusterd.node.state_machine import StateMachine
 from clusterd.node.two_node import TwoNodeTakeover
+from clusterd.raft.follower import LEADER_MESSAGE_RULES
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
+from clusterd.raft.message import Message
 from clusterd.state.command import EndFencing, Release, SetAttributes
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.protection import fail_unleased_address
@@ -200,7 +202,7 @@ class NodeMachine:
 
     def facts(self, now: float) -> Facts:
         """Return the node-local status as of `now`."""
-        leader = self._address_book.name(self._driver.leader)
+        leader = self._live_leader(now)
         others = [m.name for m in self.state.members if m.name != self.settings.name]
         return Facts(
             is_leader=self._driver.is_leader,
@@ -215,6 +217,16 @@ class NodeMachine:
             heard_ages=self._membership.peers.ages(others, now),
             term=self._driver.term,
         )
+
+    def _live_leader(self, now: float) -> NodeName | None:
+        """Return the leader, unless it was silent for the longest election timeout.
+
+        A voter forgets such a leader when it campaigns, but a learner never campaigns.
+        """
+        is_silent = now - self._leader_at > 2 * self.settings.timing.loss
+        if is_silent and not self._driver.is_leader:
+            return None
+        return self._address_book.name(self._driver.leader)
 
     @property
     def dampened(self) -> tuple[AttributeChange, ...]:
@@ -254,9 +266,18 @@ class NodeMachine:
                 effects.extend(self._process_raft_output(self._driver.drain()))
             effects.extend(self._proposer.flush(now))
             is_done = not self._driver.has_ready
-        if self._driver.leader:
+        if self._driver.is_leader:
             self._leader_at = now
         self._write_timer.begin(self._driver.last_write_id, now)
+        return effects
+
+    def _step_raft(self, message: Message) -> list[Effect]:
+        effects = step_unless_rolled_back(self._driver, message, self.state)
+        if (
+            message.kind in LEADER_MESSAGE_RULES
+            and message.sender == self._driver.leader
+        ):
+            self._leader_at = self._now
         return effects
 
     def _dispatch(self, event: Input) -> list[Effect]:
@@ -272,7 +293,7 @@ class NodeMachine:
                 if is_for_us and self._address_book.verify_sender(
                     message.sender, sender
                 ):
-                    return step_unless_rolled_back(self._driver, message, self.state)
+                    return self._step_raft(message)
                 return []
             case LinkReceived(sender=sender, message=message):
                 out = self._membership.receive(sender, message, self._now)

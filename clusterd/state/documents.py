@@ -66,7 +66,10 @@ class LeaseDocument(TypedDict):
 
 
 class NodeDocument(TypedDict):
-    """One member. `lease` is set only for the responding node."""
+    """One member. `lease` is set only for the responding node.
+
+    `state` is replicated; `reachable` is whether the responding node hears it now.
+    """
 
     name: str
     state: NodeStateName
@@ -80,6 +83,7 @@ class NodeDocument(TypedDict):
     voter: bool
     version: str
     lease: LeaseDocument | None
+    reachable: NotRequired[bool]
 
 
 class HoldDocument(TypedDict):
@@ -212,7 +216,10 @@ class FailureDocument(TypedDict):
 
 
 class StatusDocument(TypedDict):
-    """The cluster status. `timing` is the name of the timing profile."""
+    """The cluster status. `timing` is the name of the timing profile.
+
+    `last_known`: this node has no quorum, so nodes and resources may have changed.
+    """
 
     cluster: str
     node: str
@@ -234,6 +241,7 @@ class StatusDocument(TypedDict):
     failures: list[FailureDocument]
     operations: list[OperationDocument]
     protection: NotRequired[list[ProtectionDocument]]
+    last_known: NotRequired[bool]
 
 
 Verdict = Literal["ok", "warning", "error"]

@@ -7,7 +7,14 @@ from clusterd.model.attribute import AttributeKind
 from clusterd.model.constraint import Ticket
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Meta, Resource, Role, names_within, primitives_of
+from clusterd.model.resource import (
+    Clone,
+    Meta,
+    Resource,
+    Role,
+    names_within,
+    primitives_of,
+)
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, NodeHistory
 from clusterd.state.replicated import Replicated
@@ -87,6 +94,17 @@ def why_stopped(top: Resource, replicated: Replicated) -> str:
     return f"ticket {ticket} is not granted" if ticket else ""
 
 
+def wants_promotion(clone: Clone, replicated: Replicated) -> bool:
+    """Tell whether target role, limits and tickets allow a promoted instance."""
+    chain = (clone.child.meta, clone.meta, replicated.configuration.resource_defaults)
+    role = next((each.target_role for each in chain if each.target_role), None)
+    return (
+        role not in (Role.UNPROMOTED, Role.STOPPED)
+        and 0 not in (clone.promoted_maximum, clone.promoted_maximum_per_node)
+        and not _missing_ticket(names_within(clone), replicated, Role.PROMOTED)
+    )
+
+
 def _why_unmanaged(
     names: frozenset[ResourceName], chain: list[Meta], replicated: Replicated
 ) -> str:
@@ -147,10 +165,13 @@ def _has_hold(node: NodeName, kind: HoldKind, replicated: Replicated) -> bool:
     return any(each.kind is kind and each.node == node for each in holds)
 
 
-def _missing_ticket(names: frozenset[ResourceName], state: Replicated) -> str:
+def _missing_ticket(
+    names: frozenset[ResourceName], state: Replicated, role: Role | None = None
+) -> str:
     """Return a ticket that these resources need and that is not granted, or "".
 
-    A ticket for the promoted role alone does not stop the instances.
+    With `role`, only tickets for that role count. A ticket for the promoted role alone
+    does not stop the instances.
     """
     attributes = state.status.attributes
     tickets = [each for each in attributes if each.kind is AttributeKind.TICKET]
@@ -160,7 +181,7 @@ def _missing_ticket(names: frozenset[ResourceName], state: Replicated) -> str:
             each.ticket
             for each in state.configuration.constraints
             if isinstance(each, Ticket)
-            and each.role is None
+            and each.role is role
             and each.ticket not in granted
             and names & _dependents(each, state)
         ),

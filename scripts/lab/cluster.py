@@ -17,6 +17,7 @@ from typing import cast
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Fault, Json
 from clusterd.state.documents import HistoryDocument, StatusDocument
+from clusterd.state.views.failover import NEEDS_FENCING
 from scripts.lab.host import Host, LabError
 from scripts.lab.topology import Lab
 from scripts.lab.waiting import wait_until
@@ -210,11 +211,15 @@ class Cluster:
         )
 
     def is_healthy(self, status: StatusDocument | None) -> bool:
-        """Tell whether the cluster has converged and its health is OK."""
+        """Tell whether the cluster has converged and has no problem.
+
+        Most labs have no fence device, so a resource that needs one does not count.
+        """
         return (
             status is not None
             and self.is_converged(status)
-            and status["health"] == "OK"
+            and status["health"] in ("OK", "DEGRADED")
+            and all(each["cause"] == NEEDS_FENCING for each in status["problems"])
         )
 
     def describe_state(self) -> list[str]:

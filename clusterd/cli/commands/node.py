@@ -58,8 +58,7 @@ def list_nodes(session: Session) -> None:
     if session.is_data_output:
         session.print_list(NodeDocument, document["nodes"])
     else:
-        now = document["now_wall"]
-        session.print_lines(render_nodes(document["nodes"], now, session.width))
+        session.print_lines(render_nodes(document["nodes"], document, session.width))
 
 
 @node.command()
@@ -80,8 +79,7 @@ def show(session: Session, name: str) -> None:
     if session.is_data_output:
         session.print_document(NodeDocument, selected["nodes"][0])
         return
-    now = document["now_wall"]
-    session.print_lines(render_nodes(selected["nodes"], now, session.width))
+    session.print_lines(render_nodes(selected["nodes"], document, session.width))
     here = [
         each for each in leaf_resources(document["resources"]) if name in each["nodes"]
     ]

@@ -24,6 +24,9 @@ from clusterd.state.documents import (
     StatusDocument,
 )
 
+_ABOUT_THE_VIEW = ("quorum", "membership", "freshness")
+"""The problems that qualify the whole status, so that no filter hides them."""
+
 
 @click.command(cls=Command)
 @click.argument("names", nargs=-1, shell_complete=complete_names)
@@ -150,7 +153,10 @@ def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocum
         "resources": resources,
         "holds": _related_holds(document, nodes, resources),
         "problems": [
-            p for p in document["problems"] if p["what"].removeprefix("node ") in kept
+            each
+            for each in document["problems"]
+            if each["what"].removeprefix("node ") in kept
+            or each["what"] in _ABOUT_THE_VIEW
         ],
         "failures": [f for f in document["failures"] if f["resource"] in kept],
         "operations": [

@@ -34,8 +34,15 @@ def render_explanation(
 ) -> Lines:
     """Render the whole report; with `node`, show only that node's scores."""
     lines: list[Line] = []
-    for instance in report.explanation.instances:
-        lines += [*_instance(instance, node, width), BLANK_LINE]
+    instances = report.explanation.instances
+    taken = {each.node for each in instances if each.node}
+    surplus = [each.instance for each in instances if _is_surplus(each, taken)]
+    for instance in instances:
+        if report.explanation.kind != "clone" or instance.instance not in surplus:
+            lines += [*_instance(instance, node, width), BLANK_LINE]
+    if surplus and report.explanation.kind == "clone":
+        why = "every node that the constraints allow already has an instance"
+        lines += [line(f"Not needed: {', '.join(surplus)} ({why})"), BLANK_LINE]
     if not lines:
         lines += [line(f"{report.explanation.resource} has been removed."), BLANK_LINE]
     if report.what_if:
@@ -52,6 +59,17 @@ def render_explanation(
         because = f": {entry.cause}" if entry.cause else ""
         lines += [line(f"Last change: {stamp}, {entry.text}{because}"), BLANK_LINE]
     return wrap_lines(lines[:-1], width)
+
+
+def _is_surplus(finding: InstanceFinding, taken: set[str]) -> bool:
+    """Tell whether a stopped instance is banned from all nodes that are not `taken`."""
+    if finding.now or finding.node is not None or not taken:
+        return False
+    return all(
+        each.blocking is not None and each.blocking.subject is Subject.LOCATION
+        for each in finding.nodes
+        if each.node not in taken
+    )
 
 
 def _instance(finding: InstanceFinding, only: str | None, width: int) -> Iterator[Line]:
@@ -76,6 +94,8 @@ def _placement_summary(finding: InstanceFinding) -> str:
     places = " ".join(node for node, _ in finding.now)
     role = finding.now[0][1].lower() if finding.now else "stopped"
     here = f"is {role} on {places}" if places else "is stopped"
+    if finding.lost and len(finding.lost) == len(finding.now):
+        here = f"was {role} on {places}, which is lost"
     if finding.node is None:
         return f"{here}, and will not run anywhere, because:"
     if [finding.node] == [node for node, _ in finding.now]:

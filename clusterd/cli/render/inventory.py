@@ -31,28 +31,52 @@ def state_span(word: str, shown: str = "") -> Span:
     return Span(shown or word, _STYLES.get(word, Style.WARN))
 
 
-def render_nodes(nodes: list[NodeDocument], now: float, width: int) -> Lines:
-    """Render the nodes as a table."""
+def is_silent(node: NodeDocument, document: StatusDocument) -> bool:
+    """Tell whether a node is not heard, and no majority can record its loss."""
+    is_unheard = not node.get("reachable", True)  # Absent from older daemons.
+    return is_unheard and node["member_state"] == "online" and is_last_known(document)
+
+
+def is_last_known(document: StatusDocument) -> bool:
+    """Tell whether the states of nodes and resources may have changed since."""
+    return not document["quorum"]["has"]
+
+
+def node_state_span(node: NodeDocument, document: StatusDocument) -> Span:
+    """Return the state of a node in its style."""
+    if is_silent(node, document):
+        return Span("unreachable", Style.BAD)
+    return state_span(node["state"])
+
+
+def render_nodes(
+    nodes: list[NodeDocument], document: StatusDocument, width: int
+) -> Lines:
+    """Render these nodes of `document` as a table."""
     header = (
         "NODE", "STATE", "RESOURCES", "ADDRESS", "SEEN", "SINCE", "ROLE", "LEASE",
         "VERSION", "REASON",
     )  # fmt: skip
     is_mixed = len({each["version"] for each in nodes}) > 1  # Show only if mixed.
-    return table(header, [_node_row(e, now, is_mixed) for e in nodes], width)
+    return table(
+        header, [_node_row(e, document, is_mixed=is_mixed) for e in nodes], width
+    )
 
 
-def _node_row(node: NodeDocument, now: float, is_mixed: bool) -> tuple[Cell, ...]:  # noqa: FBT001  # Data, not a flag.
+def _node_row(
+    node: NodeDocument, document: StatusDocument, *, is_mixed: bool
+) -> tuple[Cell, ...]:
     roles = ["coordinator"] if node["coordinator"] else []
     if not node["voter"]:
         roles.append("no vote")
     age = node["heard_age"]
     return (
         node["name"],
-        state_span(node["state"]),
+        node_state_span(node, document),
         str(node["resources"]),
         node["address"],
         "never" if age is None else f"{age:.1f}s",
-        format_span(now - node["since_wall"]),
+        format_span(document["now_wall"] - node["since_wall"]),
         ", ".join(roles),
         _lease(node),
         node["version"] if is_mixed else "",
@@ -87,8 +111,13 @@ def render_resources(
         rows.append(_resource_row(resource, now, "", is_wide=is_wide))
         if is_wide or by == "group" or _is_partial_group(resource):
             rows += _member_rows(resource, now, "  ", is_wide=is_wide)
-    header = ("RESOURCE", "", "STATE", "ON", "SINCE", "NOTE", "AGENT", "RELEASE")
+    state = _state_title(document)
+    header = ("RESOURCE", "", state, "ON", "SINCE", "NOTE", "AGENT", "RELEASE")
     return table(header, rows, width)
+
+
+def _state_title(document: StatusDocument) -> str:
+    return "LAST KNOWN" if is_last_known(document) else "STATE"
 
 
 def _by_node(document: StatusDocument, width: int) -> Lines:
@@ -97,14 +126,14 @@ def _by_node(document: StatusDocument, width: int) -> Lines:
     rows: list[tuple[Cell, ...]] = []
     for node in document["nodes"]:
         since = format_span(now - node["since_wall"])
-        rows.append((node["name"], "", state_span(node["state"]), since, ""))
+        rows.append((node["name"], "", node_state_span(node, document), since, ""))
         here = [each for each in parts if node["name"] in each["nodes"]]
         rows += [_leaf_row(each, now) for each in here]
     nowhere = [each for each in parts if not each["nodes"]]
     if nowhere:
         rows.append((Span("not running", Style.WARN), "", "", "", ""))
         rows += [_leaf_row(each, now) for each in nowhere]
-    return table(("NODE", "", "STATE", "SINCE", "NOTE"), rows, width)
+    return table(("NODE", "", _state_title(document), "SINCE", "NOTE"), rows, width)
 
 
 def leaf_resources(resources: Iterable[ResourceDocument]) -> Iterable[ResourceDocument]:

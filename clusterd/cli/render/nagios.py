@@ -1,5 +1,6 @@
 """The Nagios plugin output and exit code of `status --check`."""
 
+from clusterd.cli.render.inventory import is_silent
 from clusterd.state.documents import StatusDocument
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)
@@ -14,7 +15,7 @@ def nagios_result(document: StatusDocument) -> tuple[str, int]:
     """
     code = _CODES[document["health"]]
     nodes = document["nodes"]
-    online = sum(each["state"] == "online" for each in nodes)
+    online = sum(e["state"] == "online" and not is_silent(e, document) for e in nodes)
     running = sum(each["running"] for each in document["resources"])
     expected = sum(each["expected"] for each in document["resources"])
     worst = [each["text"] for each in document["problems"][:3]]

@@ -16,6 +16,8 @@ from clusterd.cli.layout import (
 )
 from clusterd.cli.render.inventory import (
     Grouping,
+    is_last_known,
+    is_silent,
     render_nodes,
     render_resources,
     state_span,
@@ -147,6 +149,8 @@ def _staleness_note(document: StatusDocument) -> str:
     known = (
         "no contact with a Raft leader" if age is None else f"{format_span(age)} old"
     )
+    if is_last_known(document):
+        return f"last known state on {node} ({known}); it may have changed since"
     return f"local view of {node} ({known}); other nodes may have newer data"
 
 
@@ -178,8 +182,11 @@ def _notes(title: str, notes: Sequence[_Note], width: int) -> Lines:
         gap = " " * (max(column - len(each.text), 0) + 2)
         if not rest and 3 + len(first + gap + hint.text) <= width:
             lines[-1] = (*lines[-1], Span(gap), hint)
-        else:
+        elif 3 + len(hint.text) <= width:
             lines.append(line("   ", hint))
+        else:  # One alternative per line, so that no command is split.
+            parts = each.hint.split("; ")
+            lines += [line("   ", Span(f"→ {part}", Style.DIM)) for part in parts]
     return tuple(lines)
 
 
@@ -217,16 +224,18 @@ def _hold(hold: HoldDocument, now: float, layout: StatusLayout) -> _Note:
 
 def _nodes(document: StatusDocument, layout: StatusLayout) -> Lines:
     if layout.is_wide or len(document["nodes"]) > 6:
-        return render_nodes(document["nodes"], document["now_wall"], layout.width)
+        return render_nodes(document["nodes"], document, layout.width)
     title = Span("NODES     ", Style.BOLD)
-    first, *others = [_node(each) for each in document["nodes"]]
+    first, *others = [_node(each, document) for each in document["nodes"]]
     lines = flow_parts([(title, *first), *others], layout.width, len(title.text))
     if document["holds"]:
         return lines
     return (*lines, line(Span("HOLDS", Style.BOLD), "     none"))
 
 
-def _node(node: NodeDocument) -> Line:
+def _node(node: NodeDocument, document: StatusDocument) -> Line:
+    if is_silent(node, document):
+        return line(f"{node['name']} ", Span("UNREACHABLE", Style.BAD))
     word = node["state"]
     shown = word.upper() if word in ("lost", "offline") else word
     return line(f"{node['name']} ", state_span(word, shown), f" {node['resources']}")

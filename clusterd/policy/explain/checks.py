@@ -103,6 +103,8 @@ class Checks:
         if lost is None or lost is self.node:
             return _passes(Subject.HOME, "not active on any lost node")
         text = f"was active on {lost.name}, which is lost and not yet fenced"
+        if condition := self.describer.failover_condition(self.leaf, lost):
+            text = f"may still be running on lost node {lost.name}; {condition}"
         return _fails(Subject.HOME, text, "ACT-87", lost.name)
 
     def _failures(self) -> Check:

@@ -31,6 +31,9 @@ class Describer(Protocol):
     def awaited_fencing(self, leaf: Resource, node: Node) -> Node | None:
         """Return the lost node whose fencing it has to wait for (ACT-87)."""
 
+    def failover_condition(self, leaf: Resource, lost: Node) -> str:
+        """Return what must happen before it may start elsewhere; empty if unknown."""
+
     def placement_reasons(self, leaf: Resource) -> tuple[Reason, ...]:
         """Return the reasons for its placement; empty if none are known."""
 
@@ -81,6 +84,10 @@ class CibDescriber:
         if not leaf.needs_fencing:
             return None
         return next((each for each in leaf.active if each.unclean), None)
+
+    def failover_condition(self, _leaf: Resource, _lost: Node) -> str:
+        """Return nothing: with a CIB, that is always fencing."""
+        return ""
 
     def placement_reasons(self, _: Resource) -> tuple[Reason, ...]:
         """Return nothing: a CIB has no further information."""

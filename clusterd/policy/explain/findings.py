@@ -110,6 +110,8 @@ class InstanceFinding:
     promotion: tuple[ScorePart, ...]
     """The components of its promotion score on the planned node (PLC-119)."""
     actions: tuple[ActionFinding, ...]
+    lost: tuple[str, ...] = ()
+    """The nodes in `now` that are lost, so that its state there is unknown."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

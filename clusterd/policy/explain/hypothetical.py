@@ -67,33 +67,48 @@ def votes_of(state: ClusterState, witnesses: Sequence[Member] = ()) -> Votes:
 
 
 def apply_events(
-    state: ClusterState, events: Iterable[Event], witnesses: Sequence[Member] = ()
+    state: ClusterState, events: Sequence[Event], witnesses: Sequence[Member] = ()
 ) -> tuple[ClusterState, Cib]:
     """Return the state after `events` and its CIB. Raises UnknownObjectError.
 
-    Quorum follows from the node events, unless a quorum event sets it.
+    Quorum follows from the node events, unless a quorum event sets it. An event on one
+    of the `witnesses` affects only quorum.
     """
     has_quorum: bool | None = None
     rest: list[Event] = []
-    before = state
+    before, voting = state, witnesses_after(witnesses, events)
     for event in events:
         match event:
             case NodeEvent():
-                state = _with_node(state, event)
+                state = _with_node(state, event, witnesses)
             case QuorumEvent(quorate=quorate):
                 has_quorum = quorate
             case _:
                 rest.append(event)
     if has_quorum is None:
         has_quorum = state.has_quorum
-        if state.members != before.members:
-            has_quorum = votes_of(state, witnesses).are_enough
+        if (*state.members, *voting) != (*before.members, *witnesses):
+            has_quorum = votes_of(state, voting).are_enough
     state = replace(state, has_quorum=has_quorum)
     return state, inject(to_cib(state), rest, state.now_wall)
 
 
-def _with_node(state: ClusterState, event: NodeEvent) -> ClusterState:
-    names = [str(each.name) for each in state.members]
+def witnesses_after(
+    witnesses: Sequence[Member], events: Iterable[Event]
+) -> tuple[Member, ...]:
+    """Return the witnesses after the node events among `events`."""
+    for event in events:
+        if isinstance(event, NodeEvent):
+            witnesses = [_changed(each, event) for each in witnesses]
+    return tuple(witnesses)
+
+
+def _with_node(
+    state: ClusterState, event: NodeEvent, witnesses: Sequence[Member]
+) -> ClusterState:
+    if any(each.name == event.node for each in witnesses):
+        return state
+    names = [str(each.name) for each in (*state.members, *witnesses)]
     if event.node not in names:
         raise UnknownObjectError("node", event.node, names)
     members = (_changed(each, event) for each in state.members)

@@ -1,5 +1,6 @@
 """Word explanations for a live cluster, with instance names, bans and failures."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from clusterd.model.cluster import ClusterState
@@ -24,7 +25,14 @@ _OF_FAILURES = ("HIS-53", "HIS-55", "HIS-56", "PLC-24")
 class LiveDescriber:
     """Describes one decision about the live cluster."""
 
-    def __init__(self, state: ClusterState, decision: Decision) -> None:
+    def __init__(
+        self,
+        state: ClusterState,
+        decision: Decision,
+        conditions: Mapping[tuple[str, str], str] | None = None,
+    ) -> None:
+        """`conditions` has the failover condition by lost node and primitive."""
+        self._conditions = conditions or {}
         self._cib = CibDescriber()
         self._context = DecisionContext(state=state, decision=decision)
         self._action_order = order_actions(self._context)
@@ -66,6 +74,10 @@ class LiveDescriber:
                 return lost
         return None
 
+    def failover_condition(self, leaf: Resource, lost: Node) -> str:
+        """Return what the failover waits for, in the words of the status."""
+        return self._conditions.get((lost.name, base_name(leaf)), "")
+
     def placement_reasons(self, leaf: Resource) -> tuple[Reason, ...]:
         """Return the placement reasons of the transition."""
         return self._reasons.get(self._context.name(leaf), ())
@@ -74,12 +86,23 @@ class LiveDescriber:
         """Return what blocks the action, followed by why it is scheduled."""
         if action.task == "stonith" and action.node is not None:
             return (fencing_reason(self._context, action.node),)
-        found = self._action_order.reasons_for(action)
+        found = [
+            self._for_itself(action, e) for e in self._action_order.reasons_for(action)
+        ]
         noted = self._causes.of_action(action)
         hindrance = obstacle(action)
         if noted == [RESTARTS] and hindrance is not None:
             noted = [hindrance]
         return (*found, *noted) or self._cib.reasons(action)
+
+    def _for_itself(self, action: Action, reason: Reason) -> Reason:
+        """Reword the reason of an action that waits only for its own result."""
+        if action.resource is None or action.node is None:
+            return reason
+        own = f"{action.task} of {self.name(action.resource)} on {action.node.name}"
+        if reason.rule == "D10" and reason.text.endswith(own):
+            return replace(reason, text="already in progress")
+        return reason
 
     def fence_mode(self, mode: str) -> str:
         """Return the mode; without a fence device, lease expiry takes its place."""
@@ -105,7 +128,8 @@ class LiveDescriber:
         """Describe the actions that cannot run or are waiting, with their reasons."""
         tables = (self._action_order.left_out, self._action_order.waiting)
         return tuple(
-            f"{describe(self._context, action)}: {reason.text}"
+            f"{describe(self._context, action)}:"
+            f" {self._for_itself(action, reason).text}"
             for known in tables
             for action, reason in known.items()
             if not action.pseudo

@@ -129,6 +129,7 @@ class _Reporter:
             nodes=tuple(self._node(leaf, each) for each in self._nodes(leaf)),
             promotion=tuple(promotion_parts(leaf)),
             actions=tuple(self._actions(leaf)),
+            lost=tuple(e.name for e in leaf.active if e.unclean and not e.online),
         )
 
     def why_not(self, leaf: Resource, node: Node) -> WhyNot:

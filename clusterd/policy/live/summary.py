@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from clusterd.model.agent import RELOAD
 from clusterd.model.names import NodeName
 from clusterd.model.reason import Reason
+from clusterd.model.status import is_drained_for_reboot
 from clusterd.model.transition import Summary, Verb
 from clusterd.policy.live.action_order import ActionOrder
 from clusterd.policy.live.action_reasons import RESTARTS, ActionReasons
@@ -63,6 +64,8 @@ class _Summarizer:
         for node in self.context.world.nodes:
             if not self.context.needs_fencing(node):
                 continue
+            if self._is_rebooting(node):
+                continue
             why = [fencing_reason(self.context, node)]
             verb = Verb.FENCE
             if not self.context.state.has_quorum:
@@ -70,6 +73,15 @@ class _Summarizer:
                 why.insert(0, _NO_QUORUM)
             name = NodeName(node.name)
             yield Summary(verb=verb, subject=name, source=name, reasons=tuple(why))
+
+    def _is_rebooting(self, node: Node) -> bool:
+        """Tell whether a lost node was drained for a reboot, and holds nothing."""
+        context = self.context
+        return (
+            is_drained_for_reboot(context.state.status, NodeName(node.name))
+            and context.is_lost(node)
+            and not any(context.awaits_proof(e, node) for e in context.world.resources)
+        )
 
     def resources(self) -> Iterator[Summary]:
         for leaf in leaves(self.context.world):

@@ -17,7 +17,6 @@ CLOCK_SKEW_MAX = 1.0
 CERTIFICATE_DAYS = 30
 DISK_LOW, DISK_FULL = 500 * 2**20, 50 * 2**20
 _DAY = 86_400.0
-_FENCES = ("fence", "stonith")
 
 Finding: TypeAlias = tuple[Verdict, str, str]
 """Severity, description and suggested fix."""
@@ -122,9 +121,12 @@ def _links(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             if error:
                 text = f"{each.node} cannot reach {peer}: {error}"
                 ports = "open TCP ports 7447 and 7448 between all nodes"
-                is_down = "refused" in error  # No firewall is in the way.
+                is_down = "connection refused" in error.lower()  # So no firewall.
                 start = f"on {peer}: systemctl start clusterd"
-                yield "error", text, start if is_down else ports
+                hint = start if is_down else ports
+                if "refused by the peer" in error:  # The network is fine.
+                    hint = f"on {peer}: journalctl -u clusterd"
+                yield "error", text, hint
 
 
 def _packets(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
@@ -163,7 +165,7 @@ def _units(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
 
 
 def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
-    if _has_device(state):
+    if state.configuration.has_fencing:
         return
     stuck = dict.fromkeys(
         each["resource"]
@@ -180,14 +182,9 @@ def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
         yield "warning", text, "after a loss: clusterctl node confirm-off NODE"
 
 
-def _has_device(state: Replicated) -> bool:
-    parts = state.configuration.primitives()
-    return any(each.agent.standard in _FENCES for each in parts)
-
-
 def _votes(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
     voters = len(voting(state.members))
-    if voters == 2 and _has_device(state):
+    if voters == 2 and state.configuration.has_fencing:
         return  # The survivor fences its peer and continues alone.
     if state.cluster and voters < 3:
         word = "one voter" if voters == 1 else f"{voters} voters"

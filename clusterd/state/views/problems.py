@@ -3,24 +3,34 @@
 from collections.abc import Iterator, Mapping, Sequence
 
 from clusterd.model.configuration import NoQuorumPolicy
-from clusterd.model.exclusive import release_in_force
 from clusterd.model.fencing import FencingState
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.resource import Clone, Group, Release, Resource, primitives_of
-from clusterd.model.result import OperationResult
-from clusterd.state.documents import ProblemDocument, ResourceDocument, Severity
+from clusterd.model.resource import Clone, Group, Resource, primitives_of
+from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.status import is_drained_for_reboot
+from clusterd.state.documents import (
+    ProblemDocument,
+    ProtectionDocument,
+    ResourceDocument,
+    Severity,
+)
 from clusterd.state.held_resources import (
     leased_resources,
-    release_bound,
     unleased_resources,
 )
 from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
 from clusterd.state.views.bans import is_banned
-from clusterd.state.views.failures import Failure, describe_failure, latest_first
-from clusterd.state.views.resources import presence_by_node
+from clusterd.state.views.failover import failover_condition, failover_obstacles
+from clusterd.state.views.failures import (
+    Failure,
+    describe_failure,
+    failure_document,
+    latest_first,
+)
+from clusterd.state.views.resources import lacks_promoted, presence_by_node
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 LOSSY = 0.1
@@ -38,8 +48,13 @@ def problems(
     local: LocalView,
     resources: list[ResourceDocument],
     known: Sequence[Failure],
+    protection: Sequence[ProtectionDocument],
 ) -> list[ProblemDocument]:
-    """Return all problems, errors first. `known` is the result of `failures`."""
+    """Return all problems, errors first. `known` is the result of `failures`.
+
+    Without a majority, the lack of quorum comes first, and problems that are read from
+    the replicated state are marked as last known.
+    """
     if local.removal:  # Everything else that this node knows is out of date.
         text = removed_text(local.node)
         return [_problem("error", "membership", text, local.removal, REMOVED_HINT)]
@@ -47,15 +62,22 @@ def problems(
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)
     found = [
-        *_quorum_problems(state, local),
-        *_unreleased(local),
-        *(each for member in state.members for each in _member(member)),
+        *(each for member in state.members for each in _member(member, state)),
         *(each for member in state.members for each in _fencing(member, state)),
         *(each for member in state.members for each in _links(member, local)),
         *_resources(state, resources, failed),
         *_refused_reloads(state),
     ]
-    found += _recovered_failures(known, "\n".join(each["cause"] for each in found))
+    found += _other_failures(state, failed, {e["what"]: e["cause"] for e in found})
+    found += [
+        _problem(
+            "warning", e.resource, f"{e.resource} cannot fail over", e.cause, e.hint
+        )
+        for e in failover_obstacles(state, resources, protection)
+    ]
+    if not local.has_majority:  # The suggested commands need quorum.
+        found = [{**e, "text": f"last known: {e['text']}", "next": ""} for e in found]
+    found = [*_quorum_problems(state, local), *_unreleased(local), *found]
     return sorted(found, key=lambda each: each["severity"] != "error")
 
 
@@ -92,8 +114,9 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
             text = "this status may be stale: no recent contact with the leader"
             yield _problem("warning", "freshness", text)
         return
-    yield _no_quorum(local)
-    if local.lease_valid:
+    yield _no_quorum(state, local)
+    own = state.member(local.node)
+    if local.lease_valid or (own is not None and own.is_witness):
         return
     if policy in _KEEP_RUNNING:
         text = (
@@ -122,23 +145,35 @@ def _lease_ended(state: Replicated, local: LocalView) -> str:
     return f"the lease of {local.node} has ended: {done}{rest}"
 
 
-def _no_quorum(local: LocalView) -> ProblemDocument:
+def _no_quorum(state: Replicated, local: LocalView) -> ProblemDocument:
     seen = local.reachable_voters()
     share = f"{len(seen)} of {len(local.voters)}"
     if local.has_majority:
         text = f"no coordinator: {share} voters are electing one"
         return _problem("warning", "coordinator", text)
     unseen = sorted(set(local.voters) - set(seen))
-    text = f"no quorum: this node sees {share} votes ({', '.join(seen)})"
+    names = f" ({', '.join(seen)})" if seen else ""
+    text = f"no quorum: this node sees {share} votes{names}"
     cause = f"not reachable: {', '.join(unseen)}" if unseen else ""
-    hint = "clusterctl node list"
-    if len(local.voters) == 2 and len(unseen) == 1:  # It can continue manually.
+    return _problem("error", "quorum", text, cause, _quorum_hint(state, local, unseen))
+
+
+def _quorum_hint(state: Replicated, local: LocalView, unseen: list[NodeName]) -> str:
+    """Say how to regain quorum, the safest way first."""
+    if not unseen:
+        return "clusterctl node list"
+    missing = len(local.voters) // 2 + 1 - len(local.reachable_voters())
+    some = "" if missing == len(unseen) else f"{missing} of "
+    back = f"start or reconnect {some}{', '.join(unseen)}"
+    if len(state.members) == len(state.hosts) == len(local.voters) == 2:
         command = f"clusterctl node confirm-off {unseen[0]}"
-        hint = f"if you are certain that it is off: {command}"
-    return _problem("error", "quorum", text, cause, hint)
+        return f"{back}; if you are certain that it is off: {command}"
+    can_recover = any(e.name == local.node and e.has_vote for e in state.hosts)
+    where = "" if can_recover else ", on a voter"
+    return f"{back}; if permanently lost{where}: clusterctl cluster recover"
 
 
-def _member(member: Member) -> Iterator[ProblemDocument]:
+def _member(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
     name, since = f"node {member.name}", member.since_wall
     text, hint = (
         f"{name} is {member.state.value}",
@@ -148,6 +183,12 @@ def _member(member: Member) -> Iterator[ProblemDocument]:
         yield _problem("warning", name, f"{name} has joined, but never came online")
     elif member.state is MemberState.OFFLINE and member.proof is Proof.RELEASED:
         yield _problem("warning", name, text, "it shut down cleanly", hint, since)
+    elif member.state is MemberState.OFFLINE and is_drained_for_reboot(
+        state.status, member.name
+    ):
+        yield _problem(
+            "warning", name, text, "it was drained for a reboot", hint, since
+        )
     elif member.state is not MemberState.ONLINE:
         yield _problem("error", name, text, member.reason, hint, since)
 
@@ -199,12 +240,13 @@ def _resources(
     short: dict[str, list[ProblemDocument]] = {}
     for resource in state.configuration.resources:
         document = by_name[resource.name]
+        yield from _multiply_active(resource, state)
+        if lacks_promoted(resource, document, state):
+            yield _not_promoted(resource, document, failed)
         if document["state"] == "unmanaged":
             if document["running"] < document["expected"]:
                 yield _down_in_maintenance(resource, document, state)
-            continue
-        yield from _multiply_active(resource, state)
-        if document["running"] < document["expected"]:
+        elif document["running"] < document["expected"]:
             problem = _not_running(resource, document, state, failed)
             is_short = isinstance(resource, Clone) and document["running"]
             absent = _offline_hosts(resource, state) if is_short else ""
@@ -234,6 +276,15 @@ def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
         cause = last.reason or f"exit {last.code.value}"
         hint = f"correct the cause, then: clusterctl resource reload {name}"
         yield _problem("warning", name, text, cause, hint, last.finished_wall)
+
+
+def _not_promoted(
+    resource: Resource, document: ResourceDocument, failed: Failed
+) -> ProblemDocument:
+    name, cause = resource.name, _recorded_failures(resource, failed)
+    severity: Severity = "warning" if document["state"] == "unmanaged" else "error"
+    text = f"{name} has no promoted instance"
+    return _problem(severity, name, text, cause, f"clusterctl explain {name}")
 
 
 def _down_in_maintenance(
@@ -294,15 +345,18 @@ def _multiply_active(
 
 def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
     """Return the first reason in the replicated state why `resource` is not running."""
+    failed_on = ""
     for part in primitives_of(resource):
         for each in presence_by_node(part, state):
-            cause = _cause_at(part.name, each.node, each.presence, failed)
-            if cause and each.presence is Presence.UNKNOWN:
-                return cause + _failover_condition(state, part.name, each.node)
-            if cause:
-                return cause
+            if each.presence is Presence.UNKNOWN:
+                text = f"it may still be running on lost node {each.node}"
+                condition = failover_condition(state, part.name, each.node)
+                return f"{text}; {condition}" if condition else text
+            if each.presence in (Presence.BLOCKED, Presence.FAILED):
+                failed_on = failed_on or f"it failed on {each.node}"
     absent = _offline_hosts(resource, state) if isinstance(resource, Clone) else ""
-    known = [each for each in (absent, _recorded_failures(resource, failed)) if each]
+    recorded = _recorded_failures(resource, failed) or failed_on
+    known = [each for each in (absent, recorded) if each]
     if known:
         return "; ".join(known)
     if not any(m.state is MemberState.ONLINE for m in state.members):
@@ -310,28 +364,26 @@ def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
     return "a group member is not running" if isinstance(resource, Group) else ""
 
 
-def _failover_condition(state: Replicated, name: ResourceName, node: NodeName) -> str:
-    """Say what a failover waits for, if it takes more than a few seconds."""
-    member = state.member(node)
-    release = release_in_force(state.configuration, name, state.status.of(node, name))
-    if member is None or release is None:
-        return ""
-    if release in (Release.KERNEL, Release.PROCESS, *member.cleared):
-        return ""
-    if release_bound(state, member, release) is not None:
-        until = "its stop timeouts" if release is Release.STOP else "the watchdog reset"
-        return f"; it fails over automatically after {until}"
-    if state.configuration.has_fencing:
-        return f"; it fails over when {node} is fenced"
-    return (
-        f"; if you are certain that {node} is off: clusterctl node confirm-off {node}"
-    )
-
-
 def _recorded_failures(resource: Resource, failed: Failed) -> str:
-    """Describe the resource's three most recent failures."""
     found = [f for part in primitives_of(resource) for f in failed.get(part.name, ())]
-    return "; ".join(describe_failure(each) for each in latest_first(found)[:3])
+    return _describe_failures(found)
+
+
+def _describe_failures(found: Sequence[Failure]) -> str:
+    """Describe the three latest distinct failures, each with all of its nodes."""
+    alike: dict[tuple[str, str], list[Failure]] = {}
+    for each in latest_first(found):
+        before, _, after = describe_failure(each).partition(f" on {each.count.node}")
+        alike.setdefault((before, after), []).append(each)
+    sentences, previous = [], ""
+    for (before, after), group in [*alike.items()][:3]:
+        nodes = ", ".join(sorted({each.count.node for each in group}))
+        reason = failure_document(group[0])["reason"]
+        is_repeated = reason and reason == previous
+        rest = after.replace(reason, "same reason", 1) if is_repeated else after
+        sentences.append(f"{before} on {nodes}{rest}")
+        previous = reason
+    return "; ".join(sentences)
 
 
 def _offline_hosts(clone: Resource, state: Replicated) -> str:
@@ -344,29 +396,47 @@ def _offline_hosts(clone: Resource, state: Replicated) -> str:
     )
 
 
-def _cause_at(
-    name: ResourceName, node: NodeName, presence: Presence, failed: Failed
-) -> str:
-    match presence:
-        case Presence.UNKNOWN:
-            return f"it may still be running on lost node {node}"
-        case Presence.BLOCKED | Presence.FAILED:
-            for failure in failed.get(name, ()):
-                if failure.count.node == node:
-                    return describe_failure(failure)
-            return f"it failed on {node}"
-        case _:
-            return ""
-
-
-def _recovered_failures(
-    known: Sequence[Failure], reported: str
+def _other_failures(
+    state: Replicated, failed: Failed, reported: Mapping[str, str]
 ) -> Iterator[ProblemDocument]:
-    """Yield recovered failures that are not already part of `reported`."""
-    for failure in known:
-        sentence = describe_failure(failure)
-        if failure.is_current or sentence in reported:
+    """Yield one warning for each primitive with failures not yet reported.
+
+    `reported` has the cause given for each top-level resource that has a problem.
+    """
+    for name, found in failed.items():
+        top = state.configuration.top_of(name)
+        if top is not None and _is_reported(top, failed, reported):
             continue
-        name = history_name(failure.count.instance)
-        text, hint = f"{name}: {sentence}", f"clusterctl cleanup {name}"
-        yield _problem("warning", name, text, "", hint, failure.count.last_wall)
+        counted = [each for each in found if not _is_unusable_node(each)]
+        if not counted:
+            continue
+        parts = (e for e in (primitives_of(top) if top else ()) if e.name == name)
+        seen = (each for part in parts for each in presence_by_node(part, state))
+        nodes = ", ".join(e.node for e in seen if e.presence is Presence.ACTIVE)
+        text = f"{name} is running on {nodes}, but" if nodes else name
+        yield _problem(
+            "warning",
+            name,
+            f"{text} failed earlier",
+            _describe_failures(counted),
+            f"clusterctl cleanup {name}",
+            counted[0].count.last_wall,
+        )
+
+
+def _is_reported(top: Resource, failed: Failed, reported: Mapping[str, str]) -> bool:
+    return _recorded_failures(top, failed) in reported.get(top.name, "")
+
+
+def _is_unusable_node(failure: Failure) -> bool:
+    """Tell whether a probe only found that the resource cannot run on that node.
+
+    That is a problem only if no node is left (`failover`).
+    """
+    result = failure.result
+    return (
+        failure.is_current
+        and result is not None
+        and (result.operation, result.interval) == ("monitor", 0)
+        and result.code in (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
+    )

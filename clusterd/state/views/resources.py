@@ -28,6 +28,7 @@ from clusterd.state.resource_state import (
     in_maintenance,
     in_standby,
     presence,
+    wants_promotion,
     why_stopped,
     why_unmanaged,
 )
@@ -268,11 +269,25 @@ def _hosts(clone: Clone, state: Replicated) -> list[NodeName]:
 def expected_instances(clone: Clone, state: Replicated) -> int:
     """Return how many instances should run; lost and offline nodes still count.
 
-    Standby and banned nodes do not count, because that is intentional.
+    Standby and banned nodes do not count, because that is intentional. If no node is
+    left, one instance is still expected, as for a primitive: the service is down.
     """
     hosts = sum(_may_host(clone, member, state) for member in state.members)
-    room = hosts * clone.maximum_per_node
+    room = max(1, hosts * clone.maximum_per_node)
     return room if clone.maximum is None else min(room, clone.maximum)
+
+
+def lacks_promoted(
+    resource: Resource, document: ResourceDocument, state: Replicated
+) -> bool:
+    """Tell whether a running clone should have a promoted instance but has none."""
+    if not isinstance(resource, Clone) or not resource.promotable:
+        return False
+    if not (document["running"] and document["expected"]):
+        return False
+    if any(each["role"] == "promoted" for each in document["members"]):
+        return False
+    return wants_promotion(resource, state)
 
 
 def _may_host(resource: Resource, member: Member, state: Replicated) -> bool:

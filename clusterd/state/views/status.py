@@ -10,7 +10,7 @@ from dataclasses import replace
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, history_name
-from clusterd.model.resource import Release
+from clusterd.model.resource import Release, Resource
 from clusterd.model.status import Hold, HoldKind, Operation, history_key
 from clusterd.state.documents import (
     ConfigDocument,
@@ -32,7 +32,7 @@ from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.state.views.failures import failure_document, failures
 from clusterd.state.views.problems import STALE_AFTER, problems
 from clusterd.state.views.protection import protection_documents
-from clusterd.state.views.resources import resource_document
+from clusterd.state.views.resources import lacks_promoted, resource_document
 
 _NODE_STATES: dict[MemberState, NodeStateName] = {
     MemberState.PENDING: "pending",
@@ -51,13 +51,14 @@ def status_document(
         resource_document(each, present) for each in replicated.configuration.resources
     ]
     failed = failures(replicated)
-    found = problems(replicated, local, resources, failed)
+    protection = protection_documents(present, local.timing)
+    found = problems(replicated, local, resources, failed, protection)
     return {
         "cluster": replicated.cluster,
         "node": local.node,
         "now_wall": now_wall,
         "freshness": {"age": local.freshness, "source": "replica"},
-        "health": _health(local, resources, found),
+        "health": _health(present, local, resources, found),
         "quorum": _quorum(local),
         "coordinator": _coordinator(replicated, local),
         "timing": local.timing,
@@ -72,7 +73,8 @@ def status_document(
         "problems": found,
         "failures": [failure_document(each) for each in failed],
         "operations": operation_documents(replicated),
-        "protection": protection_documents(present, local.timing),
+        "protection": protection,
+        "last_known": not local.has_majority,
     }
 
 
@@ -96,21 +98,32 @@ def _without_ended(replicated: Replicated, local: LocalView) -> Replicated:
 
 
 def _health(
-    local: LocalView, resources: list[ResourceDocument], found: list[ProblemDocument]
+    state: Replicated,
+    local: LocalView,
+    resources: list[ResourceDocument],
+    found: list[ProblemDocument],
 ) -> Health:
     if not local.has_majority:
         return "FAILED"
     if local.freshness is None or local.freshness > STALE_AFTER:
         return "UNKNOWN"
-    if any(_is_down(each) for each in resources):
+    pairs = zip(state.configuration.resources, resources, strict=True)
+    if any(_is_down(resource, document, state) for resource, document in pairs):
         return "FAILED"
     return "DEGRADED" if found else "OK"
 
 
-def _is_down(resource: ResourceDocument) -> bool:
-    """Tell whether a resource that should run is neither running nor changing."""
-    idle = resource["state"] in ("stopped", "failed", "blocked")
-    return idle and resource["expected"] > 0 and resource["running"] == 0
+def _is_down(resource: Resource, document: ResourceDocument, state: Replicated) -> bool:
+    """Tell whether a managed resource that should run provides no service.
+
+    A primitive or group that is starting, stopping or partly running does not count.
+    """
+    if document["state"] == "unmanaged" or not document["expected"]:
+        return False
+    if document["running"]:
+        return lacks_promoted(resource, document, state)
+    is_idle = document["state"] in ("stopped", "failed", "blocked")
+    return is_idle or document["kind"] == "clone"
 
 
 def is_recovering(replicated: Replicated, local: LocalView) -> bool:
@@ -181,6 +194,7 @@ def _node(
             if is_here
             else None
         ),
+        "reachable": local.reaches(name),
     }
 
 

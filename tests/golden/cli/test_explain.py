@@ -20,6 +20,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import NodeChange, NodeEvent
 from clusterd.state.command import SetHold
+from clusterd.state.views.failover import failover_conditions
 from tests.fakes.backend import FakeBackend
 
 CASES = Path(__file__).parent / "cases"
@@ -40,7 +41,12 @@ def _scenario(backend: FakeBackend) -> LiveScenario:
     state = backend.state().view(
         has_quorum=backend.has_quorum, now_wall=backend.now_wall()
     )
-    return LiveScenario(title="prod", state=state, history=backend.state().history)
+    return LiveScenario(
+        title="prod",
+        state=state,
+        history=backend.state().history,
+        conditions=failover_conditions(backend.state()),
+    )
 
 
 def _banned(backend: FakeBackend) -> None:

@@ -101,3 +101,39 @@ def test_node_without_a_cluster_can_be_checked() -> None:
     document = health_document(Replicated(), [VitalsResponse(node=N1, vitals=WELL)])
 
     assert {each["verdict"] for each in document["checks"]} == {"ok"}
+
+
+@pytest.mark.parametrize(
+    ("error", "hint"),
+    [
+        ("n1:7447: connection refused: nothing is listening", "systemctl start"),
+        ("refused by the peer: not a member", "journalctl"),
+        ("n1:7447: no response", "open TCP ports"),
+    ],
+)
+def test_link_hint_depends_on_the_error(error: str, hint: str) -> None:
+    vitals = replace(WELL, links={N1: error})
+
+    (found,) = _findings(VitalsResponse(node=N2, vitals=vitals))
+
+    assert hint in found["next"]
+
+
+@pytest.mark.parametrize(
+    ("meta", "properties", "verdict"),
+    [
+        ("{}", "{}", "ok"),
+        ("{target-role: stopped}", "{}", "warning"),
+        ("{}", "{fencing: false}", "warning"),
+    ],
+)
+def test_two_nodes_need_a_usable_fence_device(
+    meta: str, properties: str, verdict: str
+) -> None:
+    text = f"cluster: {{properties: {properties}}}\n"
+    text += f"resources: {{pdu: {{agent: 'fence:fence_dummy', meta: {meta}}}}}\n"
+    state = FakeBackend.with_nodes("n1", "n2", text=text).state()
+
+    checks = health_document(state, [VitalsResponse(node=N2, vitals=WELL)])["checks"]
+
+    assert [e["verdict"] for e in checks if e["check"] == "votes"] == [verdict]

@@ -144,3 +144,11 @@ def test_optimistic_explicit_class_is_pointed_out():
     found = protection(running(Release.STOP, release=Release.PROCESS))
 
     assert "may run twice" in found["advice"]
+
+
+def test_resource_that_needs_a_missing_fence_device_cannot_fail_over():
+    (problem,) = status(running(Release.FENCE))["problems"]
+
+    assert problem["text"] == "db cannot fail over"
+    assert "no fence device or watchdog" in problem["cause"]
+    assert status(running(Release.STOP))["health"] == "OK"

@@ -159,7 +159,10 @@ def test_lost_node_is_reported_during_and_after_the_failover() -> None:
     assert (waiting["health"], after["health"]) == ("FAILED", "DEGRADED")
     assert after["resources"][0]["nodes"] == ["n2"]
     causes = [each["cause"] for each in waiting["problems"]]
-    assert "it may still be running on lost node n1" in causes
+    assert (
+        "it may still be running on lost node n1; release class kernel:"
+        " it fails over automatically after the lease has expired"
+    ) in causes
 
 
 def test_node_without_quorum_reports_failed() -> None:
@@ -204,9 +207,9 @@ def test_one_of_two_nodes_reports_running_resources_and_confirm_off() -> None:
 
     lost, kept = status_document(backend.state(), backend.live(), NOW)["problems"]
 
-    assert (
-        lost["next"]
-        == "if you are certain that it is off: clusterctl node confirm-off n2"
+    assert lost["next"] == (
+        "start or reconnect n2;"
+        " if you are certain that it is off: clusterctl node confirm-off n2"
     )
     assert kept["text"].startswith("n1 keeps its resources running")
 
@@ -314,7 +317,8 @@ def test_recovered_failure_is_a_warning_that_suggests_cleanup() -> None:
 
     problem = document["problems"][0]
     assert problem["severity"] == "warning"
-    assert problem["text"] == "vip: monitor failed 2 times on n1: cannot bind :443"
+    assert problem["text"] == "vip is running on n1, but failed earlier"
+    assert problem["cause"] == "monitor failed 2 times on n1: cannot bind :443"
     assert problem["next"] == "clusterctl cleanup vip"
     assert document["failures"][0]["count"] == 2
 

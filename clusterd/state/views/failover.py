@@ -1,0 +1,177 @@
+"""Describe what a failover waits for, and find resources that cannot fail over."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from clusterd.model.constraint import Colocation
+from clusterd.model.exclusive import release_in_force
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import (
+    Clone,
+    Primitive,
+    Release,
+    Resource,
+    names_within,
+    primitives_of,
+)
+from clusterd.model.result import ExitCode
+from clusterd.model.score import INFINITY
+from clusterd.model.status import HoldKind
+from clusterd.state.documents import ProtectionDocument, ResourceDocument
+from clusterd.state.held_resources import held_resources, release_bound
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import in_maintenance, in_standby
+from clusterd.state.views.bans import is_banned
+
+NEEDS_FENCING = "it must be fenced first, and there is no fence device or watchdog"
+
+_WAITS = {Release.STOP: "its stop timeouts", Release.FENCE: "the watchdog reset"}
+_HARD_ERRORS = {
+    ExitCode.NOT_INSTALLED: "is not installed",
+    ExitCode.BAD_ARGUMENTS: "has invalid parameters",
+    ExitCode.NO_PERMISSION: "lacks permissions",
+    ExitCode.UNIMPLEMENTED: "lacks a required action",
+}
+"""The exit codes that ban a resource from the node that returned them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Obstacle:
+    """Why a resource cannot fail over, and the suggested fix."""
+
+    resource: str
+    cause: str
+    hint: str
+
+
+def failover_condition(state: Replicated, name: ResourceName, node: NodeName) -> str:
+    """Say what the failover of a primitive from a lost node waits for, if anything."""
+    member = state.member(node)
+    release = release_in_force(state.configuration, name, state.status.of(node, name))
+    if member is None or release is None or release in member.cleared:
+        return ""
+    if release_bound(state, member, release) is not None:
+        until = _WAITS.get(release, "the lease has expired")
+        how = f"it fails over automatically after {until}"
+    elif state.configuration.has_fencing:
+        how = f"it fails over when {node} is fenced"
+    else:
+        how = (
+            f"if you are certain that {node} is off: clusterctl node confirm-off {node}"
+        )
+    return f"release class {release.value}: {how}"
+
+
+def failover_conditions(state: Replicated) -> dict[tuple[str, str], str]:
+    """Return `failover_condition` for each lost node and primitive that it held."""
+    return {
+        (member.name, name): failover_condition(state, name, member.name)
+        for member in state.members
+        if member.state is MemberState.LOST
+        for name in held_resources(state, member.name)
+    }
+
+
+def failover_obstacles(
+    state: Replicated,
+    documents: Sequence[ResourceDocument],
+    protection: Sequence[ProtectionDocument],
+) -> Iterator[Obstacle]:
+    """Yield an obstacle for each started primitive or group that has one.
+
+    A resource that the operator has confined to its node (by bans, pins, standby or a
+    one-node cluster) has none.
+    """
+    unfenced = _unfenced(state, protection)
+    has_errors = any(
+        each.last_failure and each.last_failure.code in _HARD_ERRORS
+        for each in state.status.history.values()
+    )
+    for resource, document in zip(
+        state.configuration.resources, documents, strict=True
+    ):
+        if isinstance(resource, Clone) or document["state"] != "started":
+            continue
+        needs_fencing = not unfenced.isdisjoint(names_within(resource))
+        if not document["expected"] or not (has_errors or needs_fencing):
+            continue
+        together = _with_primaries(resource, state)
+        targets = _targets(together, document["nodes"], state)
+        name = resource.name
+        if targets and (cause := _errors_everywhere(together, targets, state)):
+            hint = f"fix that, then: clusterctl cleanup {name}"
+            yield Obstacle(resource=name, cause=cause, hint=hint)
+        elif targets and needs_fencing:
+            hint = "add a fence device, or accept manual failover with `release: fence`"
+            yield Obstacle(resource=name, cause=NEEDS_FENCING, hint=hint)
+
+
+def _unfenced(state: Replicated, protection: Sequence[ProtectionDocument]) -> set[str]:
+    """Return the primitives that need fencing, which the operator did not ask for."""
+    configuration = state.configuration
+    if configuration.has_fencing or configuration.properties.fencing is False:
+        return set()
+    return {
+        each["resource"]
+        for each in protection
+        if each["wait"] is None
+        and not each["waits_for"]
+        and each["basis"] in ("declared", "evidence")
+    }
+
+
+def _with_primaries(resource: Resource, state: Replicated) -> list[Resource]:
+    """Return the resource and those that mandatory colocations tie it to."""
+    configuration = state.configuration
+    found = [resource]
+    for dependent in found:  # The list grows.
+        names = names_within(dependent)
+        for each in configuration.constraints:
+            if not isinstance(each, Colocation) or each.resource not in names:
+                continue
+            primary = configuration.top_of(each.with_resource)
+            is_mandatory = each.score >= INFINITY and each.node_attribute is None
+            if is_mandatory and primary is not None and primary not in found:
+                found.append(primary)
+    return found
+
+
+def _targets(
+    together: Sequence[Resource], current: Sequence[str], state: Replicated
+) -> list[NodeName]:
+    """Return the other nodes on which the operator allows all these resources."""
+    names = {name for each in together for name in names_within(each)}
+    if any(h.kind is HoldKind.PIN and h.resource in names for h in state.status.holds):
+        return []
+    return [
+        member.name
+        for member in state.hosts
+        if member.name not in current
+        and member.state is MemberState.ONLINE
+        and not in_standby(member.name, state)
+        and not in_maintenance(member.name, state)
+        and not any(is_banned(each, member.name, state) for each in together)
+    ]
+
+
+def _errors_everywhere(
+    together: Sequence[Resource], targets: Sequence[NodeName], state: Replicated
+) -> str:
+    """Describe the hard errors on the targets; empty if one target has none."""
+    parts = [part for each in together for part in primitives_of(each)]
+    nodes: dict[str, list[str]] = {}
+    for node in targets:
+        error = next(filter(None, (_hard_error(e, node, state) for e in parts)), "")
+        if not error:
+            return ""
+        nodes.setdefault(error, []).append(node)
+    return "; ".join(f"{text} on {', '.join(where)}" for text, where in nodes.items())
+
+
+def _hard_error(primitive: Primitive, node: NodeName, state: Replicated) -> str:
+    history = state.status.of(node, primitive.name)
+    failure = history.last_failure if history else None
+    if failure is None or failure.code not in _HARD_ERRORS:
+        return ""
+    return f"{primitive.name} ({primitive.agent}) {_HARD_ERRORS[failure.code]}"

@@ -1,0 +1,48 @@
+"""Real daemons: the status reports a missing agent and a lost quorum."""
+
+import signal
+
+import pytest
+
+from tests.process.local_daemon import machines
+
+pytestmark = [pytest.mark.process, pytest.mark.long]
+
+AGENT = """\
+case "$1" in
+meta-data) cat <<'XML'
+<resource-agent name="App"><version>1</version><parameters/><actions>
+<action name="start" timeout="20s"/><action name="stop" timeout="20s"/>
+<action name="monitor" timeout="20s"/></actions></resource-agent>
+XML
+;;
+start) touch "$0.running";;
+stop) rm -f "$0.running";;
+monitor) [ -e "$0.running" ] || exit 7;;
+esac"""
+
+
+def test_non_voter_reports_a_missing_agent_and_then_the_lost_quorum() -> None:
+    with machines("n1", "n2") as (voter, other):
+        voter.agent("App", AGENT)
+        voter.bootstrap()
+        other.join(voter.token())
+        voter.wait("two votes", lambda: voter.status()["quorum"]["votes"] == 2)
+        voter.wait(
+            "one vote", lambda: not voter.ctl("quorum", "vote", "n2", "off").returncode
+        )
+        assert not voter.apply("resources: {app: {agent: 'ocf:test:App'}}").returncode
+
+        def problems() -> list[tuple[str, str]]:
+            return [(e["text"], e["cause"]) for e in other.status()["problems"]]
+
+        missing = ("app cannot fail over", "app (ocf:test:App) is not installed on n2")
+        other.wait("the warning", lambda: problems() == [missing])
+
+        voter.stop(signal.SIGKILL)
+        other.wait("no quorum", lambda: other.status()["last_known"])
+
+        assert "NO QUORUM 0/1" in other.ctl("status").stdout.splitlines()[0]
+        check = other.ctl("status", "--check")
+        assert check.stdout.startswith("CLUSTER CRITICAL: no quorum")
+        assert "clusterd_status_last_known 1.0" in other.must("metrics").stdout

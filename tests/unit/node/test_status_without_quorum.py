@@ -1,0 +1,69 @@
+"""The status of each kind of node after it has lost the majority."""
+
+import pytest
+
+from clusterd.model.names import NodeName
+from clusterd.node.facts import local_view
+from clusterd.state.command import SetVote
+from clusterd.state.documents import StatusDocument
+from clusterd.state.reply import Accepted
+from clusterd.state.views.status import status_document
+from tests.unit.node.harness import N1, N2, N3, WALL, World, three_with_vip
+
+N4 = NodeName("n4")
+
+
+def _status(world: World, node: NodeName) -> StatusDocument:
+    machine = world.machine(node)
+    local = local_view(machine.facts(world.now), machine.state, machine.settings)
+    return status_document(machine.state, local, WALL)
+
+
+def _with_fourth(kind: str) -> World:
+    world = three_with_vip()
+    world.join(N4, through=N1, is_witness=kind == "witness")
+    world.run(2.0)
+    if kind == "non-voter":
+        reply = world.request(N1, SetVote(node=N4, has_vote=False))
+        assert isinstance(reply, Accepted)
+    world.run(3.0)
+    return world
+
+
+@pytest.mark.parametrize(
+    ("kind", "votes", "way_out"),
+    [
+        ("voter", "1 of 4 votes (n4)", "lost: clusterctl cluster recover"),
+        ("non-voter", "0 of 3 votes", "on a voter: clusterctl cluster recover"),
+        ("witness", "1 of 4 votes (n4)", "on a voter: clusterctl cluster recover"),
+    ],
+)
+def test_lost_quorum_is_the_first_problem(kind: str, votes: str, way_out: str) -> None:
+    world = _with_fourth(kind)
+    before = _status(world, N4)
+
+    for each in (N1, N2, N3):
+        world.kill(each)
+    world.run(3.0)
+    status = _status(world, N4)
+
+    assert (before["health"], before["last_known"]) == ("OK", False)
+    assert (status["health"], status["last_known"]) == ("FAILED", True)
+    assert (status["quorum"]["has"], status["coordinator"]) == (False, None)
+    first, *others = status["problems"]
+    assert first["text"] == f"no quorum: this node sees {votes}"
+    assert first["next"].startswith("start or reconnect 2 of n1, n2, n3;")
+    assert first["next"].endswith(way_out)
+    assert [each["what"] for each in others] == ["node n4"] * (kind != "witness")
+    assert [each["reachable"] for each in status["nodes"]] == [False] * 3 + [True]
+
+
+def test_non_voter_that_still_hears_the_deposed_leader_has_no_quorum() -> None:
+    world = _with_fourth("non-voter")
+
+    for each in {N1, N2, N3} - {world.leader()}:
+        world.kill(each)
+    world.run(4.0)
+
+    quorum = _status(world, N4)["quorum"]
+    assert (quorum["has"], quorum["votes"]) == (False, 1)

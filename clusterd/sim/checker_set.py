@@ -1,7 +1,7 @@
 """Feed the events of a simulation run to all invariant checkers."""
 
 import traceback
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Release
@@ -45,6 +45,8 @@ class CheckerSet:
         self._maintenance = SurvivesMaintenance(truth)
         self.evictions = 0
         """The number of committed evictions."""
+        self.on_committed: Callable[[Replicated], None] = lambda _: None
+        """Called with the state after each newly committed entry."""
         self.log = CommittedStays()
         self._proof = ProofBeforeStart(exclusive, self._exemptions)
         self._at_most_one = AtMostOne(
@@ -139,6 +141,7 @@ class CheckerSet:
 
     def _committed(self, entry: Entry, state: Replicated) -> None:
         self._maintenance.committed(state)
+        self.on_committed(state)
         if entry.kind is EntryKind.NORMAL and entry.data:
             command = self._codec.proposal_from_bytes(entry.data).command
             self._exemptions.committed(command, state)

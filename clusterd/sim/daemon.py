@@ -57,6 +57,8 @@ class Daemon:
         self._wakes = 0
         self.is_dead = False
         self._pauses = 0
+        self.running_since = loop.now
+        """When it was started or last resumed."""
 
     @property
     def is_paused(self) -> bool:
@@ -84,6 +86,7 @@ class Daemon:
         self._pauses = max(0, self._pauses - 1)
         if self._pauses or self.is_dead:
             return
+        self.running_since = self._loop.now
         if timer_first:
             self._queue.appendleft(Tick())
         else:

@@ -120,6 +120,9 @@ MUTANTS: Final = {
     # Two nodes without a witness.
     "goes-on-with-an-old-log": _of_two(node.GoesOnWithAnOldLog),
     "goes-on-unproven": _of_two(node.GoesOnUnproven),
+    # The status.
+    "remembers-its-leader": _in_log(node.RemembersItsLeader),
+    "overlooks-deaths": Product(build=node.OverlooksDeaths, theme=Theme.SERVICES),
     # The rest.
     "answers-too-soon": Product(build=node.AnswersTooSoon),
     "applies-twice": _in_log(raft.AppliesTwice),

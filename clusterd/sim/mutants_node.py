@@ -7,11 +7,13 @@ from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.membership import Context
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
+from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.membership import MemberState, Proof
-from clusterd.model.names import history_name
+from clusterd.model.names import NodeName, history_name
 from clusterd.model.protection import Protection, Suspension
 from clusterd.model.resource import Release as ReleaseClass
+from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
 from clusterd.node.effects import Effect, HoldLease, Respond, SendLink
 from clusterd.node.fencing import FencingOutput
@@ -308,3 +310,22 @@ class GoesOnUnproven(NodeMachine):
                     Release(node=each.name, session=each.session, proof=Proof.CONFIRMED)
                 )
         return effects
+
+
+class RemembersItsLeader(NodeMachine):
+    """A node without a leader reports the last coordinator as its leader."""
+
+    def _live_leader(self, now: float) -> NodeName | None:
+        return super()._live_leader(now) or self.state.coordinator
+
+
+class OverlooksDeaths(NodeMachine):
+    """A recurring monitor that finds its resource stopped counts as successful."""
+
+    def _feed_executor(self, event: ExecutorInput) -> list[Effect]:
+        if isinstance(event, AgentExited) and event.status == ExitCode.NOT_RUNNING:
+            histories = self.state.status.history.values()
+            ids = (op.operation_id for e in histories for op in e.recurring.values())
+            if any(event.run.startswith(f"{each}@") for each in ids):
+                event = replace(event, status=ExitCode.SUCCESS.value)
+        return super()._feed_executor(event)

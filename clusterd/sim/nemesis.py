@@ -53,6 +53,7 @@ class Nemesis:
         self._open: dict[int, Fault] = {}
         self._count = 0
         self._is_over = False
+        self._healed_at = 0.0
         loss = scenario.timing.loss
         is_dense = scenario.theme is Theme.LOG
         self._pause = (0.1 * loss, 5.0 * loss) if is_dense else (loss, 14.0 * loss)
@@ -64,6 +65,10 @@ class Nemesis:
     def count(self) -> int:
         """How many faults there were."""
         return self._count
+
+    def calm_since(self) -> float | None:
+        """Return when the last fault was healed; None while one is active."""
+        return None if self._open else self._healed_at
 
     def begin(self) -> None:
         """Schedule the first fault."""
@@ -109,6 +114,7 @@ class Nemesis:
         fault = self._open.pop(number, None)
         if fault is not None:
             self._log(f"healed: {fault.text}")
+            self._healed_at = self._targets.loop.now
             fault.heal()
 
     def _log(self, text: str) -> None:

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from clusterd.model.names import NodeName
-from clusterd.node.inputs import Input
+from clusterd.node.inputs import Input, LinkReceived, RaftReceived
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.sim.agents import Agents
@@ -38,6 +38,7 @@ from clusterd.sim.node_replacement import NodeReplacement
 from clusterd.sim.power_switch import PowerSwitch
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import STOP_TIMEOUTS, Focus, Scenario, Theme
+from clusterd.sim.status_checker import StatusChecker
 from clusterd.sim.trace import Trace
 from clusterd.sim.vote_changes import VoteChanges
 from clusterd.sim.workload import Workload
@@ -151,6 +152,14 @@ class Run:
             trace=self._trace,
         )
         self._nemesis = Nemesis(scenario, targets)
+        self._status = StatusChecker(
+            self._loop,
+            scenario.timing,
+            self._truth,
+            self._computers,
+            self._nemesis.calm_since,
+        )
+        self._checkers.on_committed = self._status.committed
         self._converged_in = 0.0
         self._machines_made = 0
 
@@ -187,6 +196,7 @@ class Run:
         self._bootstrap()
         self._workload.begin()
         self._nemesis.begin()
+        self._status.begin()
         self._vote_changes.begin()
         self._loop.run(self._scenario.activity)
         self._nemesis.end()
@@ -301,6 +311,8 @@ class Run:
 
     def _deliver(self, to: NodeName, event: Input) -> None:
         computer = self._computers.get(to)
+        if isinstance(event, (LinkReceived, RaftReceived)):
+            self._status.delivered(event.sender, to)
         if computer is not None:
             computer.feed(event)
 

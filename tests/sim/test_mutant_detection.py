@@ -32,6 +32,8 @@ def _first_conviction(name: str) -> RunResult | None:
         ("commits-alone", {"committed-stays", "same-state", "no-exception"}),
         ("answers-too-soon", {"acknowledged", "linearizable"}),
         ("guard-leaves-addresses", {"at-most-one"}),
+        ("remembers-its-leader", {"admits-no-quorum"}),
+        pytest.param("overlooks-deaths", {"status-is-true"}, marks=pytest.mark.long),
         ("guard-forgets-starving", {"at-most-one"}),
     ],
 )

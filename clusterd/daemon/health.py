@@ -10,7 +10,6 @@ from dataclasses import replace
 from clusterd import __version__
 from clusterd.api.config_checks import locate_diagnostic
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
-from clusterd.config.redaction import parameters
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
@@ -19,6 +18,7 @@ from clusterd.host.path_mtu import PingUnavailableError, find_dropped_packet_siz
 from clusterd.host.secret_files import missing_secrets
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
+from clusterd.model.inheritance import plain_params
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of, split_address
@@ -126,7 +126,11 @@ async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
         missing_agents=tuple(sorted(missing)),
         missing_secrets=missing_secrets(
             paths.secrets,
-            parameters(state.configuration).values(),
+            (
+                v
+                for e in state.configuration.primitives()
+                for v in plain_params(state.configuration, e).values()
+            ),
         ),
     )
 

@@ -2,7 +2,14 @@
 
 import pytest
 
+from clusterd.api.config_checks import check_addresses
+from clusterd.config.diagnostic import Code
+from clusterd.config.loader import load
+from clusterd.fencing.configuration import read_fencing_config
+from clusterd.model.agent import AgentMetadata, AgentName, Parameter
+from clusterd.model.membership import Member
 from clusterd.model.stop_plan import stop_plan
+from clusterd.state.views.resources import resource_document
 from tests.unit.node.configured import apply, calls, given, loaded, running
 from tests.unit.node.harness import N1
 
@@ -147,3 +154,49 @@ def test_start_waits_for_the_stop_of_a_resource_with_the_same_group_address():
 
     assert given(world, "stop", "ip")[0] == ("n1", "x")
     assert calls(world, "start") == []
+
+
+def test_status_shows_the_address_that_a_rule_selected():
+    rule = f"rules: [{{when: {ON_N1}, params: {{ip: 192.0.2.1}}}}]"
+    world = running(f"resources: {{web: {{agent: test:Echo, {rule}}}}}")
+
+    state = world.state(N1)
+    web = resource_document(state.configuration.resources[0], state)
+
+    assert web["address"] == "192.0.2.1"
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "params: {ip: 192.0.2.1}",
+        f"rules: [{{when: {ON_N1}, params: {{ip: 192.0.2.1}}}}]",
+    ],
+)
+def test_address_of_a_group_counts_as_given_and_may_not_be_a_members(setting):
+    vip = AgentMetadata(
+        name=AgentName("ocf", "clusterd", "VIP"),
+        parameters=(Parameter(name="ip", required=True),),
+    )
+    text = f"""
+    resources: {{vip: {{agent: clusterd:VIP}}}}
+    groups: {{site: {{members: [vip], {setting}}}}}
+    """
+    member = Member(name=N1, raft_id=1, address="192.0.2.1:7447")
+
+    found = load(text, file="f", metadata={str(vip.name): vip})
+    assert found.diagnostics == ()
+    (error,) = check_addresses(found, text, "f", [member], {}).diagnostics
+    assert error.code is Code.MEMBER_ADDRESS
+
+
+def test_fence_device_inherits_the_parameters_of_its_group():
+    text = """
+    resources: {pdu: {agent: "fence:fence_dummy"}}
+    groups: {power: {members: [pdu], params: {ip: 192.0.2.9}}}
+    """
+    configuration = load(text, file="f", metadata=None).configuration
+
+    (device,) = read_fencing_config(configuration, {}, nodes={N1}).configure.devices
+
+    assert device.params["ip"] == "192.0.2.9"

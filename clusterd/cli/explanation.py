@@ -1,11 +1,14 @@
 """Compute the result of `clusterctl explain` and its JSON document."""
 
+from collections.abc import Iterator
 from dataclasses import asdict, dataclass, is_dataclass
 from enum import Enum
 from typing import Annotated, TypedDict
 
 from clusterd.api.protocol import Json
 from clusterd.cli.scenario import LiveScenario, Scenario
+from clusterd.model.backoff import next_attempt
+from clusterd.model.clone_timeouts import deferred_restarts
 from clusterd.model.history import HistoryEntry
 from clusterd.model.names import InstanceName, history_name
 from clusterd.policy.events import NodeEvent
@@ -59,6 +62,8 @@ class PlacementReport:
     what_if: tuple[WhatIf, ...]
     changed: HistoryEntry | None
     """The resource's latest history entry."""
+    recovery: tuple[str, ...] = ()
+    """The retries and restarts that are waiting, one sentence each."""
 
 
 def explain_resource(
@@ -92,7 +97,28 @@ def explain_resource(
         why_not=checks,
         what_if=tuple(analysis.analyze(name)) if with_what_if else (),
         changed=_latest_entry(scenario, names),
+        recovery=tuple(_recovery(scenario, names)),
     )
+
+
+def _recovery(scenario: Scenario, names: set[str]) -> Iterator[str]:
+    if not isinstance(scenario, LiveScenario):
+        return
+    state = scenario.state
+    deferred = {(each.node, each.name): each.text for each in deferred_restarts(state)}
+    for count in state.status.fail_counts:
+        name = history_name(count.instance)
+        if name not in names:
+            continue
+        place = f"{name} on {count.node}"
+        if why := deferred.get((count.node, name)):
+            yield f"{place}: its monitor timed out; {why}"
+        elif when := next_attempt(
+            state.configuration, state.status, count, state.now_wall
+        ):
+            yield f"{place}: {when}"
+        elif count.pause and count.restarts:
+            yield f"{place}: restarts are delayed by {count.pause:g} s"
 
 
 def explanation_document(report: PlacementReport) -> ExplanationDocument:

@@ -209,6 +209,11 @@ def _read_properties(cluster: MappingReader) -> Properties:
     values: dict[str, Any] = {
         spec.attribute: _read_property(table, spec) for spec in PROPERTY_TABLE
     }
+    is_explicit = (
+        table.has("start-failure-is-fatal") and values["start_failure_is_fatal"]
+    )
+    if is_explicit and values["advice"] and values["failure_retry"] is None:
+        values["failure_retry"] = False  # The model cannot tell it from the default.
     return Properties(
         **values, extra=table.texts("extra"), rules=read_rules(table, PROPERTY_RULE)
     )

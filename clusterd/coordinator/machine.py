@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.coordinator.attribute_changes import AttributeDebouncer
+from clusterd.coordinator.backoff import BackoffTimers
 from clusterd.coordinator.effects import Effect, LogNote, Plan, Propose
 from clusterd.coordinator.membership import (
     Context,
@@ -18,6 +19,7 @@ from clusterd.coordinator.membership import (
 )
 from clusterd.coordinator.notifications import PostNotifications, PreNotifications
 from clusterd.coordinator.progress import TransitionProgress, summary_lines
+from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.note import Level, Note
@@ -27,6 +29,7 @@ from clusterd.model.transition import Action, ActionKind, Transition
 from clusterd.safety.timing import Timing
 from clusterd.state.command import (
     AddMember,
+    Backoff,
     ClearHold,
     Command,
     EndFencing,
@@ -40,6 +43,7 @@ from clusterd.state.command import (
     StartFencing,
     TakeOver,
 )
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.operations import rejection_reason
 from clusterd.state.protection import verifications
 from clusterd.state.replicated import Replicated
@@ -76,6 +80,7 @@ class CoordinatorMachine:
         self._refused = 0
         self._not_before = 0.0
         self._attributes = AttributeDebouncer()
+        self._backoff = BackoffTimers()
 
     @property
     def is_in_charge(self) -> bool:
@@ -125,6 +130,7 @@ class CoordinatorMachine:
         """Handle a committed command and the resulting state."""
         if isinstance(command, TakeOver) and command.term == self._term:
             self._in_charge = True
+            self._backoff.take_over(context.state.status, context.now, context.wall)
             self._dirty = True
         if not self._in_charge:
             return []
@@ -170,15 +176,17 @@ class CoordinatorMachine:
         progress = TransitionProgress(f"{self._term}-{correlation_id}", transition)
         for action in self._pre_notifications.already_delivered(transition):
             progress.finish(action)
-        probes = self._dispatch_unplanned(verifications(context.state), context)
+        unplanned = self._dispatch_unplanned(verifications(context.state), context)
+        if transition.retries and context.state.format >= FORMAT_2:
+            unplanned.append(Propose(command=Backoff(retried=transition.retries)))
         if progress.is_finished:
             self._progress = None
-            if probes or _has_pending_operations(context.state):
-                return probes
+            if unplanned or _has_pending_operations(context.state):
+                return unplanned
             return self._end_moves_and_holds(context)
         self._progress = progress
         note = self._log_transition(transition)
-        return [note, *probes, *self._dispatch_ready(progress, context)]
+        return [note, *unplanned, *self._dispatch_ready(progress, context)]
 
     def _dispatch_unplanned(
         self, operations: Iterable[Operation], context: Context
@@ -210,6 +218,8 @@ class CoordinatorMachine:
             if proposed_at is None or context.now - proposed_at >= PROPOSAL_RETRY:
                 self._proposed[key] = context.now
                 effects.append(Propose(command=command))
+        if expired := self._backoff.poll(context.state.status, context.now):
+            effects.append(Propose(command=expired))
         if self._recheck_wall is not None and context.wall >= self._recheck_wall:
             self._recheck_wall = None
             self._dirty = True
@@ -234,7 +244,8 @@ class CoordinatorMachine:
                     _was_accepted(context.state, each) for each in command.operations
                 )
             case Record(results=results):
-                return self._has_unexpected_result(results)
+                is_unexpected = self._has_unexpected_result(results)
+                return is_unexpected or _ends_a_timeout(context.state, results)
             case Release() | EndFencing():
                 return self._is_unexpected_release(command)
             case SetAttributes(agent=agent):
@@ -401,6 +412,21 @@ def _has_pending_operations(state: Replicated) -> bool:
         if (member := state.member(history.node)) is not None
         and member.state is MemberState.ONLINE
     )
+
+
+def _ends_a_timeout(state: Replicated, results: Iterable[OperationResult]) -> bool:
+    """Tell whether a monitor that had timed out succeeds again.
+
+    The restart of another clone instance may have been waiting for a healthy one.
+    """
+    for each in results:
+        history = state.status.of(each.node, history_name(each.instance))
+        failure = history.last_failure if history is not None else None
+        if failure is None or failure.operation_id != each.operation_id:
+            continue
+        if is_clone_timeout(state.configuration, failure):
+            return True
+    return False
 
 
 def _was_accepted(state: Replicated, operation: Operation) -> bool:

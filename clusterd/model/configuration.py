@@ -98,6 +98,8 @@ class Properties:
     extra: Mapping[str, str] = field(default_factory=dict)
     """Options without a field of their own, by Pacemaker name."""
     rules: tuple[Ruled, ...] = ()
+    failure_retry: bool | None = None
+    """See `backoff.retries_enabled` (log format 2)."""
 
     @property
     def default_fence_action(self) -> FenceAction:

@@ -97,6 +97,14 @@ PROPERTY_TABLE = (
         " `migration-threshold` applies.",
     ),
     PropertySpec(
+        key="failure-retry",
+        pacemaker_names=(),
+        type=PropertyType.BOOLEAN,
+        unset="true, unless imported or a Pacemaker failure setting is given",
+        description="Retry a failed resource with growing pauses when it has no other"
+        " node, instead of waiting for `failure-timeout`.",
+    ),
+    PropertySpec(
         key="stop-all",
         pacemaker_names=("stop-all-resources",),
         type=PropertyType.BOOLEAN,

@@ -6,6 +6,9 @@ from enum import Enum, IntEnum
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.resource import Release
 
+NOTICED = "noticed"
+"""The id suffix of a monitor that the executor ran because of an event."""
+
 
 class ExitCode(IntEnum):
     """The exit codes of the OCF resource agent API 1.1."""
@@ -75,6 +78,12 @@ class OperationResult:
     evidence_detail: str = ""
 
     @property
+    def is_probe(self) -> bool:
+        """Tell whether this is a one-off monitor that no event triggered."""
+        is_event = self.operation_id.endswith(f"@{NOTICED}")
+        return self.operation == "monitor" and not self.interval and not is_event
+
+    @property
     def is_failure(self) -> bool:
         """Tell whether the result is unexpected; degraded counts as running."""
         if self.outcome in (Outcome.PENDING, Outcome.CANCELLED):
@@ -102,3 +111,10 @@ class FailCount:
     instance: InstanceName
     count: int
     last_wall: float
+    streak: int = 0
+    """Consecutive failures (log format 2). It outlasts a retry, which sets `count` to
+    0; see `model.backoff`."""
+    restarts: int = 0
+    """The failures of the streak that followed a successful start."""
+    pause: float = 0.0
+    """The length in seconds of the current pause; 0 when it is over."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 
 from clusterd.model.attribute import NodeAttribute
-from clusterd.model.names import InstanceName, NodeName, ResourceName
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection
 from clusterd.model.result import FailCount, OperationResult
 
@@ -184,6 +184,11 @@ class Status:
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""
         return self.history.get(history_key(node, name))
+
+    def fail_count(self, node: NodeName, name: ResourceName) -> FailCount | None:
+        """Return the fail count of primitive `name` on `node`, or None."""
+        found = (each for each in self.fail_counts if each.node == node)
+        return next((e for e in found if history_name(e.instance) == name), None)
 
 
 def is_drained_for_reboot(status: Status, node: NodeName) -> bool:

@@ -5,6 +5,7 @@ from enum import Enum
 
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.reason import Placement, Reason
+from clusterd.model.result import FailCount
 from clusterd.model.status import Operation
 
 
@@ -95,3 +96,5 @@ class Transition:
     placements: tuple[Placement, ...] = ()
     summary: tuple[Summary, ...] = ()
     recheck_wall: float | None = None
+    retries: tuple[FailCount, ...] = ()
+    """The fail counts whose bans are to be lifted for another attempt."""

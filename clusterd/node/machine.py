@@ -28,7 +28,7 @@ from clusterd.model.attribute import AttributeChange
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
-from clusterd.model.result import OperationResult
+from clusterd.model.result import NOTICED, OperationResult
 from clusterd.node import fencing
 from clusterd.node.address_book import AddressBook
 from clusterd.node.codec import Codec
@@ -92,7 +92,6 @@ from clusterd.state.formats import FORMAT_2
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
-from clusterd.state.results import NOTICED
 
 MAX_INFLIGHT_APPENDS = 16
 """Unacknowledged append messages per follower.

@@ -13,6 +13,7 @@ from clusterd.state.attributes import set_attributes
 from clusterd.state.command import Command, Proposal
 from clusterd.state.deduplication import LATE, cache_reply, cached_reply, is_late
 from clusterd.state.destroy import DESTROYED, audit, destroy
+from clusterd.state.fail_counts import advance_backoff
 from clusterd.state.fencing import end_fencing, start_fencing
 from clusterd.state.formats import finalize
 from clusterd.state.operations import intend
@@ -68,6 +69,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return clean_up(state, command)
         case commands.Forget():
             return forget(state, command)
+        case commands.Backoff():
+            return advance_backoff(state, command)
         case commands.SetAttributes():
             return set_attributes(state, command)
         case commands.Found():

@@ -13,7 +13,7 @@ from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.membership import Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Release as ReleaseClass
-from clusterd.model.result import OperationResult
+from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import User
 
@@ -149,6 +149,18 @@ class Forget:
     node: NodeName
     instance: InstanceName
     wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Backoff:
+    """Advance the backoff of failed resources (log format 2).
+
+    `expired`: end the pause, or the streak if there is no pause. `retried`: lift the
+    ban. A fail count that has changed meanwhile is left alone.
+    """
+
+    expired: tuple[FailCount, ...] = ()
+    retried: tuple[FailCount, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -387,6 +399,7 @@ Command: TypeAlias = (
     | TakeOver
     | Destroy
     | Audit
+    | Backoff
 )
 
 

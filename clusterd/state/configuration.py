@@ -9,6 +9,7 @@ from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.attributes import drop_unconfigured_needs
 from clusterd.state.command import ClearHold, Configure, EndMove, SetHold, StartMove
+from clusterd.state.fail_counts import end_pauses
 from clusterd.state.formats import FORMAT_2, uses_release_stop
 from clusterd.state.history import accept, entry
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
@@ -56,7 +57,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         versions=(*state.versions, version)[-VERSIONS_KEPT:],
     )
     changed = suspend_for_maintenance(
-        inherit_from_removed(drop_unconfigured_needs(changed))
+        inherit_from_removed(drop_unconfigured_needs(end_pauses(changed)))
     )
     event = entry(
         "configured",

@@ -45,7 +45,8 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         return replace(primitive, unique=unique, declared_release="", private=())
 
     resources = tuple(_map_primitives(each, downgrade) for each in resources)
-    return replace(configuration, resources=resources)
+    properties = replace(configuration.properties, failure_retry=None)
+    return replace(configuration, resources=resources, properties=properties)
 
 
 def with_declarations(old: Configuration, new: Configuration) -> Configuration:

@@ -3,14 +3,15 @@
 from dataclasses import replace
 
 from clusterd.model.agent import RELOAD
+from clusterd.model.backoff import is_missing_software
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
-from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
-from clusterd.model.score import INFINITY
-from clusterd.model.status import NodeHistory, Operation, Status, monitor_key
+from clusterd.model.result import NOTICED, ExitCode, OperationResult, Outcome
+from clusterd.model.status import NodeHistory, Operation, monitor_key
 from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
+from clusterd.state.fail_counts import clear_count, count_failure, count_success
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.operations import with_history
@@ -19,9 +20,6 @@ from clusterd.state.reloads import after_reload, is_refused_reload
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.resource_state import parts_of
-
-NOTICED = "noticed"
-"""The id suffix of a monitor that the executor ran because of an event."""
 
 NOTIFY = "notify"
 """The clone notification action, whose result never changes the state."""
@@ -83,14 +81,9 @@ def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
 
 def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
     """Drop an expired fail count and the failure it counted."""
-    status = state.status
     name = history_name(command.instance)
-    counts = tuple(
-        c
-        for c in status.fail_counts
-        if (c.node, history_name(c.instance)) != (command.node, name)
-    )
-    status = replace(status, fail_counts=counts)
+    state = clear_count(state, command.node, name)
+    status = state.status
     old = status.of(command.node, name)
     if old is not None:
         status = with_history(status, replace(old, last_failure=old.failure))
@@ -137,14 +130,19 @@ def _apply_result(
         new = _apply_one_off(history, result)
         if new.protection is not None:
             new = replace(new, protection=after_result(new, result))
-    status = with_history(state.status, new)
+    state = replace(state, status=with_history(state.status, new))
     if _is_same_failure(history, result):
-        return replace(state, status=status)
-    if _counts_as_failure(result):
-        status = _increment_fail_count(status, result, fatal=_is_fatal(state, result))
+        return state
+    if not _counts_as_failure(result):
+        state = count_success(state, history, result)
+    else:
+        earlier = state.status.fail_count(result.node, history_name(result.instance))
+        state = count_failure(state, result)
+        if earlier is not None and not earlier.count and is_missing_software(result):
+            return state  # Repeated probes would crowd out the rest of the history.
     operation = _pending(history, result)
     transition = operation.transition if operation is not None else ""
-    return _record_history(replace(state, status=status), result, transition)
+    return _record_history(state, result, transition)
 
 
 def _apply_refused_reload(
@@ -236,42 +234,10 @@ def _verifies(history: NodeHistory, result: OperationResult) -> bool:
 def _is_discovery(result: OperationResult) -> bool:
     """Tell whether a probe returned a normal state, which is never a failure."""
     return (
-        result.operation == "monitor"
-        and not result.interval
-        and not result.operation_id.endswith(f"@{NOTICED}")
+        result.is_probe
         and result.outcome is Outcome.DONE
         and result.code.value in (0, 7, 8, 190, 191)
     )
-
-
-def _is_fatal(state: Replicated, result: OperationResult) -> bool:
-    """Tell whether a single such failure bans the node, as in Pacemaker."""
-    if result.operation == "start":
-        return state.configuration.properties.start_failure_is_fatal
-    return result.operation == "stop"
-
-
-def _increment_fail_count(
-    status: Status, result: OperationResult, *, fatal: bool
-) -> Status:
-    name = history_name(result.instance)
-    old = next(
-        (
-            c
-            for c in status.fail_counts
-            if (c.node, history_name(c.instance)) == (result.node, name)
-        ),
-        None,
-    )
-    counted = old.count if old is not None else 0
-    new = FailCount(
-        node=result.node,
-        instance=InstanceName(name),
-        count=INFINITY if fatal else min(INFINITY, counted + 1),
-        last_wall=result.finished_wall,
-    )
-    others = tuple(c for c in status.fail_counts if c is not old)
-    return replace(status, fail_counts=(*others, new))
 
 
 _HISTORY_KINDS = {

@@ -45,6 +45,8 @@ def render_explanation(
         lines += [line(f"Not needed: {', '.join(surplus)} ({why})"), BLANK_LINE]
     if not lines:
         lines += [line(f"{report.explanation.resource} has been removed."), BLANK_LINE]
+    if report.recovery:
+        lines += [*map(line, report.recovery), BLANK_LINE]
     if report.what_if:
         lines.append(line("Would it move if …"))
         is_one = len(report.explanation.instances) == 1

@@ -14,6 +14,7 @@ from clusterd.model.reason import Reason
 from clusterd.policy.live.address_conflicts import conflict_orderings
 from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.pending import Change, PendingOperation, PendingOperations
+from clusterd.policy.live.retries import pause_reason
 from clusterd.policy.world.action import Action, Edge
 from clusterd.policy.world.order_flags import ORDERED, SERIALIZE
 
@@ -244,7 +245,7 @@ class _RunnableFilter:
             if first not in self.inputs and not self.pending.before(first):
                 text = f"{describe(self.context, first)} is not possible"
                 return Reason(text=text, rule="ORD-83")
-        return None
+        return pause_reason(self.context, action)
 
     def _waiting_before(self, action: Action) -> tuple[Action, ...]:
         found: dict[Action, None] = {}

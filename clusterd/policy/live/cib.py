@@ -16,6 +16,7 @@ from clusterd.model.cib import (
     NodeState,
     TicketState,
 )
+from clusterd.model.clone_timeouts import without_deferred_timeouts
 from clusterd.model.cluster import ClusterState
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.membership import Member, MemberState
@@ -56,6 +57,7 @@ _PRESENCE = {
 
 def to_cib(state: ClusterState) -> Cib:
     """Return the CIB for `state`. Equal input gives an equal CIB."""
+    state = without_deferred_timeouts(state)
     names = [NodeName(each) for each in node_names(state)]
     return Cib(
         attributes={
@@ -195,7 +197,7 @@ def _failures(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
     """Return the fail count attributes, summed over all operations (HIS-85)."""
     pairs: list[Pair] = []
     for count in state.status.fail_counts:
-        if count.node == node:
+        if count.node == node and count.count:
             name = f"{history_name(count.instance)}#all_0"
             pairs.append((f"fail-count-{name}", score(count.count)))
             pairs.append((f"last-failure-{name}", str(int(count.last_wall))))

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
 from clusterd.model.result import FailCount
@@ -54,6 +55,7 @@ def _decided(context: DecisionContext) -> Iterator[ExpiredFailCount]:
     counted = {
         (each.node, history_name(each.instance))
         for each in context.state.status.fail_counts
+        if each.count
     }
     for leaf in leaves(context.world):
         for action in leaf.actions:
@@ -85,6 +87,12 @@ def _overdue(context: DecisionContext) -> Iterator[ExpiredFailCount]:
 def _expiry(context: DecisionContext, count: FailCount) -> float | None:
     """Return when a fail count expires, or None if it does not."""
     name = history_name(count.instance)
+    if not count.count:
+        return None  # Only a streak is left, which the coordinator ends.
+    history = context.state.status.of(count.node, name)
+    failure = history.failure if history is not None else None
+    if failure is not None and is_clone_timeout(context.state.configuration, failure):
+        return None  # It is still timing out; its restart may be deferred.
     leaf = next((e for e in leaves(context.world) if base_name(e) == name), None)
     timeout = seconds(leaf.failure_timeout) if leaf is not None else 0
     return float(int(count.last_wall) + timeout + 1) if timeout > 0 else None

@@ -96,10 +96,12 @@ def _unchanged_placements(
 def _affected_primitives(
     state: ClusterState, before: Planned
 ) -> Iterator[ResourceName]:
-    """Yield the primitives whose history changed or that were in the last summary."""
+    """Yield the primitives that changed, have failed or were in the last summary."""
     old, new = before.state.status.history, state.status.history
     for key in old.keys() | new.keys():
         if old.get(key) != new.get(key):
             yield history_name((new.get(key) or old[key]).instance)
+    for count in (*before.state.status.fail_counts, *state.status.fail_counts):
+        yield history_name(count.instance)  # The CIB does not show its backoff.
     for line in before.transition.summary:
         yield history_name(InstanceName(line.subject))

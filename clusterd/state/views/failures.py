@@ -1,12 +1,14 @@
 """Recorded resource failures, as shown in the status."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
+from clusterd.model.backoff import is_restart_loop, next_attempt
+from clusterd.model.clone_timeouts import deferred_restarts
 from clusterd.model.names import history_name
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.score import INFINITY
-from clusterd.state.documents import FailureDocument
+from clusterd.state.documents import FailureDocument, ProblemDocument
 from clusterd.state.replicated import Replicated
 
 OUTPUT_TAIL_MAX = 200
@@ -21,11 +23,39 @@ class Failure:
     result: OperationResult | None
     is_current: bool
     """No later success has cleared it: the resource is still failed on that node."""
+    outlook: str = ""
+    """What the cluster does next, such as `next attempt in 4 s`."""
 
 
-def failures(state: Replicated) -> tuple[Failure, ...]:
-    """Return the recorded failures, newest first."""
-    return latest_first(_failure(each, state) for each in state.status.fail_counts)
+def failures(state: Replicated, now_wall: float) -> tuple[Failure, ...]:
+    """Return the recorded failures, newest first; those that were retried are gone."""
+    view = state.view(has_quorum=True, now_wall=now_wall)
+    deferred = {(each.node, each.name): each.text for each in deferred_restarts(view)}
+    return latest_first(
+        _failure(
+            each,
+            state,
+            deferred.get((each.node, history_name(each.instance)))
+            or next_attempt(state.configuration, state.status, each, now_wall),
+        )
+        for each in state.status.fail_counts
+        if each.count
+    )
+
+
+def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:
+    """Yield a warning for each resource that keeps failing after it has started."""
+    for count in filter(is_restart_loop, state.status.fail_counts):
+        name = history_name(count.instance)
+        paused = f"; restarts are delayed by {count.pause:g} s" if count.pause else ""
+        yield {
+            "severity": "warning",
+            "what": name,
+            "text": f"{name} is in a restart loop on {count.node}",
+            "cause": f"it failed {count.restarts} times soon after starting{paused}",
+            "since_wall": count.last_wall,
+            "next": f"clusterctl history {name}",
+        }
 
 
 def latest_first(found: Iterable[Failure]) -> tuple[Failure, ...]:
@@ -33,12 +63,13 @@ def latest_first(found: Iterable[Failure]) -> tuple[Failure, ...]:
     return tuple(sorted(found, key=lambda each: -each.count.last_wall))
 
 
-def _failure(count: FailCount, state: Replicated) -> Failure:
+def _failure(count: FailCount, state: Replicated, outlook: str) -> Failure:
     history = state.status.of(count.node, history_name(count.instance))
     return Failure(
         count=count,
         result=history.last_failure if history else None,
         is_current=bool(history and history.failure),
+        outlook=outlook,
     )
 
 
@@ -74,7 +105,8 @@ def describe_failure(failure: Failure) -> str:
     result = failure.result
     times = failure.count.count
     often = "" if times <= 1 or times >= INFINITY else f" {times} times"
+    outlook = f" ({failure.outlook})" if failure.outlook else ""
     if result is None:  # The node has rejoined; only the count is left.
-        return f"it previously failed{often} on {failure.count.node}"
+        return f"it previously failed{often} on {failure.count.node}{outlook}"
     where = f"on {failure.count.node}"
-    return f"{result.operation} failed{often} {where}: {_reason(result)}"
+    return f"{result.operation} failed{often} {where}: {_reason(result)}{outlook}"

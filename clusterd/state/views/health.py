@@ -8,6 +8,7 @@ from clusterd.state.documents import HealthCheckDocument, HealthDocument, Verdic
 from clusterd.state.formats import FORMAT
 from clusterd.state.local_view import REMOVED_HINT, removed_text
 from clusterd.state.replicated import Replicated, voting
+from clusterd.state.views.failures import restart_loops
 from clusterd.state.views.protection import protection_documents
 from clusterd.state.views.protection_text import summaries
 from clusterd.state.vitals import Vitals, VitalsResponse
@@ -40,6 +41,10 @@ def health_document(
         checks += [_document(name, *each) for each in findings] or [
             _document(name, "ok", ok_text, "")
         ]
+    checks += [
+        _document("restarts", "warning", f"{e['text']}: {e['cause']}", e["next"])
+        for e in restart_loops(state)
+    ]
     checks += [
         _document("protection", "ok", text, advice)
         for text, advice in summaries(protection_documents(state, timing))

@@ -15,10 +15,7 @@ from clusterd.state.documents import (
     ResourceDocument,
     Severity,
 )
-from clusterd.state.held_resources import (
-    leased_resources,
-    unleased_resources,
-)
+from clusterd.state.held_resources import leased_resources, unleased_resources
 from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
@@ -29,6 +26,7 @@ from clusterd.state.views.failures import (
     describe_failure,
     failure_document,
     latest_first,
+    restart_loops,
 )
 from clusterd.state.views.resources import lacks_promoted, presence_by_node
 
@@ -65,6 +63,7 @@ def problems(
         *(each for member in state.members for each in _member(member, state)),
         *(each for member in state.members for each in _fencing(member, state)),
         *(each for member in state.members for each in _links(member, local)),
+        *restart_loops(state),
         *_resources(state, resources, failed),
         *_refused_reloads(state),
     ]

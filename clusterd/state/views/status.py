@@ -50,7 +50,7 @@ def status_document(
     resources = [
         resource_document(each, present) for each in replicated.configuration.resources
     ]
-    failed = failures(replicated)
+    failed = failures(replicated, now_wall)
     protection = protection_documents(present, local.timing)
     found = problems(replicated, local, resources, failed, protection)
     return {

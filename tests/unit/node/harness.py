@@ -132,6 +132,8 @@ class Computer:
     results: dict[str, AgentExited] = field(default_factory=dict)
     failing: set[str] = field(default_factory=set)
     """Actions that fail and do nothing."""
+    faults: dict[tuple[str, str], AgentExited] = field(default_factory=dict)
+    """How an action ends instead of taking effect, by primitive and action."""
     is_holding_back: bool = False
     """Agents take effect, but their results are not delivered."""
     leases: list[HoldLease] = field(default_factory=list)
@@ -157,6 +159,10 @@ class Computer:
             return self.results[effect.run]
         self.executed.append(effect)
         self.lease_at[effect.run] = self.leases[-1] if self.leases else None
+        fault = self.faults.get((effect.instance.partition(":")[0], effect.action))
+        if fault is not None:
+            self.results[effect.run] = replace(fault, run=effect.run, wall=wall)
+            return self.results[effect.run]
         status = 0
         if effect.action in self.failing:
             status = 1

@@ -1,0 +1,184 @@
+"""Backoff after resource failures: the pauses, and which failures are retried.
+
+See docs/explanation/failure-recovery.md.
+"""
+
+from collections.abc import Iterator
+from math import ceil
+
+from clusterd.model.configuration import Configuration
+from clusterd.model.names import ResourceName, history_name
+from clusterd.model.resource import Clone, Meta, OnFail, Ruled, primitives_of
+from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
+from clusterd.model.status import NodeHistory, Status
+
+MAX_PAUSE = 60.0
+MAX_PROBE_PAUSE = 15.0
+"""Seconds. A probe is cheap and disturbs nothing, so it is repeated more often."""
+FREE_RESTARTS = 2
+"""Failures of a streak that are recovered without a pause, unless they are fatal."""
+STABLE_AFTER = 60.0
+"""Seconds without a failure that end a streak, in addition to two monitor intervals."""
+DEFAULT_FAILURE_POLICY = (3, 600.0)
+"""The `migration-threshold` and `failure-timeout` that the loader fills in."""
+
+_POLICY_NAMES = frozenset(
+    {"migration-threshold", "failure-timeout", "start-failure-is-fatal"}
+)
+_FINAL_RESPONSES = frozenset({"stop", "block", "standby", "fence", "ban"})
+_MISSING = (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
+
+
+def pause_after(streak: int, result: OperationResult, *, is_fatal: bool) -> float:
+    """Return the seconds to pause after `result`, failure number `streak`."""
+    is_probe = is_missing_software(result)
+    is_refused = is_probe or (is_fatal and result.operation == "start")
+    step = streak if is_refused else streak - FREE_RESTARTS
+    if step < 1:
+        return 0.0
+    return min(2.0 ** min(step - 1, 10), MAX_PROBE_PAUSE if is_probe else MAX_PAUSE)
+
+
+def remaining_pause(count: FailCount, now_wall: float) -> float:
+    """Estimate the rest of a pause; a wrong clock cannot make it longer."""
+    return min(count.pause, max(0.0, count.last_wall + count.pause - now_wall))
+
+
+def next_attempt(
+    configuration: Configuration, status: Status, count: FailCount, now_wall: float
+) -> str:
+    """Return `next attempt in 4 s`; empty if none follows the current pause."""
+    name = history_name(count.instance)
+    history, top = status.of(count.node, name), configuration.top_of(name)
+    if not count.pause or history is None or top is None:
+        return ""
+    if not is_retryable(configuration, history, count):
+        return ""
+    if not is_missing_software(history.last):
+        others = (
+            e for e in status.history.values() if history_name(e.instance) == name
+        )
+        running = sum(e.started is not None and e.failure is None for e in others)
+        is_anonymous = isinstance(top, Clone) and not top.copies
+        wanted = top.maximum if isinstance(top, Clone) and is_anonymous else 1
+        if wanted is not None and running >= wanted:
+            return ""  # It has found another node.
+    return f"next attempt in {max(1, ceil(remaining_pause(count, now_wall)))} s"
+
+
+def is_restart_loop(count: FailCount) -> bool:
+    """Tell whether the resource keeps failing after successful starts."""
+    return count.restarts > FREE_RESTARTS
+
+
+def is_missing_software(result: OperationResult | None) -> bool:
+    """Tell whether a probe found that the node cannot run the resource (HIS-43)."""
+    return (
+        result is not None
+        and result.is_probe
+        and result.code in _MISSING
+        and result.outcome in (Outcome.DONE, Outcome.ERROR)
+    )
+
+
+def is_ready_for_retry(
+    configuration: Configuration, status: Status, count: FailCount
+) -> bool:
+    """Tell whether a failure is retryable, has been stopped, and its pause is over."""
+    history = status.of(count.node, history_name(count.instance))
+    if count.pause or history is None or history.pending:
+        return False
+    return is_retryable(configuration, history, count) and (
+        is_missing_software(history.last) or _is_cleanly_stopped(history)
+    )
+
+
+def is_retryable(
+    configuration: Configuration, history: NodeHistory, count: FailCount
+) -> bool:
+    """Tell whether the ban that a failure caused may be lifted before it expires."""
+    name, failure = history_name(count.instance), history.last_failure
+    if not count.count or configuration.top_of(name) is None:
+        return False
+    if is_missing_software(history.last):
+        return True
+    if failure is not None and (
+        failure.operation == "stop" or failure.code is ExitCode.NOT_CONFIGURED
+    ):
+        return False
+    responses = on_fail_values(configuration, name, failure)
+    return retries_enabled(configuration, name) and not responses & _FINAL_RESPONSES
+
+
+def retries_enabled(configuration: Configuration, name: ResourceName) -> bool:
+    """Tell whether `failure-retry` is in force for primitive `name`.
+
+    Unless it is set, it yields to any of Pacemaker's failure settings.
+    """
+    properties, top = configuration.properties, configuration.top_of(name)
+    if top is None:
+        return False
+    if properties.failure_retry is not None:
+        return properties.failure_retry
+    levels = [top, *(each for each in primitives_of(top) if each.name == name)]
+    levels += [top.child] if isinstance(top, Clone) else []
+    defaults = configuration.resource_defaults
+    return (
+        properties.advice
+        and properties.start_failure_is_fatal
+        and (defaults.migration_threshold, defaults.failure_timeout)
+        == DEFAULT_FAILURE_POLICY
+        and _POLICY_NAMES.isdisjoint({*defaults.extra, *properties.extra})
+        and not _has_policy_rule(properties.rules)
+        and not _has_policy_rule(configuration.resource_default_rules)
+        and not any(_has_policy(e.meta) or _has_policy_rule(e.rules) for e in levels)
+    )
+
+
+def on_fail_values(
+    configuration: Configuration, name: ResourceName, failure: OperationResult | None
+) -> frozenset[str]:
+    """Return every configured `on-fail` that could apply to a failure.
+
+    If the failure is unknown, that includes all operations except the stop.
+    """
+    defaults = configuration.operation_defaults
+    found = [*_on_fail_in(Ruled(meta=defaults.meta), *defaults.rules)]
+    top = configuration.top_of(name)
+    for primitive in primitives_of(top) if top is not None else ():
+        for spec in primitive.operations if primitive.name == name else ():
+            if spec.name == failure.operation if failure else spec.name != "stop":
+                found += _on_fail_in(Ruled(meta=spec.meta), *spec.rules)
+                found += [spec.on_fail.value] if spec.on_fail else []
+    return frozenset(found)
+
+
+def is_ignored(configuration: Configuration, result: OperationResult) -> bool:
+    """Tell whether `on-fail` keeps a failure from causing a restart."""
+    values = on_fail_values(configuration, history_name(result.instance), result)
+    return bool(values) and values <= {OnFail.IGNORE.value, OnFail.BLOCK.value}
+
+
+def _on_fail_in(*sets: Ruled) -> Iterator[str]:
+    return (each.meta["on-fail"] for each in sets if "on-fail" in each.meta)
+
+
+def _has_policy(meta: Meta) -> bool:
+    return (
+        meta.migration_threshold is not None
+        or meta.failure_timeout is not None
+        or not _POLICY_NAMES.isdisjoint(meta.extra)
+    )
+
+
+def _has_policy_rule(rules: tuple[Ruled, ...]) -> bool:
+    return any(not _POLICY_NAMES.isdisjoint(each.meta) for each in rules)
+
+
+def _is_cleanly_stopped(history: NodeHistory) -> bool:
+    last = history.last
+    if last is None or history.failure is not None or last.outcome is not Outcome.DONE:
+        return False
+    if last.is_probe:
+        return last.code is ExitCode.NOT_RUNNING
+    return last.operation == "stop" and not last.is_failure

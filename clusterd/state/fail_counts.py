@@ -1,0 +1,145 @@
+"""Maintain fail counts and their backoff (docs/explanation/failure-recovery.md).
+
+The backoff fields stay at their defaults before log format 2.
+"""
+
+from dataclasses import replace
+
+from clusterd.model.backoff import (
+    is_ignored,
+    is_missing_software,
+    is_ready_for_retry,
+    pause_after,
+    retries_enabled,
+)
+from clusterd.model.clone_timeouts import is_clone_timeout, without_last_timeout
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.result import FailCount, OperationResult, Outcome
+from clusterd.model.score import INFINITY
+from clusterd.model.status import NodeHistory, history_key
+from clusterd.state.activity import reset_for_probe
+from clusterd.state.command import Backoff
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Reply
+
+
+def count_failure(state: Replicated, result: OperationResult) -> Replicated:
+    """Add a failure to its fail count and streak, and begin the pause."""
+    name = history_name(result.instance)
+    old = state.status.fail_count(result.node, name)
+    is_fatal = _is_fatal(state, result, old)
+    new = FailCount(
+        node=result.node,
+        instance=InstanceName(name),
+        count=INFINITY if is_fatal else min(INFINITY, (old.count if old else 0) + 1),
+        last_wall=result.finished_wall,
+    )
+    has_backoff = result.operation != "stop" and (
+        is_missing_software(result) or not is_ignored(state.configuration, result)
+    )
+    if state.format >= FORMAT_2 and has_backoff:
+        streak = (old.streak if old else 0) + 1
+        was_running = result.operation != "start" and not result.is_probe
+        new = replace(
+            new,
+            streak=streak,
+            restarts=(old.restarts if old else 0) + was_running,
+            pause=pause_after(streak, result, is_fatal=is_fatal),
+        )
+    others = (each for each in state.status.fail_counts if each is not old)
+    return replace(state, status=replace(state.status, fail_counts=(*others, new)))
+
+
+def _is_fatal(
+    state: Replicated, result: OperationResult, old: FailCount | None
+) -> bool:
+    """Tell whether this one failure bans the node.
+
+    Besides Pacemaker's cases, that is the failure of a retry: it is a single attempt.
+    """
+    if old is not None and not old.count and not result.is_probe:
+        is_retry = retries_enabled(state.configuration, history_name(result.instance))
+        if is_retry and not is_clone_timeout(state.configuration, result):
+            return True
+    if result.operation == "start":
+        return state.configuration.properties.start_failure_is_fatal
+    return result.operation == "stop"
+
+
+def count_success(
+    state: Replicated, before: NodeHistory, result: OperationResult
+) -> Replicated:
+    """Take back a failure that `result` shows to be over without any recovery."""
+    name, failure = history_name(result.instance), before.failure
+    old = state.status.fail_count(result.node, name)
+    if old is None or not old.streak or result.outcome is not Outcome.DONE:
+        return state
+    if result.is_probe and not old.count and not old.restarts:
+        return _with_count(state, result.node, name, None)
+    if (
+        failure is not None
+        and failure.operation_id == result.operation_id
+        and not result.is_failure
+        and is_clone_timeout(state.configuration, failure)
+    ):
+        return _with_count(state, result.node, name, without_last_timeout(old))
+    return state
+
+
+def clear_count(state: Replicated, node: NodeName, name: ResourceName) -> Replicated:
+    """Clear an expired fail count.
+
+    With retries its streak remains: a node whose clock is behind has failures that
+    expire at once, and would otherwise restart the resource without a pause.
+    """
+    old = state.status.fail_count(node, name)
+    if old is None or not retries_enabled(state.configuration, name):
+        return _with_count(state, node, name, None)
+    return _with_count(state, node, name, replace(old, count=0))
+
+
+def end_pauses(state: Replicated) -> Replicated:
+    """End all pauses, because the cause of the failures may be gone."""
+    counts = tuple(replace(each, pause=0.0) for each in state.status.fail_counts)
+    return replace(state, status=replace(state.status, fail_counts=counts))
+
+
+def advance_backoff(state: Replicated, command: Backoff) -> tuple[Replicated, Reply]:
+    """End pauses and streaks, and lift bans; changed fail counts are left alone."""
+    expired, retried = set(command.expired), set(command.retried)
+    history, counts = dict(state.status.history), []
+    for count in state.status.fail_counts:
+        new = count
+        if count in expired and count.pause:
+            new = replace(count, pause=0.0)
+        elif count in expired:
+            new = replace(count, streak=0, restarts=0)
+        elif count in retried and is_ready_for_retry(
+            state.configuration, state.status, count
+        ):
+            new = replace(count, count=0, streak=max(1, count.streak))
+            key = history_key(count.node, history_name(count.instance))
+            if (kept := _without_failure(history.pop(key))) is not None:
+                history[key] = kept
+        if new.count or new.streak:
+            counts.append(new)
+    status = replace(state.status, history=history, fail_counts=tuple(counts))
+    return replace(state, status=status), Accepted(index=state.index)
+
+
+def _without_failure(history: NodeHistory) -> NodeHistory | None:
+    """Return the history for a retry; None drops it, which triggers a probe."""
+    if is_missing_software(history.last):
+        return reset_for_probe(history)
+    return replace(history, last_failure=None)
+
+
+def _with_count(
+    state: Replicated, node: NodeName, name: ResourceName, new: FailCount | None
+) -> Replicated:
+    """Replace a fail count, or drop it if nothing is left of it."""
+    old = state.status.fail_count(node, name)
+    counts = (new if each is old else each for each in state.status.fail_counts)
+    kept = tuple(each for each in counts if each and (each.count or each.streak))
+    return replace(state, status=replace(state.status, fail_counts=kept))

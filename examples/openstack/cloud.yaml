@@ -29,8 +29,7 @@ resources:
   haproxy:
     agent: clusterd:HAProxy
 
-  # Infrastructure services. No order constraints are needed: OpenStack services retry
-  # until their database and message queue are available.
+  # Infrastructure services.
   galera:
     agent: clusterd:Galera
     params: &members
@@ -54,6 +53,9 @@ resources:
   nova-api:
     agent: clusterd:ApiService
     params: {unit: nova-api, url: "http://127.0.0.1:8774/"}
+  nova-api-metadata:
+    agent: clusterd:ApiService
+    params: {unit: nova-api-metadata, url: "http://127.0.0.1:8775/"}
   neutron-api:
     agent: clusterd:ApiService
     params: {unit: neutron-api, url: "http://127.0.0.1:9696/healthcheck"}
@@ -84,6 +86,7 @@ clones:
   glance-apis: {resource: glance-api}
   placement-apis: {resource: placement-api}
   nova-apis: {resource: nova-api}
+  nova-metadata-apis: {resource: nova-api-metadata}
   neutron-apis: {resource: neutron-api}
   cinder-apis: {resource: cinder-api}
   nova-schedulers: {resource: nova-scheduler}
@@ -96,9 +99,9 @@ clones:
 tags:
   control: [
     vip, haproxies, galera-cluster, rabbitmq-cluster, memcacheds, keystones,
-    glance-apis, placement-apis, nova-apis, neutron-apis, cinder-apis,
-    nova-schedulers, nova-conductors, neutron-rpc-servers, cinder-schedulers,
-    cinder-volume,
+    glance-apis, placement-apis, nova-apis, nova-metadata-apis, neutron-apis,
+    cinder-apis, nova-schedulers, nova-conductors, neutron-rpc-servers,
+    cinder-schedulers, cinder-volume,
   ]
   compute: [nova-computes, neutron-agents]
 
@@ -109,3 +112,15 @@ constraints:
   colocation:
     # Run the virtual IP only where HAProxy is running.
     - {resource: vip, with: haproxies}
+  order:
+    # These orders matter in a cold start. They are optional, so a later restart of the
+    # first resource does not restart the second. A start that still comes too early
+    # fails and is retried.
+    - {first: haproxies, then: vip, kind: optional}
+    # Placement does not recover from a database error while it loads.
+    - {first: galera-cluster, first-action: promote, then: placement-apis, then-action: start, kind: optional}
+    # Nova's workers exit if Keystone or Placement does not respond during their start.
+    - {first: keystones, then: nova-conductors, kind: optional}
+    - {first: keystones, then: nova-schedulers, kind: optional}
+    - {first: placement-apis, then: nova-conductors, kind: optional}
+    - {first: placement-apis, then: nova-schedulers, kind: optional}

@@ -51,7 +51,7 @@ class AgentName:
     @staticmethod
     def canonical(text: str) -> str:
         """Translate Pacemaker's spellings `ocf::PROVIDER:TYPE` and `stonith:TYPE`."""
-        if text.startswith("ocf::"):
+        if text.startswith("ocf::") and text.count(":") == 3:
             return text.replace("::", ":", 1)
         is_fence = text.startswith("stonith:fence_")
         return text.replace("stonith", "fence", 1) if is_fence else text

@@ -4,7 +4,7 @@ Each figure is the median of three runs of `clusterctl config validate --offline
 whole process. With includes, the resources are in ten files and use a variable.
 """
 
-import os
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -13,6 +13,15 @@ from statistics import median
 SIZES = (1, 1_000, 10_000)
 PARTS = 10
 RUNS = 3
+
+_PROGRAM = """
+import re, sys, time
+from clusterd.cli.main import run
+assert run(sys.argv[1:]) == 0
+status = open("/proc/self/status").read()
+print(time.process_time(), re.search(r"VmHWM:\\s*([0-9]+)", status)[1])
+"""
+"""Reads VmHWM, because `ru_maxrss` starts at the parent's value."""
 
 
 def main() -> None:
@@ -42,11 +51,12 @@ def _write_files(directory: Path, size: int) -> dict[str, Path]:
 
 def _validate(file: Path) -> tuple[float, float]:
     """Return the CPU seconds and peak MiB of one validation."""
-    program = str(Path(sys.executable).with_name("clusterctl"))
-    quiet = [(os.POSIX_SPAWN_OPEN, fd, os.devnull, os.O_WRONLY, 0) for fd in (1, 2)]
-    arguments = [program, "config", "validate", "--offline", str(file)]
-    pid = os.posix_spawn(program, arguments, os.environ, file_actions=quiet)
-    _, status, usage = os.wait4(pid, 0)
-    if status:
-        raise RuntimeError(f"{file.name} was rejected")
-    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
+    command = ["config", "validate", "--offline", str(file)]
+    done = subprocess.run(
+        [sys.executable, "-c", _PROGRAM, *command],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    seconds, kibibytes = done.stdout.split()[-2:]
+    return float(seconds), int(kibibytes) / 1024

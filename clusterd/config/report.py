@@ -19,6 +19,9 @@ LISTED_MAX = 12
 
 START = Span(1, 1)
 
+_FALSE_SPACE = re.compile("[\xa0\u2000-\u200b\u202f\u3000]")
+"""Characters that look like a space; they come with text copied from web pages."""
+
 _LINE_BREAK = re.compile("\r\n|[\n\r\x85\u2028\u2029]")
 """What PyYAML counts as the end of a line."""
 
@@ -133,14 +136,17 @@ class Report:
         at: Span,
         hint: str | None = None,
     ) -> Diagnostic:
-        known = at.line <= len(self._lines)
+        excerpt = self._lines[at.line - 1] if at.line <= len(self._lines) else ""
+        if severity is Severity.ERROR and (space := _FALSE_SPACE.search(excerpt)):
+            note = f"U+{ord(space[0]):04X} in column {space.start() + 1} is not a space"
+            hint = f"{note} in YAML; {hint or 'replace it'}"
         return Diagnostic(
             code=code,
             message=message,
             file=self._file,
             span=at,
             severity=severity,
-            excerpt=self._lines[at.line - 1] if known else "",
+            excerpt=excerpt,
             hint=hint,
         )
 

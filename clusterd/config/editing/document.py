@@ -1,6 +1,7 @@
 """Parse YAML into a tree with exact character offsets, for in-place editing."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -195,6 +196,9 @@ class _Composer:
             found.append(Entry(begin=first.begin, value=value, key=key))
             event = next(self._events)
         self._depth -= 1
+        if is_mapping and len({each.key for each in found}) < len(found):
+            ((key, _),) = Counter(each.key for each in found).most_common(1)
+            raise EditError(f"duplicate key `{key}`")
         closed: Any = event
         return tuple(found), int(closed.end_mark.index)
 

@@ -79,7 +79,8 @@ def drop(text: str, path: Path) -> str:
         # The loader rejects a text without any section.
         return put(text, path, "[]" if found.value.form is Form.SEQUENCE else "{}")
     begin, end = extent(document, container, found)
-    return _verify(text[:begin] + text[end:], document, path, lambda _: None)
+    changed = document.text[:begin] + document.text[end:]
+    return _verify(changed, document, path, lambda _: None)
 
 
 def plain_of(tree: Tree) -> Plain:

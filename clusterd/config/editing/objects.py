@@ -110,6 +110,7 @@ def rename_object(text: str, name: str, new: str) -> str:
         if each.key == name
     ]
     places += _reference_offsets(document.root, name)
+    text = document.text  # The offsets do not count a byte order mark.
     for begin in sorted(places, reverse=True):
         at = text.index(name, begin)  # Skip an opening quote or an anchor.
         text = text[:at] + new + text[at + len(name) :]

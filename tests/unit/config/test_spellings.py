@@ -2,6 +2,7 @@
 
 import pytest
 
+from clusterd.config.editing.document import EditError
 from clusterd.config.editing.edits import put
 from clusterd.config.editing.objects import remove_object
 from clusterd.config.loader import load
@@ -150,3 +151,20 @@ def test_entry_can_be_added_below_a_null(null: str) -> None:
     text = put(f"resources:{null}\n", ("resources", "r", "agent"), "a:b")
 
     assert [each.name for each in _load(text).resources] == ["r"]
+
+
+def test_no_break_space_is_named_in_the_hint() -> None:
+    (found,) = load("cluster:\n  name:\xa0c\n", file="f", metadata=None).diagnostics
+
+    assert "U+00A0 in column 8" in (found.hint or "")
+
+
+def test_byte_order_mark_does_not_shift_an_edit() -> None:
+    text = remove_object("\ufeffresources: {r: {agent: a:b}, s: {agent: a:b}}\n", "r")
+
+    assert text == "resources: {s: {agent: a:b}}\n"
+
+
+def test_text_with_a_duplicate_key_is_not_edited() -> None:
+    with pytest.raises(EditError, match="duplicate key `resources`"):
+        remove_object("resources: {r: {}}\nresources: {s: {}}\n", "r")

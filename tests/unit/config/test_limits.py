@@ -70,7 +70,8 @@ def _with_params(params: str) -> str:
 
 
 def test_page_lists_the_enforced_limits() -> None:
-    rows = re.findall(r"^\| (.+?) \| ([0-9,]+) \|", PAGE.read_text(), re.MULTILINE)
+    table = PAGE.read_text().partition("\n## ")[0]
+    rows = re.findall(r"^\| (.+?) \| ([0-9,]+) \|", table, re.MULTILINE)
 
     assert {name: int(limit.replace(",", "")) for name, limit in rows} == ENFORCED
 

@@ -97,7 +97,7 @@ END
 # The PID may have been reused, so also compare the command line.
 is_running() {
     pid=$(cat "$pidfile" 2>/dev/null) || return 1
-    case "$(tr '\\0' ' ' <"/proc/$pid/cmdline" 2>/dev/null)" in
+    case "$(tr '\\0' ' ' 2>/dev/null <"/proc/$pid/cmdline")" in
         "$OCF_RESKEY_command $OCF_RESKEY_argument "*) return 0 ;;
     esac
     return 1

@@ -86,7 +86,7 @@ def list_saved_inputs(
 def render_saved_inputs(saved: list[SavedInputDocument], calendar: Calendar) -> Lines:
     """Render the saved inputs as a table."""
     if not saved:
-        return (line("No scheduler inputs are saved on this node."),)
+        return (line("No saved scheduler inputs found; `--saved` sets the directory."),)
     rows = (_row(each, calendar) for each in saved)
     return table(("TRANSITION", "TIME", "VERSION", "SUMMARY"), rows)
 

@@ -1,7 +1,8 @@
 """The table of cluster properties: YAML key, Pacemaker name, type and default.
 
 It drives the configuration schema, CIB import and the conversion for the scheduler. To
-add a property, add an attribute to `configuration.Properties` and a row here.
+add a property, add an attribute to `configuration.Properties` and a row here. Like
+any new stored field, it must also be reset in `state.formats.readable`.
 """
 
 from collections.abc import Iterable, Mapping

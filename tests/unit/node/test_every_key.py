@@ -327,6 +327,9 @@ ELSEWHERE = {
     "unit/node/test_unique_clones.py::test_named_instances_wait": """
         clone.globally-unique
     """,
+    "unit/node/test_failure_recovery.py::test_final_start_failure": """
+        properties.failure-retry
+    """,
     "unit/node/test_no_quorum.py::test_freeze_keeps": "properties.no-quorum-policy",
     "unit/node/test_two_node.py::test_priority_delay_decides": """
         properties.priority-fencing-delay

@@ -161,9 +161,13 @@ def test_retries_yield_to_pacemaker_settings(
     ("configuration", "fault"),
     [
         (_configuration(CLONE, "meta: {failure-timeout: 1h}"), ERROR),
+        (
+            _configuration("cluster: {properties: {failure-retry: false}}\n" + CLONE),
+            ERROR,
+        ),
         (_configuration(CLONE), replace(ERROR, status=6)),
     ],
-    ids=["explicit setting", "not configured"],
+    ids=["explicit setting", "turned off", "not configured"],
 )
 def test_final_start_failure_is_not_retried(
     configuration: Configuration, fault: AgentExited

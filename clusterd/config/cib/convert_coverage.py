@@ -25,7 +25,7 @@ _COPIED_WHOLE = frozenset(
 )
 """Elements whose attributes are all imported, whatever their names."""
 
-_USED: Mapping[str, str] = {
+USED: Mapping[str, str] = {
     # The version counters and the last writer describe the document, not the cluster.
     "cib": "validate-with crm_feature_set admin_epoch epoch num_updates have-quorum"
     " dc-uuid cib-last-written update-origin update-client update-user execution-date"
@@ -42,7 +42,7 @@ _USED: Mapping[str, str] = {
     "storage-mapping": "source-dir source-dir-root target-dir options",
     "rsc_location": "score resource-discovery",
     "rsc_colocation": "score node-attribute influence",
-    "rsc_order": "kind score symmetrical",
+    "rsc_order": "kind symmetrical",
     "rsc_ticket": "ticket loss-policy",
     "resource_set": "sequential require-all symmetrical action role score kind"
     " ordering",
@@ -152,7 +152,9 @@ def _used_attributes(element: Element) -> Iterator[str]:
     elif tag in _COPIED_WHOLE:
         names = map(str, element.keys())
         yield from (e for e in names if e not in _OBSOLETE and not e.startswith("{"))
-    yield from _USED.get(tag, "").split()
+    yield from USED.get(tag, "").split()
+    if tag == "rsc_order" and element.get("kind") is None:
+        yield "score"
     if tag == "cib":  # Remote administration is off.
         yield from (e for e in _REMOTE_PORTS if element.get(e) in ("0", "-1"))
     if tag in _USED_WITHOUT_SETS and element.find("resource_set") is None:

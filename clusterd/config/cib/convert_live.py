@@ -5,15 +5,28 @@ executor and fencer interpret (secrets, fence devices), and reports what is sche
 alike but does not behave alike.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.live_bundles import unsupported_reason
+from clusterd.config.live_clones import anonymous_reason
 from clusterd.model.agent import LINUX_HA_BRIDGE
-from clusterd.model.configuration import Configuration, NodeKind, NoQuorumPolicy
-from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
+from clusterd.model.configuration import (
+    Configuration,
+    NodeKind,
+    NodeSettings,
+    NoQuorumPolicy,
+)
+from clusterd.model.resource import (
+    Bundle,
+    Clone,
+    Group,
+    Primitive,
+    Resource,
+    primitives_of,
+)
 
 R = TypeVar("R", bound=Resource)
 
@@ -74,7 +87,20 @@ def adapt(
     adapter.report_nodes(configuration)
     adapter.report_resources(configuration)
     resources = tuple(adapter.resource(each) for each in configuration.resources)
-    return replace(configuration, resources=resources)
+    scores = _promotion_scores(configuration)
+    nodes = tuple(adapter.node(each, scores) for each in configuration.nodes)
+    return replace(configuration, resources=resources, nodes=nodes)
+
+
+def _promotion_scores(configuration: Configuration) -> set[str]:
+    """Return `master-NAME` for the clones that run with named instances."""
+    return {
+        f"master-{each.child.name}"
+        for each in configuration.resources
+        if isinstance(each, Clone)
+        and each.lacks_named_instances
+        and not anonymous_reason(each, configuration)
+    }
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +110,18 @@ class _Adapter:
 
     def _line(self, name: str) -> int:
         return self.lines.get(name, 0)
+
+    def node(self, node: NodeSettings, scores: Container[str]) -> NodeSettings:
+        """Rename the promotion scores of unique instances: `web:0` runs as `web-0`."""
+        attributes = {}
+        for name, value in node.attributes.items():
+            base, _, number = name.partition(":")
+            new = f"{base}-{number}" if base in scores and number.isdigit() else name
+            if new != name:
+                text = f"attribute `{name}` of `{node.name}` renamed to `{new}`"
+                self.report.changed(self._line(node.name), text)
+            attributes[new] = value
+        return replace(node, attributes=attributes)
 
     def resource(self, found: R) -> R:
         rules = tuple(
@@ -179,6 +217,13 @@ class _Adapter:
             elif name not in _UNSUPPORTED_OPTIONS and name not in _BOOKKEEPING:
                 text = f"property `{name}` is unknown or invalid; kept under `extra`"
                 self.report.review(self._line(name), text)
+        has_device = any(each.agent.is_fence for each in configuration.primitives())
+        if properties.fencing is not False and not (has_device or properties.watchdog):
+            text = (
+                "fencing is enabled without a fence device: Pacemaker starts no"
+                " resources then; clusterd starts them and relies on leases"
+            )
+            self.report.review(self._line("stonith-enabled"), text)
         if effect := _WITHOUT_QUORUM.get(policy := properties.no_quorum_policy):
             text = f"`no-quorum-policy={policy.value}`: without quorum, {effect}"
             self.report.review(self._line("no-quorum-policy"), text)
@@ -207,6 +252,14 @@ def _unsupported(configuration: Configuration) -> Iterator[tuple[str, str]]:
     for top in configuration.resources:
         if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):
             yield top.name, f"cannot run on a live cluster: {why}"
+        if not isinstance(top, Clone) or not top.lacks_named_instances:
+            continue
+        # A fence agent is not told its instance number, so only the count matters.
+        is_fence = all(each.agent.is_fence for each in primitives_of(top))
+        if is_fence and top.maximum_per_node == 1:
+            continue
+        if why := anonymous_reason(top, configuration):
+            yield top.name, f"runs as an anonymous clone, not a unique one: {why}"
 
 
 def _drbd_notes(configuration: Configuration) -> Iterator[tuple[str, str]]:

@@ -1,6 +1,7 @@
 """Convert CIB operations to clusterd operations."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from clusterd.config.agent_defaults import CLUSTER_OPERATIONS
 from clusterd.config.cib.convert_blocks import merge_blocks
@@ -25,7 +26,7 @@ def convert_operations(
 
 def _each(primitive: CibPrimitive, report: ImportReport) -> Iterator[OperationSpec]:
     seen: set[tuple[str, int, str]] = set()
-    for op in primitive.operations:
+    for op in _with_migrations(primitive, report):
         name = op.get("name") or ""
         interval = interval_of(op.get("interval") or "0")
         problem = (
@@ -41,7 +42,23 @@ def _each(primitive: CibPrimitive, report: ImportReport) -> Iterator[OperationSp
         written = (
             f"operation `{name}` (interval {op.get('interval')}) of `{primitive.id}`"
         )
-        report.left_behind(op.line, f"{written}: {problem}")
+        is_unused = name not in CLUSTER_OPERATIONS and not interval
+        note = report.ignored if is_unused else report.left_behind
+        note(op.line, f"{written}: {problem}")
+
+
+def _with_migrations(primitive: CibPrimitive, report: ImportReport) -> Iterator[Op]:
+    """Yield the operations, with `migrate` as the two that it stands for (HIS-60)."""
+    names = {each.get("name") for each in primitive.operations}
+    for op in primitive.operations:
+        if op.get("name") != "migrate":
+            yield op
+            continue
+        text = "is the default of `migrate_to` and `migrate_from`"
+        report.changed(op.line, f"operation `migrate` of `{primitive.id}` {text}")
+        for name in ("migrate_to", "migrate_from"):
+            if name not in names:
+                yield replace(op, attributes={**op.attributes, "name": name})
 
 
 def _unsupported_reason(name: str, interval: float | None) -> str | None:

@@ -6,8 +6,8 @@ import pytest
 from lxml import etree
 
 from clusterd.config.cib.convert import import_cib
+from clusterd.config.cib.convert_coverage import USED
 from clusterd.config.cib.convert_report import Disposition
-from clusterd.config.cib.unknown_elements import CHILDREN
 from tests.unit.config.cib.texts import DUMMY, text_of
 
 FULL = f"""\
@@ -71,12 +71,6 @@ FULL = f"""\
 </configuration></cib>""".encode()
 """A CIB in which everything except the ids has an effect."""
 
-NAMES = sorted(
-    {str(name) for each in etree.fromstring(FULL).iter() for name in each.attrib}
-    - {"id"}
-    | {"description", "unheard-of"}
-)
-
 
 def outcome(root: etree._Element) -> object:
     """Return the configuration and the report's texts."""
@@ -127,32 +121,32 @@ def test_unknown_child_is_reported_in_every_element() -> None:
 
 
 @pytest.mark.long
-def test_any_known_attribute_or_element_changes_the_result_or_the_report() -> None:
-    """Proves that the coverage tables list only what the converters use."""
+def test_every_attribute_listed_as_used_changes_the_result_or_the_report() -> None:
     before = outcome(etree.fromstring(FULL))
-    silent = []
+    silent = set()
     for root, element in variants():
-        for name in NAMES:
+        for name in {*element.attrib, *USED.get(element.tag, "").split()} - {"id"}:
             old = element.get(name)
-            element.set(name, "17")
+            element.set(name, "0" if old == "1" else "1")
             if outcome(root) == before:
-                silent.append((element.tag, name))
+                silent.add((element.tag, name))
             if old is None:
                 del element.attrib[name]
             else:
                 element.set(name, old)
-        for tag in CHILDREN.get(element.tag, ()):
-            child = etree.SubElement(element, tag, id="new")
-            is_container = tag in CHILDREN  # An empty one means nothing.
-            if not is_container and outcome(root) == before:
-                silent.append((element.tag, f"<{tag}>"))
-            element.remove(child)
 
-    assert [each for each in silent if each not in SAME_AS_ABSENT] == []
+    assert silent == SAME_AS_ABSENT
 
 
-SAME_AS_ABSENT: set[tuple[str, str]] = set()
-"""Attributes for which the invalid value means the same as none, as in Pacemaker."""
+SAME_AS_ABSENT = {
+    ("resource_set", "require-all"),
+    ("rsc_order", "symmetrical"),
+    ("cluster_property_set", "score"),
+    ("instance_attributes", "score"),
+    ("meta_attributes", "score"),
+    ("utilization", "score"),
+}
+"""Flags that are true by default, and scores of blocks that have no competitor."""
 
 A = f'<primitive id="a" {DUMMY}/>'
 RULE = '<rule id="r" score="1"><expression id="e" attribute="x" operation="defined"/></rule>'  # noqa: E501

@@ -108,6 +108,38 @@ def test_agent_spelling_is_imported(attributes: str, expected: str) -> None:
     assert str(found.agent) == expected
 
 
+def test_migrate_operation_applies_to_both_migration_steps() -> None:
+    op = '<operations><op id="m" name="migrate" timeout="90s"/></operations>'
+
+    (found,) = imported(
+        resources=f'<primitive id="a" {DUMMY}>{op}</primitive>'
+    ).primitives()
+
+    timeouts = {each.name: each.timeout for each in found.operations}
+    assert timeouts == {"migrate_to": 90.0, "migrate_from": 90.0}
+
+
+def test_unique_clone_that_would_run_anonymously_is_reported() -> None:
+    unique = block("meta_attributes", **{"globally-unique": "true"})
+    group = f'<group id="g"><primitive id="a" {DUMMY}/></group>'
+
+    ((_, text),) = left(resources=f'<clone id="c">{unique}{group}</clone>')
+
+    assert "anonymous clone" in text
+
+
+def test_promotion_score_of_a_unique_instance_follows_its_live_name() -> None:
+    unique = block("meta_attributes", **{"globally-unique": "true"})
+    scores = block(**{"master-a:1": "5", "master-other:1": "6"})
+
+    found = imported(
+        nodes=f'<node id="1" uname="n1">{scores}</node>',
+        resources=f'<clone id="c">{unique}<primitive id="a" {DUMMY}/></clone>',
+    )
+
+    assert found.nodes[0].attributes == {"master-a-1": "5", "master-other:1": "6"}
+
+
 def test_value_that_looks_like_a_variable_stays_text() -> None:
     resources = f'<primitive id="a" {DUMMY}>{block(v="${HOME} #1")}</primitive>'
 

@@ -1,0 +1,58 @@
+"""Imported CIBs converge, and their agents get what the original CIB specifies.
+
+    pytest tests/corpus/test_live_import.py --corpus DIR [--long -s]
+
+With `--long`, every CIB without remote or guest nodes runs, and the share that comes
+through whole is printed with the causes for the others.
+"""
+
+import sys
+import tarfile
+
+import pytest
+
+from clusterd.config.cib.reader import read_cib
+from tests.corpus.live_import import Verdict, check, has_remote_nodes
+
+SAMPLE = ("bug-5059", "novell-239087", "promoted-10")
+"""Promotion scores, operation defaults, and a globally unique clone."""
+
+WHOLE_MIN = 0.97
+
+
+@pytest.fixture(scope="module")
+def texts(request: pytest.FixtureRequest) -> dict[str, bytes]:
+    """Return the corpus's CIBs by name."""
+    directory = request.config.getoption("--corpus")
+    if directory is None:
+        pytest.skip("no --corpus given")
+    with tarfile.open(directory / "cases.tar.xz") as packed:
+        return {
+            each.name.rpartition("/")[2].removesuffix(".xml"): file.read()
+            for each in packed
+            if each.name.endswith(".xml") and (file := packed.extractfile(each))
+        }
+
+
+def test_sample_runs_like_the_original(texts: dict[str, bytes]) -> None:
+    faults = {name: check(texts[name]).faults for name in SAMPLE}
+
+    assert faults == dict.fromkeys(SAMPLE, ())
+
+
+@pytest.mark.long
+def test_every_cib_converges_and_differs_only_as_reported(
+    texts: dict[str, bytes],
+) -> None:
+    verdicts: dict[str, Verdict] = {}
+    for name, text in sorted(texts.items()):
+        if not has_remote_nodes(read_cib(text)):
+            found = verdicts[name] = check(text)
+            for cause in (*found.losses[:3], *found.faults[:3]):
+                sys.stdout.write(f"{name}: {cause}\n")
+    whole = sum(not each.losses and not each.faults for each in verdicts.values())
+    sys.stdout.write(f"{whole} of {len(verdicts)} CIBs come through whole\n")
+
+    unreported = {n: e.unreported for n, e in verdicts.items() if e.unreported}
+    assert unreported == {}
+    assert whole >= WHOLE_MIN * len(verdicts)

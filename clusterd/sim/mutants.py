@@ -122,7 +122,13 @@ MUTANTS: Final = {
     "goes-on-unproven": _of_two(node.GoesOnUnproven),
     # The status.
     "remembers-its-leader": _in_log(node.RemembersItsLeader),
-    "overlooks-deaths": Product(build=node.OverlooksDeaths, theme=Theme.SERVICES),
+    "overlooks-deaths": Product(
+        build=node.OverlooksDeaths,
+        theme=Theme.LEASES,
+        focus=Focus.DYING_APP,
+        # With slower timing, the wait for convergence may end before the bound.
+        needs=lambda scenario: scenario.pace <= 1,
+    ),
     # The rest.
     "answers-too-soon": Product(build=node.AnswersTooSoon),
     "applies-twice": _in_log(raft.AppliesTwice),

@@ -128,8 +128,12 @@ class Nemesis:
             )
             return sequences.stuck_disk(*self._holder_and_others(), self._rng)
         computers = list(targets.computers.values())
-        where = computers[0].truth.where(self._rng.pick(scenario.apps))
+        app = self._rng.pick(scenario.apps)
+        where = computers[0].truth.where(app)
         victim = targets.computers[where[0]] if where else self._victim()
+        if focus is Focus.DYING_APP:
+            victim.kill_service(app)
+            return Fault(text=f"{app} on {victim.name} dies", heal=_nothing)
         others = [each.name for each in computers if each is not victim]
         faults = LeaseFaults(scenario, targets.network, victim, others, self._rng)
         return faults.bad_teardown(targets.agents)

@@ -54,6 +54,7 @@ class Focus(Enum):
 
     BAD_TEARDOWN = "bad teardown"
     STUCK_DISK = "stuck disk"
+    DYING_APP = "dying app"
 
 
 STOP_TIMEOUTS = (1.0, 4.0, 8.0)

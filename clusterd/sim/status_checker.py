@@ -55,7 +55,7 @@ class StatusChecker:
         self._minority_since: dict[NodeMachine, float] = {}
         self._wrong_since: dict[tuple[NodeMachine, ResourceName], float] = {}
         """Since when a daemon has reported OK although this resource is down."""
-        self._version = 0
+        self._newest = Replicated()
         self._monitored_since = 0.0
         truth.watch(self._appeared)
 
@@ -69,9 +69,12 @@ class StatusChecker:
 
     def committed(self, state: Replicated) -> None:
         """Note maintenance and configuration changes, which cancel monitors."""
-        if state.version > self._version or _has_maintenance(state):
+        is_newer = state.index > self._newest.index
+        is_changed = is_newer and state.configuration != self._newest.configuration
+        if is_changed or _has_maintenance(state):
             self._monitored_since = self._loop.now
-        self._version = max(self._version, state.version)
+        if is_newer:
+            self._newest = state
 
     def _appeared(self, name: ResourceName, _: NodeName) -> None:
         wrong = self._wrong_since

@@ -100,7 +100,7 @@ def failover_obstacles(
         targets = _targets(together, document["nodes"], state)
         name = resource.name
         if targets and (cause := _errors_everywhere(together, targets, state)):
-            hint = f"fix that, then: clusterctl cleanup {name}"
+            hint = f"clusterctl explain {name}"
             yield Obstacle(resource=name, cause=cause, hint=hint)
         elif targets and needs_fencing:
             hint = "add a fence device, or accept manual failover with `release: fence`"

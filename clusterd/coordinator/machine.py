@@ -177,8 +177,10 @@ class CoordinatorMachine:
         for action in self._pre_notifications.already_delivered(transition):
             progress.finish(action)
         unplanned = self._dispatch_unplanned(verifications(context.state), context)
-        if transition.retries and context.state.format >= FORMAT_2:
-            unplanned.append(Propose(command=Backoff(retried=transition.retries)))
+        if context.state.format >= FORMAT_2:
+            unplanned += self._dispatch_unplanned(transition.probes, context)
+            if transition.retries:
+                unplanned.append(Propose(command=Backoff(retried=transition.retries)))
         if progress.is_finished:
             self._progress = None
             if unplanned or _has_pending_operations(context.state):

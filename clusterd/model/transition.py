@@ -98,3 +98,5 @@ class Transition:
     recheck_wall: float | None = None
     retries: tuple[FailCount, ...] = ()
     """The fail counts whose bans are to be lifted for another attempt."""
+    probes: tuple[Operation, ...] = ()
+    """Probes to repeat where software was missing; no action waits for them."""

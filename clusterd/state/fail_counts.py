@@ -17,22 +17,28 @@ from clusterd.model.names import InstanceName, NodeName, ResourceName, history_n
 from clusterd.model.result import FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
 from clusterd.model.status import NodeHistory, history_key
-from clusterd.state.activity import reset_for_probe
 from clusterd.state.command import Backoff
 from clusterd.state.formats import FORMAT_2
+from clusterd.state.operations import with_history
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
 
-def count_failure(state: Replicated, result: OperationResult) -> Replicated:
-    """Add a failure to its fail count and streak, and begin the pause."""
+def count_failure(
+    state: Replicated, result: OperationResult, *, is_repeat: bool = False
+) -> Replicated:
+    """Add a failure to its fail count and streak, and begin the pause.
+
+    `is_repeat`: a repeated probe confirms a counted failure, so only the streak grows.
+    """
     name = history_name(result.instance)
     old = state.status.fail_count(result.node, name)
     is_fatal = _is_fatal(state, result, old)
+    count = max(1, old.count + (not is_repeat)) if old else 1
     new = FailCount(
         node=result.node,
         instance=InstanceName(name),
-        count=INFINITY if is_fatal else min(INFINITY, (old.count if old else 0) + 1),
+        count=INFINITY if is_fatal else min(INFINITY, count),
         last_wall=result.finished_wall,
     )
     has_backoff = result.operation != "stop" and (
@@ -73,6 +79,14 @@ def count_success(
     """Take back a failure that `result` shows to be over without any recovery."""
     name, failure = history_name(result.instance), before.failure
     old = state.status.fail_count(result.node, name)
+    is_answered = result.is_probe and result.outcome is Outcome.DONE
+    was_missing = is_missing_software(before.last_failure)
+    if state.format >= FORMAT_2 and is_answered and was_missing:
+        history = state.status.of(result.node, name)
+        assert history is not None, "the result has been recorded"
+        status = with_history(state.status, replace(history, last_failure=None))
+        left = replace(old, count=0, pause=0.0) if old and old.restarts else None
+        return _with_count(replace(state, status=status), result.node, name, left)
     if old is None or not old.streak or result.outcome is not Outcome.DONE:
         return state
     if result.is_probe and not old.count and not old.restarts:
@@ -120,19 +134,11 @@ def advance_backoff(state: Replicated, command: Backoff) -> tuple[Replicated, Re
         ):
             new = replace(count, count=0, streak=max(1, count.streak))
             key = history_key(count.node, history_name(count.instance))
-            if (kept := _without_failure(history.pop(key))) is not None:
-                history[key] = kept
+            history[key] = replace(history[key], last_failure=None)
         if new.count or new.streak:
             counts.append(new)
     status = replace(state.status, history=history, fail_counts=tuple(counts))
     return replace(state, status=status), Accepted(index=state.index)
-
-
-def _without_failure(history: NodeHistory) -> NodeHistory | None:
-    """Return the history for a retry; None drops it, which triggers a probe."""
-    if is_missing_software(history.last):
-        return reset_for_probe(history)
-    return replace(history, last_failure=None)
 
 
 def _with_count(

@@ -136,9 +136,13 @@ def _apply_result(
     if not _counts_as_failure(result):
         state = count_success(state, history, result)
     else:
-        earlier = state.status.fail_count(result.node, history_name(result.instance))
-        state = count_failure(state, result)
-        if earlier is not None and not earlier.count and is_missing_software(result):
+        is_repeat = (
+            state.format >= FORMAT_2
+            and is_missing_software(history.last)
+            and is_missing_software(result)
+        )
+        state = count_failure(state, result, is_repeat=is_repeat)
+        if is_repeat:
             return state  # Repeated probes would crowd out the rest of the history.
     operation = _pending(history, result)
     transition = operation.transition if operation is not None else ""

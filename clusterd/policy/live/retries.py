@@ -13,10 +13,11 @@ from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
 from clusterd.model.result import FailCount
 from clusterd.model.score import INFINITY
-from clusterd.model.status import history_key
+from clusterd.model.status import Operation, history_key
 from clusterd.policy.decide import Decision, decide
 from clusterd.policy.live.cib import to_cib
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
+from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
@@ -45,6 +46,37 @@ def pause_reason(context: DecisionContext, action: Action) -> Reason | None:
 
 def due_retries(context: DecisionContext) -> tuple[FailCount, ...]:
     """Return the fail counts whose bans should be lifted now."""
+    _, starts = _due(context)
+    return tuple(_useful_and_harmless(context, starts))
+
+
+def due_probes(context: DecisionContext) -> tuple[Operation, ...]:
+    """Return the probes to repeat on nodes where software was missing.
+
+    They come from a trial run without those results. The real plan keeps the results,
+    and with them the bans; otherwise it would move resources to such a node.
+    """
+    counts, _ = _due(context)
+    if not counts:
+        return ()
+    keys = {history_key(e.node, history_name(e.instance)) for e in counts}
+    state = _without_bans(context.state, counts)
+    history = {k: v for k, v in state.status.history.items() if k not in keys}
+    state = replace(state, status=replace(state.status, history=history))
+    trial = DecisionContext(state=state, decision=decide(to_cib(state), state.now_wall))
+    probes = (
+        build_operation(trial, action)
+        for leaf in leaves(trial.world)
+        for action in leaf.actions
+        if action.is_probe
+        and action.node is not None
+        and history_key(NodeName(action.node.name), base_name(leaf)) in keys
+    )
+    return tuple(each for each in probes if each is not None)
+
+
+def _due(context: DecisionContext) -> tuple[list[FailCount], list[FailCount]]:
+    """Return the fail counts that are ready for another probe, and for a start."""
     state = context.state
     ready = [
         each
@@ -52,7 +84,7 @@ def due_retries(context: DecisionContext) -> tuple[FailCount, ...]:
         if is_ready_for_retry(state.configuration, state.status, each)
     ]
     if not ready or not state.has_quorum:
-        return ()
+        return [], []
     instances: dict[ResourceName, list[Resource]] = {}
     for leaf in leaves(context.world):
         instances.setdefault(base_name(leaf), []).append(leaf)
@@ -68,7 +100,7 @@ def due_retries(context: DecisionContext) -> tuple[FailCount, ...]:
             probes += [count] if _is_allowed(context, known[0], count.node) else []
         elif node.avail and any(map(_has_no_node, known)):
             starts.append(count)
-    return (*probes, *_useful_and_harmless(context, starts))
+    return probes, starts
 
 
 def _has_no_node(leaf: Resource) -> bool:

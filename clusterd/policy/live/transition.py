@@ -14,7 +14,7 @@ from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.failure_expiry import expired_fail_counts, next_recheck
 from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.live.placements import place_instances
-from clusterd.policy.live.retries import due_retries
+from clusterd.policy.live.retries import due_probes, due_retries
 from clusterd.policy.live.summary import fencing_reason, summarize
 from clusterd.policy.world.action import Action as Decided
 from clusterd.policy.world.node import Node
@@ -47,6 +47,7 @@ def build_transition(context: DecisionContext) -> Transition:
         summary=summarize(context, action_order, causes),
         recheck_wall=_recheck(context),
         retries=due_retries(context),
+        probes=due_probes(context),
     )
 
 

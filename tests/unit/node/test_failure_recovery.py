@@ -257,6 +257,21 @@ def test_installed_agent_is_noticed_without_a_cleanup() -> None:
     assert (_running(world), _runs(world, N1)) == ([N1], 1)
 
 
+def test_repeated_probe_moves_nothing_until_the_agent_is_installed() -> None:
+    prefers = "constraints: {location: [{resource: web, node: n3, score: 1000}]}"
+    world = _cluster(_configuration(prefers), (N3,), "monitor", NO_AGENT)
+    for computer in world.computers.values():
+        computer.executed.clear()
+
+    world.run(4.0)
+    assert _runs(world, N3, "monitor") == 2
+    assert [_runs(world, node, "stop") for node in NODES] == [0, 0, 0]
+    assert [each.count for each in world.state(N1).status.fail_counts] == [1]
+
+    _repair(world, N3)
+    world.until(lambda: _running(world) == [N3])
+
+
 def test_missing_agent_is_not_probed_again_on_a_forbidden_node() -> None:
     rest = "constraints: {location: [{resource: webs, node: n2, score: -INFINITY}]}"
     world = _cluster(_configuration(f"{CLONE}\n{rest}"), (N2,), "monitor", NO_AGENT)

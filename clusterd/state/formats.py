@@ -7,7 +7,8 @@ next format, and keeps its default until an operator finalizes the upgrade.
 from collections.abc import Callable
 from dataclasses import replace
 
-from clusterd.model.configuration import Configuration
+from clusterd.model.configuration import Configuration, OperationDefaults
+from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS, possible_timeouts
 from clusterd.model.resource import Bundle, Clone, Group, Primitive, Release, Resource
 from clusterd.state.command import Finalize
 from clusterd.state.history import accept, entry
@@ -41,6 +42,8 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         resources = tuple(_disable_named_instances(each) for each in resources)
 
     def downgrade(primitive: Primitive) -> Primitive:
+        if configuration.properties.advice:
+            primitive = _with_timeouts(primitive, configuration.operation_defaults)
         unique = primitive.unique if number >= FORMAT_1 else ()
         return replace(primitive, unique=unique, declared_release="", private=())
 
@@ -74,6 +77,19 @@ def uses_release_stop(configuration: Configuration) -> bool:
     parts += [each.child for each in parts if isinstance(each, Clone)]
     metas = (configuration.resource_defaults, *(each.meta for each in parts))
     return any(each.release is Release.STOP for each in metas)
+
+
+def _with_timeouts(primitive: Primitive, defaults: OperationDefaults) -> Primitive:
+    """Replace each inherited timeout by the longest value it can have.
+
+    A format 1 coordinator reschedules a monitor without a timeout for ever.
+    """
+    operations = []
+    for spec in primitive.operations:
+        possible = possible_timeouts(defaults, primitive.agent, spec)
+        timeout = max(each or DEFAULT_TIMEOUT_MS / 1000 for each in possible)
+        operations.append(replace(spec, timeout=timeout))
+    return replace(primitive, operations=tuple(operations))
 
 
 def _disable_named_instances(resource: Resource) -> Resource:

@@ -110,7 +110,8 @@ async def diff_config(context: RequestContext) -> Json:
         loaded = await _load_request(context)
         if loaded.configuration is None:
             return _comparison(state, loaded, ok=False)
-        return await _preview(context, state, loaded, loaded.configuration)
+        new = readable(loaded.configuration, state.format)
+        return await _preview(context, state, loaded, new)
     old = await _load_text(
         context, _find_version(number, state).text, f"version {number}"
     )
@@ -119,7 +120,7 @@ async def diff_config(context: RequestContext) -> Json:
         old = _without_source(old)
     if old.configuration is None:
         return _comparison(state, old, ok=False)
-    pair = (old.configuration, state.configuration)
+    pair = (readable(old.configuration, state.format), state.configuration)
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
     return _comparison(state, old, ok=True, changes=changes)
 

@@ -9,6 +9,7 @@ from clusterd.fencing.configuration import read_fencing_config
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.membership import Member
 from clusterd.model.stop_plan import stop_plan
+from clusterd.state.formats import FORMAT_1, FORMAT_2, readable
 from clusterd.state.views.resources import resource_document
 from tests.unit.node.configured import apply, calls, given, loaded, running
 from tests.unit.node.harness import N1
@@ -119,6 +120,15 @@ def test_agent_and_stop_plan_get_the_resolved_timeout(defaults, stop, seconds):
 
     assert (start.timeout, monitor.timeout, stopped.timeout) == seconds
     assert stop_plan(loaded(text % ""))["web"].stop_timeout == stopped.timeout
+
+
+@pytest.mark.parametrize(("log_format", "stored"), [(FORMAT_1, 120), (FORMAT_2, 0)])
+def test_format_1_stores_inherited_timeouts_explicitly(log_format, stored):
+    configuration = loaded(WEB + "operation-defaults: {meta: {timeout: 120s}}")
+
+    (web,) = readable(configuration, log_format).primitives()
+
+    assert {each.timeout for each in web.operations} == {stored}
 
 
 def test_stop_plan_allows_for_the_longest_timeout_of_a_date_rule():

@@ -26,10 +26,11 @@ def is_refused_reload(
     """
     if result.operation != RELOAD or result.outcome is not Outcome.DONE:
         return False
+    if log_format < FORMAT_2:
+        return False  # All members must reach the same state as those of format 1.
     if result.code in _DEGRADED:
         return True
-    # Members of format 1 recover the resource, and all must reach the same state.
-    if log_format < FORMAT_2 or not result.is_failure or result.code in _DOWN:
+    if not result.is_failure or result.code in _DOWN:
         return False
     is_monitored = any(e.operation == "monitor" for e in history.recurring.values())
     started = history.started

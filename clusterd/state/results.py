@@ -153,8 +153,7 @@ def _apply_refused_reload(
     state: Replicated, history: NodeHistory, result: OperationResult
 ) -> Replicated:
     """Report the reload as failed, without a fail count or a recovery."""
-    refusal = result if state.format >= FORMAT_2 else None
-    status = with_history(state.status, after_reload(history, result, refusal))
+    status = with_history(state.status, after_reload(history, result, result))
     operation = _pending(history, result)
     event = entry(
         "failed",

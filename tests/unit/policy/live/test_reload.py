@@ -14,9 +14,14 @@ from clusterd.model.agent import (
     OperationAdvice,
     Parameter,
 )
+from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.status import Operation
 from clusterd.policy.plan import plan
-from clusterd.state.command import Configure
+from clusterd.state.command import Configure, Record
 from clusterd.state.formats import FORMAT_2
+from clusterd.state.operations import with_history
+from clusterd.state.results import record
 from tests.fakes.backend import FakeBackend
 
 PROXY = AgentMetadata(
@@ -128,3 +133,26 @@ def test_format_1_recovers_a_refused_reload_as_its_members_do(
     backend.failing.add(("n1", "proxy", "reload-agent"))
 
     assert "proxy stopped on n1" in _reload(backend)
+
+
+@pytest.mark.parametrize(
+    ("code", "kind", "failures"),
+    [(ExitCode.DEGRADED, "reloaded", 0), (ExitCode.PROMOTED_DEGRADED, "failed", 1)],
+)
+def test_format_1_records_a_degraded_reload_as_its_members_do(
+    backend: FakeBackend, code: ExitCode, kind: str, failures: int
+) -> None:
+    node, proxy, action = NodeName("n1"), InstanceName("proxy"), "reload-agent"
+    operation = Operation(
+        operation_id="r", node=node, session=0, instance=proxy, operation=action
+    )
+    result = OperationResult(
+        operation_id="r", node=node, instance=proxy, operation=action, code=code
+    )
+    status = backend.replicated.status
+    history = replace(status.history["n1/proxy"], pending=(operation,))
+    state = replace(backend.replicated, format=1, status=with_history(status, history))
+
+    after, _ = record(state, Record(results=(result,)))
+
+    assert (after.history[-1].kind, len(after.status.fail_counts)) == (kind, failures)

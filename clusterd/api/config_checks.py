@@ -19,10 +19,11 @@ from clusterd.fencing.views import configuration_errors
 from clusterd.host.agent_addresses import configured_address
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration, NodeKind
+from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Bundle, Clone, Primitive
+from clusterd.model.resource import Bundle, Clone, Group, Primitive
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.state.activity import may_be_active
@@ -143,13 +144,48 @@ def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) ->
         if isinstance(top, Clone) and top.lacks_named_instances:
             why = anonymous_reason(top, new) or _postponed_reason(top, state)
             postponed |= {top.name: why} if why else {}
-    messages = (
+    messages = [
         f"`{name}` runs as an anonymous clone, with one instance per node: {why}"
         for name, why in postponed.items()
-    )
+    ]
     nodes = {*(each.name for each in state.hosts), *(each.name for each in new.nodes)}
     expanded = expand_clones(new, max(1, len(nodes)), postponed)
+    if kept := list(_postponed_on_doubt(expanded, state)):
+        expanded = expand_clones(new, max(1, len(nodes)), postponed, kept)
+        messages += (
+            f"`{name}` runs without the `on-doubt` of its group: it was started that"
+            " way; stop it and start it again to apply the setting"
+            for name in kept
+        )
     return _warn(replace(loaded, configuration=expanded), messages, text, file)
+
+
+def _postponed_on_doubt(
+    new: Configuration, state: Replicated
+) -> Iterator[ResourceName]:
+    """Yield the cloned groups that inheriting an unchanged `on-doubt` would restart.
+
+    An earlier version ignored that setting on a cloned group.
+    """
+    for top in new.resources:
+        if not isinstance(top, Clone) or not isinstance(top.child, Group):
+            continue
+        old, on_doubt = state.configuration.top_of(top.name), top.child.meta.on_doubt
+        if not isinstance(old, Clone) or not isinstance(old.child, Group):
+            continue
+        if on_doubt is None or on_doubt is not old.child.meta.on_doubt:
+            continue
+        policies = lease_loss_policies(replace(state.configuration, resources=(old,)))
+        histories = (
+            state.status.of(host.name, each.name)
+            for each in old.child.members
+            if each.meta.on_doubt is None
+            and (policy := policies[each.name]) is not None
+            and policy.on_doubt is not on_doubt
+            for host in state.hosts
+        )
+        if any(each is not None and may_be_active(each) for each in histories):
+            yield top.name
 
 
 def _postponed_reason(clone: Clone, state: Replicated) -> str:

@@ -11,22 +11,27 @@ from clusterd.model.agent import Standard
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import ResourceName
 from clusterd.model.replicas import INSTANCES_MAX, replica_name
-from clusterd.model.resource import Clone, Group, Primitive, Resource
+from clusterd.model.resource import Clone, Group, OnDoubt, Primitive, Resource
 
 
 def expand_clones(
-    configuration: Configuration, nodes: int, kept: Container[ResourceName] = ()
+    configuration: Configuration,
+    nodes: int,
+    kept: Container[ResourceName] = (),
+    kept_on_doubt: Container[ResourceName] = (),
 ) -> Configuration:
     """Name the instances of the globally unique clones, except those in `kept`.
 
-    `nodes` is the number of instances of a clone without `max`.
+    `nodes` is the number of instances of a clone without `max`. The members of the
+    cloned groups in `kept_on_doubt` do not inherit the group's `on-doubt`.
     """
 
     def expanded(top: Resource) -> Resource:
         if not isinstance(top, Clone):
             return top
         if isinstance(top.child, Group):
-            return replace(top, child=_with_inherited_release(top.child))
+            inherited = None if top.name in kept_on_doubt else top.child.meta.on_doubt
+            return replace(top, child=_with_inherited_release(top.child, inherited))
         if not top.lacks_named_instances or top.name in kept:
             return top
         if anonymous_reason(top, configuration):
@@ -55,7 +60,7 @@ def anonymous_reason(clone: Clone, configuration: Configuration) -> str:
     )
 
 
-def _with_inherited_release(group: Group) -> Group:
+def _with_inherited_release(group: Group, inherited: OnDoubt | None) -> Group:
     """Copy a cloned group's `on-doubt` and `release` to its members.
 
     `model.exclusive` reads only the primitive and the top-level resource, and all
@@ -63,7 +68,7 @@ def _with_inherited_release(group: Group) -> Group:
     """
     members = []
     for each in group.members:
-        on_doubt = each.meta.on_doubt or group.meta.on_doubt
+        on_doubt = each.meta.on_doubt or inherited
         release = each.meta.release or group.meta.release
         meta = replace(each.meta, on_doubt=on_doubt, release=release)
         members.append(replace(each, meta=meta))

@@ -153,3 +153,25 @@ def test_members_inherit_the_release_class_of_a_cloned_group():
     )
 
     assert release_of(configuration, "web") is Release.FENCE
+
+
+def test_group_started_by_an_earlier_version_inherits_on_doubt_once_stopped():
+    text = (
+        WEB
+        + "groups: {g: {members: [web], meta: {on-doubt: freeze}}}\n"
+        + "clones: {parts: {resource: g, max: 1}}"
+    )
+    read = load(text, file="f", metadata=None)
+    stored = read.configuration
+    world = three()
+    world.configure(N1, stored)
+    world.settle()
+    found = with_live_clones(read, text, "f", world.state(N1))
+    assert found.configuration == stored
+    assert "stop it and start it again" in found.diagnostics[-1].message
+
+    properties = replace(stored.properties, stop_all=True)
+    world.configure(N1, replace(stored, properties=properties))
+    world.settle()
+    found = with_live_clones(read, text, "f", world.state(N1))
+    assert release_of(found.configuration, "web") is Release.FENCE

@@ -53,7 +53,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
 
 
 def with_declarations(old: Configuration, new: Configuration) -> Configuration:
-    """Return `old` with the format 2 agent metadata of the same primitives in `new`."""
+    """Return `old` with the format 2 agent metadata and properties of `new`."""
     tops = new.resources
     templates = (e.child for e in tops if isinstance(e, Clone) and e.copies)
     known = {
@@ -68,7 +68,8 @@ def with_declarations(old: Configuration, new: Configuration) -> Configuration:
         return replace(primitive, declared_release=release, private=private)
 
     resources = tuple(_map_primitives(each, upgrade) for each in old.resources)
-    return replace(old, resources=resources)
+    properties = replace(old.properties, failure_retry=new.properties.failure_retry)
+    return replace(old, resources=resources, properties=properties)
 
 
 def uses_release_stop(configuration: Configuration) -> bool:

@@ -176,7 +176,7 @@ async def apply_config(context: RequestContext) -> Json:
 
 
 async def reload_agent_metadata(context: RequestContext) -> None:
-    """Store the agent metadata that an earlier log format could not hold."""
+    """Store the metadata and properties that an earlier log format could not hold."""
     state = context.state()
     if not state.versions:
         return
@@ -185,7 +185,7 @@ async def reload_agent_metadata(context: RequestContext) -> None:
     old = state.configuration
     if new is not None and new != old:  # This version reads the text differently.
         new = with_declarations(old, new)
-    if new is None or _declarations(new) == _declarations(old):
+    if new is None or (new == old and _declarations(new) == _declarations(old)):
         return
     await context.commit(
         Configure(

@@ -7,6 +7,7 @@ from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.resource import Clone
+from clusterd.state.command import Configure
 from clusterd.state.formats import FORMAT, readable
 from clusterd.wire.codec import encode
 from tests.fakes.api_server import ApiServerThread
@@ -81,6 +82,18 @@ def test_finalize_requires_all_nodes_and_is_idempotent(
     assert (due.code, done.code, again.code, after.code) == (10, 0, 0, 0)
     assert "already finalized" in again.stdout
     assert backend.replicated.format == FORMAT
+
+
+def test_finalize_restores_failure_retry_from_the_stored_text(server, tmp_path):
+    backend = server.backend
+    backend.replicated = replace(backend.replicated, format=1)
+    text = "cluster: {properties: {failure-retry: false}}"
+    stored = readable(load(text, file="f", metadata=None).configuration, 1)
+    backend.commit(Configure(text=text, configuration=stored))
+
+    console(server.path, tmp_path, "cluster upgrade finalize")
+
+    assert backend.replicated.configuration.properties.failure_retry is False
 
 
 def test_finalize_reads_the_agents_declarations_again(server, tmp_path):

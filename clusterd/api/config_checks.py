@@ -131,6 +131,27 @@ def _managed_addresses(
             yield address.ip, parameters[address.parameter]
 
 
+def check_agent_names(loaded: Loaded, text: str, file: str, log_format: int) -> Loaded:
+    """Reject an agent name on which the executor of a format 1 member would crash."""
+    if loaded.configuration is None or log_format >= FORMAT_2:
+        return loaded
+    errors = [
+        replace(
+            locate_diagnostic(
+                f"resource `{each.name}`: the unit name in `{each.agent}` has several"
+                " colons, which needs a finalized upgrade",
+                text,
+                file,
+            ),
+            code=Code.BAD_VALUE,
+            hint="upgrade all nodes, then run: clusterctl cluster upgrade finalize",
+        )
+        for each in loaded.configuration.primitives()
+        if each.agent.type.count(":") > 1
+    ]
+    return _reject(loaded, errors)
+
+
 def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) -> Loaded:
     """Name the instances of globally unique clones, and warn where that must wait.
 

@@ -6,6 +6,7 @@ from typing import cast
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
 from clusterd.api.config_checks import (
     check_addresses,
+    check_agent_names,
     check_fencing,
     warn_non_members,
     warn_unsupported,
@@ -236,6 +237,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     nodes = frozenset(each.name for each in members)
     checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
+    checked = check_agent_names(checked, text, file, backend.state().format)
     checked = warn_non_members(checked, text, file, nodes)
     checked = with_live_clones(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)

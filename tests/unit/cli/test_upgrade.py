@@ -114,3 +114,21 @@ def test_finalize_reads_the_agents_declarations_again(server, tmp_path):
     console(server.path, tmp_path, "cluster upgrade finalize")
 
     assert backend.replicated.configuration.resources[0].declared_release == "fence"
+
+
+def test_unit_name_with_several_colons_is_refused_before_finalize(server, tmp_path):
+    file = tmp_path / "c.yaml"
+    file.write_text("resources: {a: {agent: 'systemd:x@a:b:c'}}")
+    backend = server.backend
+    backend.replicated = replace(backend.replicated, format=1)
+
+    refused, _, accepted = console(
+        server.path,
+        tmp_path,
+        f"config apply {file}",
+        "cluster upgrade finalize",
+        f"config validate {file}",
+    )
+
+    assert "needs a finalized upgrade" in refused.stderr
+    assert (refused.code, accepted.code) == (64, 0)

@@ -102,7 +102,9 @@ class Backend(Protocol):
     async def plan(self, state: ClusterState) -> Transition:
         """Compute the transition for a state without executing it."""
 
-    async def load_configuration(self, text: str, file: str) -> Loaded:
+    async def load_configuration(
+        self, text: str, file: str, stored: str = ""
+    ) -> Loaded:
         """Parse and validate a configuration against this node's agent metadata."""
 
     async def agents(self) -> tuple[AgentMetadata, ...]:

@@ -27,7 +27,7 @@ _LOCATION_KEYWORDS = ("prefers", "avoids", "requires")
 
 def canonical_text(text: str) -> str:
     """Return the configuration in canonical form. Raises EditError."""
-    found = load(text, file="configuration", metadata=None).configuration
+    found = load(text, file="configuration", metadata=None, stored=text).configuration
     if found is None:
         raise EditError("the configuration has errors; run: clusterctl config validate")
     return write(found)

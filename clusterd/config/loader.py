@@ -64,12 +64,14 @@ def load(
     metadata: Mapping[str, AgentMetadata] | None,
     installed: Collection[str] = (),
     unusable: Mapping[str, str] = _EMPTY,
+    stored: str = "",
 ) -> Loaded:
     """Parse and validate a configuration. Invalid input never raises.
 
     `file` is the name shown in diagnostics. `metadata` maps `str(AgentName)` to agent
     metadata; None skips all agent checks. `installed` lists other agents, for
     suggestions. `unusable` gives the reason why an installed agent has no metadata.
+    `stored` is text that a cluster has accepted; see `Report.refuse_if_new`.
     """
     data = _original_bytes(text)
     if isinstance(data, str):
@@ -80,6 +82,7 @@ def load(
             return Loaded(configuration=None, diagnostics=decode_report.diagnostics())
     text = text.removeprefix("\ufeff")
     report = Report(file, split_lines(text))
+    report.stored_lines = {each.strip() for each in split_lines(stored)}
     node = read(text, report)
     if node is None:
         return Loaded(configuration=None, diagnostics=report.diagnostics())

@@ -44,6 +44,20 @@ class Report:
         self._worst = Severity.ERROR
         self.is_tolerant = False
         """Whether `properties.tolerant` is set; known once the properties are read."""
+        self.stored_lines: Collection[str] = ()
+        """Lines that a cluster has already accepted, without their indentation."""
+
+    def refuse_if_new(
+        self, code: Code, message: str, at: Span, hint: str | None = None
+    ) -> None:
+        """Record an error about a value that earlier versions accepted.
+
+        It is a warning with `properties.tolerant`, or if its line is already stored.
+        """
+        line = self._lines[at.line - 1] if at.line <= len(self._lines) else None
+        is_stored = line is not None and line.strip() in self.stored_lines
+        add = self.warn if self.is_tolerant or is_stored else self.error
+        add(code, message, at, hint)
 
     def lenient(self) -> "Report":
         """Return a view of this report that records errors as warnings."""

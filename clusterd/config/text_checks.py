@@ -2,7 +2,8 @@
 
 The scheduler reads these values as Pacemaker does, replacing what it cannot parse by a
 default. The loader rejects such values instead. With `properties.tolerant` it warns,
-because an imported configuration must keep its meaning.
+because an imported configuration must keep its meaning. It also warns about a value
+that an earlier version has stored.
 """
 
 import json
@@ -138,8 +139,7 @@ def _read_option(
     try:
         read = readers[name](text)
     except InvalidValueError as error:
-        add = report.warn if report.is_tolerant else report.error
-        add(
+        report.refuse_if_new(
             Code.BAD_VALUE,
             f"`{name}`: {error.message}",
             report.span_of(*path),
@@ -172,7 +172,7 @@ def check_utilization(configuration: Configuration, report: Report) -> None:
     """
     strategy = configuration.properties.placement_strategy
     is_unused = strategy in (None, PlacementStrategy.DEFAULT)
-    add = report.warn if is_unused or report.is_tolerant else report.error
+    add = report.warn if is_unused else report.refuse_if_new
     first: dict[str, dict[str, tuple[str, Path]]] = {}
     for path, text in _amounts(configuration):
         name, at = path[-1], report.span_of(*path)

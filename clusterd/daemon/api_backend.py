@@ -121,12 +121,14 @@ class DaemonBackend:
         """Compute the transition for a state without executing it."""
         return await self._lifecycle.member_engine.planner.plan(state)
 
-    async def load_configuration(self, text: str, file: str) -> Loaded:
+    async def load_configuration(
+        self, text: str, file: str, stored: str = ""
+    ) -> Loaded:
         """Parse and validate a configuration against this node's agent metadata.
 
         Bundles are converted into the resources that agents can run.
         """
-        loaded = await self._load(text, file)
+        loaded = await self._load(text, file, stored)
         if loaded.configuration is None:
             return loaded
         warnings = await enabled_unit_warnings(loaded.configuration, text, file)
@@ -136,10 +138,10 @@ class DaemonBackend:
             diagnostics=(*loaded.diagnostics, *warnings),
         )
 
-    async def _load(self, text: str, file: str) -> Loaded:
+    async def _load(self, text: str, file: str, stored: str) -> Loaded:
         engine = self._engine
         if engine is None:
-            return load(text, file=file, metadata=None)
+            return load(text, file=file, metadata=None, stored=stored)
         plain = await engine.planner.load(text, file)
         described = await engine.agents.read(plain.agents)
         return await engine.planner.load(
@@ -148,6 +150,7 @@ class DaemonBackend:
             metadata=described.agents,
             installed=map(str, engine.agents.installed()),
             unusable=described.unusable,
+            stored=stored,
         )
 
     async def agents(self) -> tuple[AgentMetadata, ...]:

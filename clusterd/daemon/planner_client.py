@@ -77,6 +77,7 @@ class PlannerClient:
         metadata: Mapping[str, AgentMetadata] | None = None,
         installed: Iterable[str] = (),
         unusable: Mapping[str, str] | None = None,
+        stored: str = "",
     ) -> Loaded:
         """Run `config.loader.load` in the planner. Raises PlannerError.
 
@@ -89,6 +90,7 @@ class PlannerClient:
             metadata=None if metadata is None else dict(metadata),
             installed=tuple(installed),
             unusable=dict(unusable or {}),
+            stored=stored,
         )
         result = await self._request(request)
         assert isinstance(result, Loaded), "the response to a LoadRequest"

@@ -43,6 +43,7 @@ class LoadRequest:
     metadata: Mapping[str, AgentMetadata] | None = None
     installed: tuple[str, ...] = ()
     unusable: Mapping[str, str] = field(default_factory=dict)
+    stored: str = ""
 
 
 Request = PlanRequest | LoadRequest

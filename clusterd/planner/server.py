@@ -76,6 +76,7 @@ def _load(request: LoadRequest) -> Loaded:
         metadata=request.metadata,
         installed=request.installed,
         unusable=request.unusable,
+        stored=request.stored,
     )
 
 

@@ -261,9 +261,11 @@ class FakeBackend:
             await asyncio.Event().wait()
         return plan(state)
 
-    async def load_configuration(self, text: str, file: str) -> Loaded:
+    async def load_configuration(
+        self, text: str, file: str, stored: str = ""
+    ) -> Loaded:
         """Load without metadata, so that any agent is accepted."""
-        loaded = load(text, file=file, metadata=None)
+        loaded = load(text, file=file, metadata=None, stored=stored)
         if loaded.configuration is None:
             return loaded
         return replace(loaded, configuration=expand_bundles(loaded.configuration))

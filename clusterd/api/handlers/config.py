@@ -22,6 +22,7 @@ from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
 from clusterd.config.loader import Loaded
 from clusterd.config.redaction import Location, hide_values, map_parameters, parameters
+from clusterd.config.report import split_lines
 from clusterd.model.configuration import Configuration
 from clusterd.model.secrets import HIDDEN, is_secret
 from clusterd.model.user import Role
@@ -233,6 +234,11 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     reading = context.backend.load_configuration(text, file)
     loaded = await context.await_read(reading, f"{file} was not loaded")
     backend = context.backend
+    if loaded.configuration is None and (
+        stored := _stored_lines(context, text, loaded)
+    ):
+        reading = backend.load_configuration(text, file, stored)
+        loaded = await context.await_read(reading, f"{file} was not loaded")
     members = backend.state().members
     nodes = frozenset(each.name for each in members)
     checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
@@ -241,6 +247,19 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = warn_non_members(checked, text, file, nodes)
     checked = with_live_clones(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)
+
+
+def _stored_lines(context: RequestContext, text: str, loaded: Loaded) -> str:
+    """Return the lines with diagnostics that a stored version has too.
+
+    A caller who may not see parameters must not learn whether a guessed line is stored.
+    """
+    texts = [each.text for each in context.backend.state().versions]
+    if text not in texts and not may_see_parameters(context.caller):
+        return ""
+    lines = {each.excerpt.strip() for each in loaded.diagnostics}
+    known = (each.strip() for stored in texts for each in split_lines(stored))
+    return "\n".join(sorted(lines.intersection(known)))
 
 
 async def _preview(

@@ -103,7 +103,7 @@ def _reject_if_running_elsewhere(status: StatusDocument, name: str) -> None:
 def _configured_primitive(session: Session, name: str) -> Primitive:
     """Return the resource's configuration. Raises ApiError."""
     text = fetch_config(session)["text"]
-    found = load(text, file="configuration", metadata=None).configuration
+    found = load(text, file="configuration", metadata=None, stored=text).configuration
     live = expand_bundles(found or Configuration())
     known = {str(each.name): each for each in live.primitives()}
     with translate_edit_errors():

@@ -28,7 +28,7 @@ class ConstraintEntry:
 
 def list_constraints(text: str) -> tuple[ConstraintEntry, ...]:
     """Return the constraints of a text, in file order. Raises EditError."""
-    loaded = load(text, file="configuration", metadata=None)
+    loaded = load(text, file="configuration", metadata=None, stored=text)
     if loaded.configuration is None:
         raise EditError(
             "the configuration has errors; run `clusterctl config validate`"

@@ -132,3 +132,32 @@ def test_unit_name_with_several_colons_is_refused_before_finalize(server, tmp_pa
 
     assert "needs a finalized upgrade" in refused.stderr
     assert (refused.code, accepted.code) == (64, 0)
+
+
+def test_invalid_values_stored_by_an_earlier_version_still_load(server, tmp_path):
+    text = """\
+cluster: {properties: {placement-strategy: balanced}}
+resources:
+  a:
+    agent: test:VIP
+    utilization: {cpu: 0.5}
+    meta:
+      extra: {failure-timeout: never}
+"""
+    stored = load(text, file="f", metadata=None, stored=text).configuration
+    server.backend.commit(Configure(text=text, configuration=stored))
+    version = server.backend.replicated.version
+    file = tmp_path / "c.yaml"
+    file.write_text(text.replace("0.5", "0.7"))
+
+    results = console(
+        server.path,
+        tmp_path,
+        "resource stop a",
+        f"config rollback {version}",
+        "constraint list",
+        f"config apply {file}",
+    )
+
+    assert [each.code for each in results] == [0, 0, 0, 64]
+    assert "`never` is not a duration" in results[1].stderr

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import count
 
 from clusterd.model.exclusive import is_unleased, release_in_force, release_of
 from clusterd.model.inheritance import possible_params
@@ -246,7 +245,8 @@ def _instance_names(clone: Clone, state: Replicated) -> dict[NodeName, str]:
     histories = {node: state.status.of(node, child) for node in hosts}
     known = {node: each.instance for node, each in histories.items() if each}
     taken = {*known.values()}
-    free = (name for n in count() if (name := f"{child}:{n}") not in taken)
+    names = (f"{child}:{number}" for number in range(len(hosts)))
+    free = (name for name in names if name not in taken)
     return {node: known.get(node) or next(free) for node in hosts}
 
 

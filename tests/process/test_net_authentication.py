@@ -231,7 +231,10 @@ def test_stream_without_hello_is_rejected() -> None:
         async with running(one):
             error = await refused(one, Ping(1.0))
 
-        assert error.details() == "the first frame from a peer must be Hello"
+        assert (
+            error.details()
+            == "protocol error: the first frame from a peer must be Hello"
+        )
 
     run(scenario)
 

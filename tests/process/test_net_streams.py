@@ -139,7 +139,7 @@ def test_failed_request_reports_the_cause() -> None:
             one.network.set_peers({N2: two.address, N3: "127.0.0.1:1"})
             with pytest.raises(PeerUnreachableError, match="connection refused"):
                 await one.network.request(N3, b"status", 2.0)
-            with pytest.raises(PeerUnreachableError, match="not a member"):
+            with pytest.raises(PeerUnreachableError, match="not a cluster member"):
                 await one.network.request(NodeName("node9"), b"status", 2.0)
             with pytest.raises(PeerUnreachableError, match="request timed out"):
                 await one.network.request(N2, b"never", 0.2)

@@ -113,10 +113,10 @@ def _restart(session: Session, name: str, options: RestartOptions) -> int:
         "message": options["message"],
     }
 
-    if not options["rolling"] or options["node"]:
+    if not options["rolling"]:
         return run_change(session, "restart", args, options)
     before = _running_resource(session, name)
-    nodes = list(_restart_order(before))
+    nodes = [options["node"]] if options["node"] else list(_restart_order(before))
     titles = [f"{name} on {e} ({n} of {len(nodes)})" for n, e in enumerate(nodes, 1)]
     if options["dry_run"]:
         steps = {t: {**args, "node": n} for t, n in zip(titles, nodes, strict=True)}

@@ -266,3 +266,14 @@ def test_quorum_shows_node_without_vote(
     assert "n3 already has no vote" in again.stdout
     assert "quorum 2/2, 2 needed" in shown.stdout
     assert "none" in shown.stdout
+
+
+def test_rolling_restart_with_a_node_restarts_only_there(server, tmp_path):
+    before = server.backend.replicated.index
+    command = "resource restart haproxy-clone --rolling --node n2"
+
+    (done,) = console(server.path, tmp_path, command)
+
+    assert "was restarted on n2." in done.stdout
+    later = [e for e in server.backend.replicated.history if e.index > before]
+    assert {each.node for each in later if each.kind == "started"} == {"n2"}

@@ -92,7 +92,7 @@ def _unknown_agent(
     name = primitive.agent
     if problem is not None:
         text = f"agent `{name}` cannot be used: {problem}"
-        hint = "run the agent by hand with the argument `meta-data`"
+        hint = "to see the error, run the agent by hand with the argument `meta-data`"
         report.error(Code.UNKNOWN_AGENT, text, at, hint)
         return
     text = f"agent `{name}` is not installed"
@@ -156,8 +156,8 @@ def _check_inherited(
         if problem:
             report.warn(
                 Code.BAD_PARAMETER,
-                f"`{name}`: the value that `{primitive.name}` gets from a rule, group"
-                f" or clone is not {problem}",
+                f"parameter `{name}` of `{primitive.name}` is not {problem}; its value"
+                " comes from a rule, group or clone",
                 report.span_of("resources", primitive.name),
             )
 
@@ -234,8 +234,8 @@ def _check_unique(
             if other != each.name:
                 report.warn(
                     Code.NOT_UNIQUE,
-                    f"`{other}` has the same value for `{written[0]}`, which should be"
-                    " unique",
+                    f"`{each.name}` and `{other}` have the same value for parameter"
+                    f" `{written[0]}`, which should be unique",
                     report.span_of("resources", each.name, "params", written[0]),
                 )
 
@@ -254,7 +254,7 @@ def _check_addresses(configuration: Configuration, report: Report) -> None:
             if other != top.name:
                 report.warn(
                     Code.NOT_UNIQUE,
-                    f"`{other}` also uses the address {ip}, which should be unique",
+                    f"`{top.name}` and `{other}` both use the IP address {ip}",
                     report.span_of("bundles", top.name, "network", "ip-range-start"),
                 )
 

@@ -107,7 +107,7 @@ class CollectiveReader:
                 f"`{name}` is a {section.rstrip('s')}; group members must be primitive"
                 " resources",
                 item.span,
-                "list the resources it contains instead",
+                f"list the primitive resources in `{name}` instead",
             )
             return None
         if not self._claim(name, group, path):
@@ -153,7 +153,7 @@ class CollectiveReader:
     def _clone_child(
         self, clone: ResourceName, entry: MappingReader
     ) -> Primitive | Group | None:
-        hint = "clone the resource or group it contains instead"
+        hint = "set `resource` to a primitive resource or a group"
         allowed = ("resources", "groups")
         name = self._claim_child(clone, entry, allowed, " and cannot be cloned", hint)
         if name is None:

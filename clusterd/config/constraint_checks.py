@@ -111,7 +111,7 @@ def _check_colocation_loops(
             Code.COLOCATION_LOOP,
             f"colocation constraints form a cycle: {' → '.join([*shown, shown[0]])}",
             _last_span(loop, report),
-            "one resource must be placed first; reverse one of the colocations",
+            "remove or reverse one of the colocation constraints",
         )
 
 
@@ -134,7 +134,8 @@ def _check_locations(configuration: Configuration, report: Report) -> None:
         other = mandatory.setdefault(key, each)
         if other.score != each.score:
             _contradiction(
-                f"`{each.resource}` is both required on and banned from `{each.node}`",
+                f"one constraint requires `{each.resource}` to run on `{each.node}`"
+                " and another bans it from that node",
                 (other.name, each.name),
                 report,
             )
@@ -171,8 +172,8 @@ def _check_colocations(configuration: Configuration, report: Report) -> None:
         other = seen.setdefault(pair, each)
         if other.score != each.score:
             _contradiction(
-                f"`{each.resource}` and `{each.with_resource}` are required to run"
-                " both together and apart",
+                f"`{each.resource}` and `{each.with_resource}` must run together by"
+                " one constraint and apart by another",
                 (other.name, each.name),
                 report,
             )
@@ -182,7 +183,7 @@ def _contradiction(message: str, names: tuple[str, str], report: Report) -> None
     first, second = sorted(report.span_of("constraint", name) for name in names)
     report.error(
         Code.CONTRADICTION,
-        f"{message}; the other constraint is at line {first.line}",
+        f"{message} (see also line {first.line})",
         second,
-        "remove one of them, or give one a score below `mandatory`",
+        "remove one of the two constraints, or give it a finite score",
     )

@@ -212,7 +212,7 @@ class ConstraintReader:
             return False
         self._report.error(
             Code.SELF_REFERENCE,
-            f"the constraint relates `{left}` to itself",
+            f"the constraint names `{left}` on both sides",
             entry.span,
             "name two different resources",
         )
@@ -246,7 +246,7 @@ class ConstraintReader:
                 Code.REPEATED_CONSTRAINT,
                 f"duplicate of the constraint at line {line}",
                 entry.span,
-                "remove one of them, or give each a `name` to keep both",
+                "remove one of the two constraints, or give each a `name` to keep both",
             )
 
 
@@ -273,7 +273,7 @@ def _reject_with_sets(entry: MappingReader, keys: tuple[str, ...]) -> None:
                 Code.BAD_VALUE,
                 f"`sets` and `{key}` cannot be used together",
                 entry.key_span(key),
-                "remove this key; the sets already specify it",
+                f"remove `{key}`; with `sets`, the resource sets specify this",
             )
 
 
@@ -285,7 +285,7 @@ def _location_score(entry: MappingReader, word: str | None) -> int:
             Code.BAD_VALUE,
             "`requires` is always mandatory and takes no score",
             entry.key_span("score"),
-            "remove the score, or write `prefers`",
+            "remove `score`, or use `prefers` instead of `requires`",
         )
     if word in ("prefers", "avoids"):
         score = _positive(entry, word, score)
@@ -301,6 +301,6 @@ def _positive(entry: MappingReader, word: str, score: int) -> int:
         Code.BAD_VALUE,
         f"`{word}` takes a positive score",
         entry.value_span("score"),
-        f"use `{opposite[word]}` for the opposite effect",
+        f"instead of a negative score, use `{opposite[word]}` with a positive one",
     )
     return -score

@@ -20,10 +20,10 @@ class Kind(Enum):
     NAME_LISTS = "mapping of names to lists of names"
     AGENT = "agent"
     TEXT = "text"
-    TEXTS = "mapping of names to text"
+    TEXTS = "mapping of names to strings"
     TABLE = "mapping"
     TABLES = "mapping of names to mappings"
-    OPERATIONS = "mapping of operations to a mapping or a list of them"
+    OPERATIONS = "mapping of operation names to their options (one mapping or a list)"
     LIST = "list of mappings"
 
 

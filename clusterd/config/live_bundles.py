@@ -78,7 +78,7 @@ def unsupported_reason(bundle: Bundle, configuration: Configuration) -> str:
     ]
     twins = (each for each in names if configuration.top_of(each))
     if twin := next(twins, None):
-        return f"its replica `{twin}` has the same name as another resource"
+        return f"the bundle's replica `{twin}` has the same name as another resource"
     return ""
 
 

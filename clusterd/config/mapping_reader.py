@@ -232,7 +232,12 @@ class MappingReader:
         if node is None or (isinstance(node, Scalar) and node.is_null):
             return
         if not isinstance(node, SequenceNode):
-            self._mismatch(key, node, "a list", "put `- ` before each item")
+            self._mismatch(
+                key,
+                node,
+                "a list",
+                "write each list item on its own line, starting with `- `",
+            )
             return
         for number, item in enumerate(node.items):
             path = (*self.path, key, str(number))
@@ -256,7 +261,7 @@ class MappingReader:
             self.report.error(Code.BAD_VALUE, text, at, hint or f"keep one of {listed}")
         else:
             self.report.error(
-                Code.MISSING_KEY, f"one of {listed} is required", self.span
+                Code.MISSING_KEY, f"one of the keys {listed} is required", self.span
             )
         return None
 
@@ -265,7 +270,12 @@ class MappingReader:
         if node is None or (isinstance(node, Scalar) and node.is_null):
             return
         if not isinstance(node, MappingNode):
-            self._mismatch(key, node, "a mapping", "write `NAME: ...` lines below it")
+            self._mismatch(
+                key,
+                node,
+                "a mapping",
+                f"write indented `NAME: ...` lines below `{key}`",
+            )
             return
         yield from node.entries
 

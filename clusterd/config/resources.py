@@ -74,8 +74,8 @@ def _meta(table: MappingReader) -> Meta:
             Code.NO_EFFECT,
             f"`release` has no effect together with `on-doubt: {meta.on_doubt.value}`",
             table.value_span("release"),
-            "the resource keeps running without quorum, so it is not stopped when the"
-            " lease ends",
+            "remove `release`: it sets how the resource is stopped when quorum is"
+            " lost, but this resource keeps running",
         )
     return meta
 
@@ -157,7 +157,7 @@ def _agent(entry: MappingReader) -> AgentName | None:
         message = f"`{text}`: unknown agent standard `{agent.standard}`"
         hint = suggestion(agent.standard, standards)
     elif agent.provider in standards:
-        message = f"`{text}` names a standard but no provider"
+        message = f"agent name `{text}` has a standard (such as `ocf`) but no provider"
         hint = "write ocf:PROVIDER:TYPE"
     else:
         return agent
@@ -230,9 +230,9 @@ def _set_depth(entry: MappingReader, params: dict[str, str], depth: int) -> None
     if CHECK_LEVEL in params:
         entry.report.error(
             Code.DUPLICATE_KEY,
-            f"`depth` and the parameter `{CHECK_LEVEL}` set the same value",
+            f"`depth` and the parameter `{CHECK_LEVEL}` both set the check level",
             entry.key_span("depth"),
-            "remove one of them",
+            f"remove either `depth` or `{CHECK_LEVEL}`",
         )
     params[CHECK_LEVEL] = str(depth)
 
@@ -244,7 +244,7 @@ def _check_interval(name: str, interval: float, entry: MappingReader) -> None:
             Code.BAD_VALUE,
             f"`{name}` cannot have an interval; only `monitor` is recurring",
             at,
-            "remove the line",
+            "remove `interval`",
         )
     elif interval < INTERVAL_MIN:
         entry.report.error(
@@ -274,6 +274,6 @@ def _check_intervals(
                 entry.report.span_of(*entry.path, "operations", each.name, str(number)),
                 "give each monitor a different interval, such as 10s and 11s"
                 if each.name == "monitor"
-                else "remove one of them",
+                else "remove one of the two operations",
             )
         seen.add(key)

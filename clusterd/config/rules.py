@@ -67,7 +67,9 @@ def read_when(entry: MappingReader) -> Condition | None:
 def read_condition(node: Node, path: Path, report: Report, depth: int = 1) -> Condition:
     """Read one condition; an invalid one is reported and becomes `Malformed`."""
     entry = MappingReader(node, CONDITION, path, report)
-    key = entry.exactly_one(ONE_OF, "list them as separate items under `all` or `any`")
+    key = entry.exactly_one(
+        ONE_OF, "list the conditions as separate items under `all` or `any`"
+    )
     if key is None or depth > NESTING_MAX:
         return Malformed(text="unreadable")
     if key != "attribute":
@@ -128,7 +130,7 @@ def _reject_attribute_keys(entry: MappingReader, key: str) -> None:
                 Code.BAD_VALUE,
                 f"`{each}` can only be used with `attribute`, not with `{key}`",
                 entry.key_span(each),
-                "remove it",
+                f"remove `{each}`",
             )
 
 

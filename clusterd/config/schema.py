@@ -92,7 +92,7 @@ ROOT = Shape(
         Field(
             "fencing-levels",
             Kind.LIST,
-            "Fencing topology: the devices for each node, and their fallbacks.",
+            "Fencing topology: which devices fence each node, and in which order.",
             shape="fencing-level",
         ),
     ),
@@ -116,7 +116,7 @@ CLUSTER = Shape(
 NODE = Shape(
     name="node",
     title="nodes.NAME",
-    description="Settings of one node. The value may be empty.",
+    description="Settings of one node. A node may be listed without any.",
     fields=(
         Field(
             "attributes",

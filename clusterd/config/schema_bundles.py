@@ -8,8 +8,8 @@ ENGINES = ("docker", "podman")
 BUNDLE = Shape(
     name="bundle",
     title="bundles.NAME",
-    description="A container image that runs as several replicas, each with an"
-    " instance of `resource`.",
+    description="A bundle: several containers (replicas) of one image, each of which"
+    " can run an instance of a resource.",
     fields=(
         Field(
             "engine",
@@ -28,8 +28,9 @@ BUNDLE = Shape(
         Field(
             "place",
             Kind.INTEGER,
-            "For a bundle without `resource`: its position in the placement order. N"
-            " places it after the first N entries of `resources`.",
+            "Order in which the scheduler assigns nodes: with value N, this bundle is"
+            " assigned after the first N entries of `resources`. Only for a bundle"
+            " without `resource`.",
             default="0",
             minimum=0,
             maximum=1_000_000,
@@ -44,7 +45,8 @@ BUNDLE = Shape(
         ),
         count_field(
             "promoted-max",
-            "Number of promoted replicas. Above 0, `resource` is promotable.",
+            "Number of replicas to promote. If this is greater than 0, the resource in"
+            " the containers runs as a promotable clone.",
             unset="0",
             attribute="promoted_maximum",
         ),
@@ -78,7 +80,10 @@ PORT = Shape(
     description="A published port or port range.",
     fields=(
         Field(
-            "port", Kind.TEXT, "The port on the host or replica address.", unset="none"
+            "port",
+            Kind.TEXT,
+            "The port to publish on the host, or on the replica's own IP address.",
+            unset="none",
         ),
         Field(
             "internal-port",

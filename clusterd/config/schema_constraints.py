@@ -7,8 +7,9 @@ from clusterd.model.resource import Role
 _NAME = Field(
     "name",
     Kind.NAME,
-    "The constraint's name in `explain` and `diff`.",
-    unset="derived from its contents",
+    "The constraint's name, as shown by `clusterctl explain` and `clusterctl config"
+    " diff`.",
+    unset="generated from the constraint's contents",
 )
 
 
@@ -19,7 +20,8 @@ def _role(key: str, description: str) -> Field:
 CONSTRAINTS = Shape(
     name="constraints",
     title="constraints",
-    description="One list for each type of constraint.",
+    description="The constraints, in one list per type: location, colocation, order,"
+    " ticket.",
     fields=(
         Field(
             "location",
@@ -55,14 +57,24 @@ LOCATION = Shape(
     " `sets`, and one of `prefers`, `avoids`, `requires`, `node`, `when`.",
     fields=(
         _NAME,
-        Field("resource", Kind.RESOURCE, "The resource or tag to place.", unset="none"),
+        Field(
+            "resource",
+            Kind.RESOURCE,
+            "The resource or tag that this location constraint applies to.",
+            unset="none",
+        ),
         Field(
             "pattern",
             Kind.TEXT,
             "A regular expression for resource names. A leading `!` inverts the match.",
             unset="none",
         ),
-        Field("sets", Kind.LIST, "Resource sets to place.", shape="set"),
+        Field(
+            "sets",
+            Kind.LIST,
+            "The resource sets that this location constraint applies to.",
+            shape="set",
+        ),
         Field(
             "prefers",
             Kind.NODE,
@@ -83,20 +95,22 @@ LOCATION = Shape(
         Field(
             "node",
             Kind.NODE,
-            "A node to which `score` (positive or negative) is added.",
+            "The node on which `score` (positive or negative) is added to the"
+            " resource's placement score.",
         ),
         Field(
             "when",
             Kind.TABLE,
-            "A condition on nodes. `score` (positive or negative) is added to every"
-            " node that matches.",
+            "A rule that selects nodes. On each matching node, `score` (positive or"
+            " negative) is added to the resource's placement score.",
             shape="condition",
         ),
         Field("score", Kind.SCORE, "The strength of the preference.", unset="100"),
         Field(
             "score-attribute",
             Kind.TEXT,
-            "With `when`: the node attribute that holds the score.",
+            "Take the score from this node attribute instead of `score`. Only with"
+            " `when`.",
             unset="none",
         ),
         _role("role", "Apply only to clone instances in this role."),
@@ -123,12 +137,14 @@ COLOCATION = Shape(
         Field(
             "with",
             Kind.RESOURCE,
-            "The primary resource: `resource` runs on the same node as this one.",
+            "The primary resource. The dependent resource (`resource`) runs on the"
+            " same node as the primary.",
         ),
         Field(
             "apart-from",
             Kind.RESOURCE,
-            "The primary resource: `resource` avoids the node where this one runs.",
+            "The primary resource. The dependent resource (`resource`) avoids the node"
+            " where the primary runs.",
         ),
         Field(
             "score",
@@ -144,8 +160,8 @@ COLOCATION = Shape(
         Field(
             "sets",
             Kind.LIST,
-            "Resource sets. Within a set, later members are placed with earlier ones;"
-            " each set is placed with the next.",
+            "Resource sets to colocate. Within a set, each member is colocated with"
+            " the previous member; each set is colocated with the next set.",
             shape="set",
         ),
         Field(
@@ -158,8 +174,8 @@ COLOCATION = Shape(
         Field(
             "influence",
             Kind.FLAG,
-            "Whether the preferences of `resource` affect where the primary resource"
-            " runs.",
+            "Whether the location preferences of the dependent resource affect where"
+            " the primary resource runs.",
             unset="the `critical` meta attribute of `resource`",
         ),
     ),
@@ -174,21 +190,30 @@ ORDER = Shape(
     " Resources stop in reverse order.",
     fields=(
         _NAME,
-        Field("first", Kind.RESOURCE, "The resource that acts first.", unset="none"),
         Field(
-            "then", Kind.RESOURCE, "The resource that waits for `first`.", unset="none"
+            "first",
+            Kind.RESOURCE,
+            "The resource whose action (by default, start) must complete first.",
+            unset="none",
+        ),
+        Field(
+            "then",
+            Kind.RESOURCE,
+            "The resource whose action waits for that of the `first` resource.",
+            unset="none",
         ),
         Field(
             "first-action",
             Kind.WORD,
-            "The action of `first` that must complete.",
+            "The action of the `first` resource that must complete before the `then`"
+            " resource's action begins.",
             choices=ORDER_ACTIONS,
             default="start",
         ),
         Field(
             "then-action",
             Kind.WORD,
-            "The action of `then` that waits.",
+            "The action of the `then` resource that waits for the `first` resource.",
             choices=ORDER_ACTIONS,
             unset="the same as `first-action`",
         ),
@@ -216,7 +241,7 @@ ORDER = Shape(
         Field(
             "sets",
             Kind.LIST,
-            "Resource sets. Each set waits for the previous one.",
+            "Resource sets to order. Each set starts after the previous set.",
             shape="set",
         ),
     ),
@@ -259,16 +284,17 @@ SET = Shape(
         Field(
             "name",
             Kind.NAME,
-            "The name of the resource set, as shown in plans.",
-            unset="derived from its position",
+            "The name of the resource set, as shown in the scheduler's output.",
+            unset="generated from the set's position in the constraint",
         ),
         Field(
             "sequential",
             Kind.FLAG,
-            "Whether each member depends on the previous one. In an order constraint,"
-            " writing `true` explicitly also means that only the first and last"
-            " member are ordered relative to other sets.",
-            unset="true, but every member is ordered relative to other sets",
+            "Whether each member of the set depends on the previous member. In an"
+            " order constraint, an explicit `true` orders only the set's first and"
+            " last members against the neighbouring sets; if the key is omitted, all"
+            " members are.",
+            unset="true",
         ),
         Field(
             "require-all",
@@ -279,7 +305,8 @@ SET = Shape(
         Field(
             "action",
             Kind.WORD,
-            "In an order constraint: the action to order.",
+            "The action of the set's members that is ordered, such as `start`. Only in"
+            " an order constraint.",
             choices=ORDER_ACTIONS,
             unset="start",
         ),
@@ -293,7 +320,8 @@ SET = Shape(
         Field(
             "kind",
             Kind.WORD,
-            "The kind of order between the members of this set.",
+            "Whether the ordering between the members of this set is mandatory,"
+            " optional or serialized.",
             choices=choices_of(OrderKind),
             unset="the constraint's kind",
         ),
@@ -315,8 +343,8 @@ SET = Shape(
 FENCING_LEVEL = Shape(
     name="fencing-level",
     title="fencing-levels[]",
-    description="Devices that must all succeed to fence a node. Select the target"
-    " nodes with one of `node`, `pattern`, `attribute`.",
+    description="A fencing level: devices that must all succeed to fence a node."
+    " Select the target nodes with one of `node`, `pattern`, `attribute`.",
     fields=(
         Field(
             "level",

@@ -28,7 +28,8 @@ META = Shape(
         Field(
             "target-role",
             Kind.WORD,
-            "The highest role the resource may reach.",
+            "The role the cluster should keep the resource in; `stopped` disables it"
+            " and `unpromoted` prevents promotion.",
             choices=choices_of(Role),
             unset="started",
         ),
@@ -79,41 +80,45 @@ META = Shape(
         Field(
             "critical",
             Kind.FLAG,
-            "Default for `influence` in this resource's colocations: whether the"
-            " primary resource also moves when this one has to move.",
+            "Whether resources that this one is colocated with also move when it has"
+            " to leave a node. This is the default for `influence` in its colocation"
+            " constraints.",
             unset="true",
         ),
         Field(
             "on-doubt",
             Kind.WORD,
-            "What a node without quorum does with the resource. `stop`: at most one"
-            " instance runs. `keep`: at least one runs. `freeze`: it keeps running,"
-            " and starts elsewhere only once the node is known to be off.",
+            "What a node without quorum does with the resource. `stop`: stop it, so"
+            " that it never runs twice. `keep`: keep it running, even though the nodes"
+            " with quorum start it too. `freeze`: keep it running; it starts elsewhere"
+            " only once the node is known to be off.",
             choices=choices_of(OnDoubt),
             unset="follows `no-quorum-policy`: stop",
         ),
         Field(
             "release",
             Kind.WORD,
-            "Release class: what stops the resource on a node that lost its lease."
-            " `kernel`: its IP address expires in the kernel. `process`: the lease"
-            " guard kills its processes at once. `stop`: its agent stops it within"
-            " the stop timeout. `fence`: only fencing or a watchdog.",
+            "Release class: how the resource is stopped when its node loses quorum and"
+            " the node's lease expires. This determines how long a failover waits."
+            " `kernel`: the kernel removes its IP address. `process`: its processes"
+            " are killed at once. `stop`: its agent stops it within the stop timeout."
+            " `fence`: only fencing or a watchdog reset stops it.",
             choices=choices_of(Release),
-            unset="the release class that the agent declares or the one detected"
-            " after the start, whichever is safer",
+            unset="the value in the agent's metadata or the one detected after the"
+            " resource starts, whichever makes failover wait longer",
         ),
         Field(
             "events",
             Kind.FLAG,
-            "React immediately when the resource's process exits or its address"
-            " disappears.",
+            "Detect at once, without waiting for the next monitor, that the resource's"
+            " process has exited or its IP address has disappeared.",
             unset="true",
         ),
         Field(
             "requires",
             Kind.WORD,
-            "The condition that must hold before the resource starts.",
+            "What the cluster needs before it may start the resource, such as quorum"
+            " or the fencing of lost nodes.",
             choices=choices_of(Requires),
             unset="fencing, or quorum if fencing is disabled",
         ),
@@ -152,8 +157,8 @@ _OWN_DEFAULTS = {
 DEFAULTS = Shape(
     name="defaults",
     title="defaults",
-    description="Default meta attributes for all resources. The value `default`"
-    " selects the scheduler's built-in value.",
+    description="Default meta attributes for all resources. Setting an attribute to"
+    " `default` selects Pacemaker's default instead of clusterd's.",
     fields=(
         *(
             replace(each, default=_OWN_DEFAULTS[each.key], unset="")
@@ -211,8 +216,8 @@ OPERATION = Shape(
             "Time between runs of the operation, at least 100ms; 0 means not"
             " recurring.",
             minimum=0,
-            unset="for `monitor`, from the agent's metadata, else 10s; other"
-            " operations do not recur",
+            unset="for `monitor`, the interval in the agent's metadata, otherwise 10s;"
+            " other operations do not recur",
         ),
         Field(
             "timeout",
@@ -220,15 +225,17 @@ OPERATION = Shape(
             "Time after which the operation is killed and counts as failed.",
             minimum=0.001,
             can_unset=True,
-            unset="the longer of the agent's advised timeout and the one in"
-            " `operation-defaults`, else 20s; the value `default` ignores the agent's",
+            unset="the timeout in the agent's metadata or in `operation-defaults`,"
+            " whichever is longer, otherwise 20s; write `default` to ignore the"
+            " agent's metadata",
         ),
         Field(
             "on-fail",
             Kind.WORD,
             "What to do when the operation fails.",
             choices=choices_of(OnFail),
-            unset="restart; for `stop`, fence if fencing is available, else block",
+            unset="`restart`; for a failed stop, `fence` if fencing is available,"
+            " otherwise `block`",
         ),
         Field(
             "role",
@@ -366,7 +373,8 @@ CLONE = Shape(
         Field(
             "globally-unique",
             Kind.FLAG,
-            "Each instance has its own identity, for example one shard of the data."
+            "Whether each clone instance has its own identity (globally unique), for"
+            " example one shard of the data."
             " Instance 0 of `web` is `web-0` in commands and `web:0` to its agent, and"
             " is exclusive. Without `max`, there are as many instances as there were"
             " nodes at the last configuration change. Needs an OCF resource, not a"
@@ -376,7 +384,8 @@ CLONE = Shape(
         Field(
             "promotable",
             Kind.FLAG,
-            "Some instances are promoted to the `promoted` role.",
+            "Whether the clone is promotable: some of its instances run in the"
+            " `promoted` role.",
             default="false",
         ),
         count_field(

@@ -54,25 +54,34 @@ CONDITION = Shape(
         Field(
             "value-source",
             Kind.WORD,
-            "The source of the compared value. With `param` or `meta`, `value` is the"
-            " name of a parameter or meta attribute.",
+            "Where the value to compare with comes from. With `param` or `meta`,"
+            " `value` is the name of a parameter or meta attribute.",
             choices=SOURCES,
             unset="literal",
         ),
-        Field("date", Kind.TABLE, "A test of the current time.", shape="date"),
         Field(
-            "agent", Kind.TABLE, "A test of the resource's agent.", shape="agent-test"
+            "date",
+            Kind.TABLE,
+            "A condition on the current date and time.",
+            shape="date",
+        ),
+        Field(
+            "agent",
+            Kind.TABLE,
+            "A condition that matches resources by their agent.",
+            shape="agent-test",
         ),
         Field(
             "operation",
             Kind.TABLE,
-            "A test of the operation's name and interval.",
+            "A condition that matches operations by name and interval.",
             shape="operation-test",
         ),
         Field(
             "never",
             Kind.TEXT,
-            "A condition that is always false. Its value is a text that explains why.",
+            "A condition that is always false. The value is a comment that gives the"
+            " reason.",
         ),
     ),
 )
@@ -80,13 +89,14 @@ CONDITION = Shape(
 DATE = Shape(
     name="date",
     title="when.date",
-    description="A test of the current time. Times are in ISO 8601 format.",
+    description="A condition on the current date and time. Times are in ISO 8601"
+    " format.",
     fields=(
         Field(
             "test",
             Kind.WORD,
-            "The kind of time test. `in_range`: between `start` and `end`. `gt`:"
-            " after `start`. `lt`: before `end`. `date_spec`: matches `spec`.",
+            "How the current time is compared. `in_range`: between `start` and `end`."
+            " `gt`: after `start`. `lt`: before `end`. `date_spec`: matches `spec`.",
             choices=DATE_TESTS,
             default="in_range",
         ),
@@ -144,7 +154,7 @@ OPERATION_TEST = Shape(
 _WHEN = Field(
     "when",
     Kind.TABLE,
-    "The condition under which the values apply.",
+    "The condition under which the rule's settings apply.",
     unset="always",
     shape="condition",
 )
@@ -162,8 +172,9 @@ def _ruled(name: str, place: str, *keys: str) -> Shape:
     return Shape(
         name=name,
         title=f"{place}.rules[]",
-        description="Values that apply under a condition. For each name, the first"
-        " matching rule wins; values set outside rules come last.",
+        description="A rule: settings that apply only while a condition is true. If"
+        " several matching rules set the same name, the first wins; rules override"
+        " settings outside rules.",
         fields=(_WHEN, *(Field(key, Kind.TEXTS, _VALUES[key]) for key in keys)),
     )
 
@@ -196,6 +207,6 @@ def rules_field(shape: Shape) -> Field:
     return Field(
         "rules",
         Kind.LIST,
-        "Values that apply only under a condition.",
+        "Rules: settings that apply only while a condition is true.",
         shape=shape.name,
     )

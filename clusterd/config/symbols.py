@@ -61,7 +61,7 @@ class SymbolTable:
                 Code.WRONG_KIND,
                 f"`{name}` is part of a clone; constraints must refer to the clone",
                 entry.value_span(key),
-                f"write `{clone}`",
+                f"write `{clone}` instead of `{name}`",
             )
             return None
         return name
@@ -90,7 +90,7 @@ class SymbolTable:
                 Code.UNKNOWN_NODE, message, at, name=text, known=self.nodes
             )
         else:
-            hint = f"list the nodes first: `nodes: {{{text}: {{}}}}`"
+            hint = f"declare the node in the `nodes` section: `nodes: {{{text}: {{}}}}`"
             entry.report.error(Code.UNKNOWN_NODE, message, at, hint)
         return None
 
@@ -105,5 +105,5 @@ class SymbolTable:
             Code.DUPLICATE_NAME,
             f"`{name}` is already the name of a {other[:-1]} (line {first})",
             report.span_of(section, name),
-            f"rename it, for example to `{name}-{section[:-1]}`",
+            f"rename this {section[:-1]}, for example to `{name}-{section[:-1]}`",
         )

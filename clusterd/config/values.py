@@ -111,7 +111,9 @@ def read_duration(text: str) -> float:
             "durations look like `10s`, `200ms`, `5m`, `1h`",
         ) from None
     if seconds > DURATION_MAX:
-        raise InvalidValueError(f"`{_short(text)}` is longer than a year")
+        raise InvalidValueError(
+            f"`{_short(text)}` is longer than the maximum duration of one year"
+        )
     return seconds
 
 

@@ -29,7 +29,7 @@ _MESSAGES = (
     (
         "expected ',' or",
         "unclosed bracket or brace before this point",
-        "close it, or quote values that contain brackets",
+        "add the closing `]` or `}`, or quote values that contain brackets",
     ),
     (
         "sequence entries are not allowed",
@@ -66,7 +66,7 @@ def _unprintable(error: yaml.reader.ReaderError, text: str, report: Report) -> N
         Code.ENCODING,
         f"character U+{ord(text[error.position]):04X} is not allowed in YAML",
         Span(len(before), len(before[-1]) + 1),
-        'remove it, or write it as an escape in double quotes ("\\x1b")',
+        'remove the character, or escape it in double quotes ("\\x1b")',
     )
 
 

@@ -94,7 +94,7 @@ def decode(data: bytes, file: str) -> tuple[str, Report | None]:
             Code.ENCODING,
             f"byte 0x{data[error.start]:02x} is not valid UTF-8",
             span,
-            "this looks like UTF-16; save it as UTF-8"
+            "the file seems to be UTF-16; save it as UTF-8"
             if wide
             else "save the file as UTF-8",
         )
@@ -215,7 +215,7 @@ class _Composer:
                 line = entries[key.text][0].span.line
                 text = f"duplicate key `{key.text}`; first used at line {line}"
                 self._report.error(
-                    Code.DUPLICATE_KEY, text, key.span, "remove one of them"
+                    Code.DUPLICATE_KEY, text, key.span, "remove one of the two keys"
                 )
             else:
                 entries[key.text] = (key, value)
@@ -232,7 +232,7 @@ class _Composer:
             self._reject(
                 "merge keys (`<<`) are not supported",
                 event,
-                "repeat the values, or use an alias for a whole value",
+                "write the keys out, or use an alias (`*name`) for the whole mapping",
             )
         return key
 
@@ -265,12 +265,12 @@ class _Composer:
             (depth, EXPANDED_DEPTH_MAX, "levels"),
         ):
             if found > limit:
-                verb = "aliases expand to" if self._anchors else "the file has"
+                verb = "YAML aliases expand to" if self._anchors else "the file has"
                 message = f"{verb} more than {limit} {unit}"
                 self._stop(Code.TOO_LARGE, message, node.span)
 
     def _reject_empty(self) -> NoReturn:
-        hint = "start with a `cluster:` section"
+        hint = "begin the file with a `cluster:` section"
         self._stop(Code.EMPTY, "the file contains no configuration", START, hint)
 
     def _reject(self, message: str, event: events.Event, hint: str | None) -> NoReturn:

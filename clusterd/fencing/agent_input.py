@@ -55,7 +55,10 @@ def encode(instruction: Instruction) -> bytes:
     """
     for each in instruction.options:
         if any(sign in each.name + each.value for sign in "\n\r\0"):
-            raise InstructionError(f"the value of `{each.name}` contains a line break")
+            raise InstructionError(
+                f"the value of fence agent parameter `{each.name}` contains a line"
+                " break"
+            )
     lines = (f"{each.name}={each.value}\n" for each in instruction.options)
     return "".join(lines).encode()
 

@@ -52,7 +52,7 @@ def describe_failure(answer: Answer) -> str:
         return answer.error
     output = " ".join((answer.stderr or answer.stdout).split())[-_MAX_OUTPUT_CHARS:]
     if answer.timed_out:
-        text = f"timed out after {answer.duration:.0f} s and was killed"
+        text = f"the fence agent timed out after {answer.duration:.0f} s and was killed"
     elif answer.status is None:
         text = "killed"
     else:

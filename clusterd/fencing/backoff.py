@@ -61,9 +61,9 @@ class Backoff:
         until = self.not_before(target, now, settings)
         times = "once" if len(recent) == 1 else f"{len(recent)} times"
         return (
-            f"fencing delayed by {until - now:.0f} s: {target} was a fencing target "
-            f"{times} in the last {settings.backoff_window / 60:.0f} min; "
-            f"`clusterctl node fence {target}` skips the delay"
+            f"fencing delayed by {until - now:.0f} s: fencing of {target} was already"
+            f" attempted {times} in the last {settings.backoff_window / 60:.0f} min;"
+            f" `clusterctl node fence {target}` skips the delay"
         )
 
     def _recent(self, target: NodeName, now: float, settings: Settings) -> list[float]:

@@ -180,7 +180,7 @@ class CallQueues:
         """Describe the call that a device is running."""
         running = self._queues[device].running
         if running is None:
-            return "nothing"
+            return "another action"
         return f"`{running.job.action.value}` for {running.job.target or 'itself'}"
 
     def deadline(self) -> float | None:

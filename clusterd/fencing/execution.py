@@ -130,7 +130,10 @@ class Execution:
     def _verify(self, device: Device, timeout: float) -> Steps:
         error = yield from self._try(device, FenceAction.STATUS, timeout, _reports_off)
         if error:
-            return f"`off` reported success but could not be verified: {error}"
+            return (
+                "the fence agent reported success for `off`, but `status` did not"
+                f" confirm that the node is off: {error}"
+            )
         return ""
 
     def _try(

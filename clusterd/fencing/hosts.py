@@ -27,7 +27,7 @@ def parse_host_map(text: str) -> Mapping[str, str]:
             continue
         parts = re.split(r"[:=]", entry, maxsplit=1)
         if len(parts) != 2 or not all(parts):
-            raise HostMapError(f"`{entry}` is not NODE:PORT")
+            raise HostMapError(f"entry `{entry}` does not have the form NODE:PORT")
         name = parts[0].lower()
         if name in found:
             raise HostMapError(f"`{parts[0]}` is listed twice")

@@ -153,7 +153,7 @@ class Fencer:
                 self._on_agent_result(running.job.run, late, now)
         for job in self._calls.pop_expired(now):
             waited = (
-                "timed out waiting for the fence device, which is busy with"
+                "timed out waiting for the fence device, which is still running"
                 f" {self._calls.busy_with(job.device.name)}"
             )
             self._on_call_impossible(job, waited, now)

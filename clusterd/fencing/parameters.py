@@ -105,7 +105,7 @@ class _Reader:
         try:
             return parse_host_map(self._params.get("pcmk_host_map", ""))
         except HostMapError as error:
-            hint = "NODE:PORT;NODE:PORT"
+            hint = "write NODE:PORT;NODE:PORT"
             raise DeviceParameterError(
                 self._device, "pcmk_host_map", str(error), hint
             ) from None
@@ -156,7 +156,7 @@ class _Reader:
         found: dict[FenceAction, int] = {}
         for action, (name, text) in self._of_actions("retries").items():
             if not (text.isascii() and text.isdigit() and 0 < len(text) < 4):
-                hint = "a number of tries from 1 to 999"
+                hint = "use a number of attempts from 1 to 999"
                 raise DeviceParameterError(
                     self._device, name, f"`{text}` is not a valid number", hint
                 )

@@ -60,11 +60,11 @@ class DeviceRegistry:
         """Return why the request cannot succeed, with a hint, or None."""
         if request.target not in self._config.nodes:
             return (
-                f"unknown node `{request.target}`; the cluster has "
-                f"{', '.join(sorted(self._config.nodes)) or 'none'}"
+                f"unknown node `{request.target}`; cluster nodes:"
+                f" {', '.join(sorted(self._config.nodes)) or 'none'}"
             )
         if not self.settings.enabled and request.origin is Origin.CLUSTER:
-            return "fencing is disabled (property fencing)"
+            return "fencing is disabled by the cluster property `fencing`"
         if request.only is not None and request.only not in self._devices:
             return (
                 f"unknown fence device `{request.only}`; configured devices: "
@@ -125,15 +125,16 @@ class DeviceRegistry:
                 f"run `clusterctl node confirm-off {target}`"
             )
         if levels := self.topology.levels_of(target):
-            named = ", ".join(f"{e.index} ({', '.join(e.devices)})" for e in levels)
+            named = "; ".join(
+                f"level {e.index}: {', '.join(e.devices)}" for e in levels
+            )
             return (
-                f"no fencing level of {target} can perform `{request.action.value}`: "
-                f"level {named}; check the host lists of these devices"
+                f"no fencing level can perform `{request.action.value}` on {target}"
+                f" ({named}); check pcmk_host_list and pcmk_host_map of these devices"
             )
         return (
-            f"no fence device ({', '.join(sorted(self._devices))}) can perform "
-            f"`{request.action.value}` on {target}; check their pcmk_host_list and "
-            "pcmk_host_map"
+            f"no fence device can perform `{request.action.value}` on {target}; check"
+            f" pcmk_host_list and pcmk_host_map of {', '.join(sorted(self._devices))}"
         )
 
     def _tiers(

@@ -173,7 +173,7 @@ def _query_items(found: Sequence[Tier], settings: Settings) -> Sequence[ChainIte
             ChainItem(
                 level=0,
                 device=device.name,
-                what=f"check that it can fence the node ({action.value})",
+                what=f"check that the device can fence the node ({action.value})",
                 seconds=query_timeout(device, action, settings),
                 source=_source(device, action, "default query timeout"),
             )
@@ -239,7 +239,7 @@ def _step_items(
             ChainItem(
                 level=tier.index,
                 device=name,
-                what=f"{what}, after the node counts as fenced",
+                what=f"{what} (recovery does not wait for this)",
                 seconds=limit,
                 source=source,
                 counts=False,
@@ -247,7 +247,9 @@ def _step_items(
         )
     if check:
         source = _source(device, FenceAction.STATUS, "default query timeout")
-        links.append(_item(tier, name, "verify that it is off (status)", check, source))
+        links.append(
+            _item(tier, name, "verify that the node is off (status)", check, source)
+        )
     return links
 
 
@@ -276,9 +278,13 @@ def _overrun(
 ) -> str | None:
     if total <= settings.timeout + _ROUNDING:
         return None
-    where = f"level {tier.index}" if tier.index else f"device {tier.devices[0].name}"
+    where = (
+        f"fencing level {tier.index}"
+        if tier.index
+        else f"device {tier.devices[0].name}"
+    )
     return (
-        f"{where} needs up to {total:g} s to fence {target}, but fencing-timeout is "
-        f"{settings.timeout:g} s; set fencing-timeout to {total:g} s or more, or "
-        "shorten delays and pcmk_*_timeout"
+        f"{where} needs up to {total:g} s to fence {target}, but fencing-timeout is"
+        f" {settings.timeout:g} s; set fencing-timeout to {total:g} s or more, or"
+        " reduce the fencing delays and pcmk_*_timeout"
     )

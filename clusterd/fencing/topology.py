@@ -29,12 +29,15 @@ class Level:
     def __post_init__(self) -> None:
         """Validate the index, the devices and the target."""
         if not LEVEL_MIN <= self.index <= LEVEL_MAX:
-            raise ValueError(f"level {self.index} is not in {LEVEL_MIN}..{LEVEL_MAX}")
+            raise ValueError(
+                f"fencing level {self.index} is not between {LEVEL_MIN} and {LEVEL_MAX}"
+            )
         if not self.devices:
-            raise ValueError(f"level {self.index} names no device")
+            raise ValueError(f"fencing level {self.index} has no fence device")
         if sum(each is not None for each in (self.node, self.pattern, self.value)) != 1:
             raise ValueError(
-                "a level needs exactly one of: node, pattern, attribute value"
+                "a fencing level needs exactly one target: a node, a pattern or an"
+                " attribute value"
             )
 
 

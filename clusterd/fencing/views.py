@@ -82,7 +82,8 @@ def configuration_errors(configure: Configure, action: FenceAction) -> tuple[str
 def configuration_warnings(registry: DeviceRegistry) -> tuple[str, ...]:
     """Return warnings about settings that are valid but risky."""
     found = [
-        f"{each.name}: `{node}` in its host list or map is not a cluster node"
+        f"fence device {each.name} lists `{node}` in pcmk_host_list or pcmk_host_map,"
+        " but there is no such cluster node"
         for each in registry.devices
         for node in sorted({*each.hosts, *each.host_map})
         if node not in {name.lower() for name in registry.nodes}

@@ -147,8 +147,8 @@ class LeasedAddresses:
         known = self._held.get(wanted.address.ip)
         if known and _placement(known.address) != _placement(wanted.address):
             raise AddressRefusedError(
-                f"{known.address.ip}/{known.address.prefix} is already held on"
-                f" {known.address.nic} for `{known.resource}`"
+                f"{known.address.ip}/{known.address.prefix} is already in use on"
+                f" {known.address.nic} by resource `{known.resource}`"
             )
 
     def expect(self, request: Expect, until: float) -> None:
@@ -204,7 +204,7 @@ class LeasedAddresses:
         if self._clock() >= until:
             self.release(ip)
             raise AddressRefusedError(
-                "this node's lease expired while the address was being added"
+                "this node's quorum lease expired while the address was being added"
             )
 
     def release(self, ip: str, nic: str = "") -> None:
@@ -310,9 +310,10 @@ class LeasedAddresses:
         remaining = until - self._clock()
         if remaining < MIN_REMAINING_LEASE:
             raise AddressRefusedError(
-                f"this node has no valid lease (it expired {-remaining:.2f} s ago)"
+                "this node may not add the address: its quorum lease expired"
+                f" {-remaining:.2f} s ago"
                 if until
-                else "this node has no lease yet"
+                else "this node may not add the address: it has no quorum lease yet"
             )
 
     def _present(self) -> set[tuple[str, str]]:

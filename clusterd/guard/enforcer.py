@@ -335,7 +335,7 @@ class LeaseEnforcer:
         if wanted.session is not None and wanted.session != self._lease.session:
             # The agent hung since an earlier session; the address may have moved.
             reason = (
-                "the operation belongs to this node's membership session"
+                "the operation is outdated: it began in this node's membership session"
                 f" {wanted.session}"
             )
             return {"ok": False, "reason": f"{reason}, which has ended"}
@@ -357,7 +357,8 @@ class LeaseEnforcer:
         except OSError as error:
             return {
                 "ok": False,
-                "reason": f"cannot save the lease guard's state: {error.strerror}",
+                "reason": "the lease guard cannot write its state file:"
+                f" {error.strerror}",
             }
         return _OK
 
@@ -454,7 +455,8 @@ class LeaseEnforcer:
             save()
         except OSError as error:
             text = (
-                f"cannot save the lease guard's state for a restart: {error.strerror}"
+                "the lease guard cannot write the state file that it needs after a"
+                f" restart: {error.strerror}"
             )
             self.events.append({"event": "trouble", "text": text})
 

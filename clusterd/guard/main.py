@@ -101,7 +101,10 @@ def _open_filter() -> LeaseFilter | None:
         lease_filter = LeaseFilter()
         lease_filter.probe()
     except OSError as error:
-        _log(f"nftables unavailable, relying on address lifetimes: {error.strerror}")
+        _log(
+            f"cannot use nftables ({error.strerror}); after quorum loss, IP addresses"
+            " stay active until their kernel lifetime ends, so failover is slower"
+        )
         return None
     return lease_filter
 
@@ -121,7 +124,8 @@ def _stop_socket() -> socket.socket:
 def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd-guard",
-        description="Stop exclusive resources when this node's lease expires.",
+        description="Stop resources that must not run twice when this node's quorum"
+        " lease expires, even if the clusterd daemon hangs.",
     )
     parser.add_argument(
         "--socket",
@@ -137,8 +141,8 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument(
         "--without-nft",
         action="store_true",
-        help="do not use nftables; addresses may then stay active after the lease"
-        " expires for up to 1.25 s",
+        help="do not use nftables; IP addresses may then stay active for up to 1.25 s"
+        " after the node's quorum lease expires",
     )
     parser.add_argument(
         "--watchdog",
@@ -155,7 +159,8 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
         metavar="SECONDS",
         type=float,
         default=IDLE_TIMEOUT,
-        help="seconds without a client or a lease after which the lease guard exits",
+        help="exit after this many seconds with no client connected and no quorum"
+        " lease",
     )
     return parser.parse_args(arguments)
 

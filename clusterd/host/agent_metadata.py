@@ -55,7 +55,7 @@ def metadata_from_file(name: AgentName, file: Path) -> AgentMetadata:
         name=name,
         version="1.0",
         summary=found[-1] if found else name.type,
-        description=f"The systemd unit of {file}.",
+        description=f"The systemd unit defined in {file}.",
         operations=lsb.OPERATIONS,
     )
 

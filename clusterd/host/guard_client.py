@@ -152,7 +152,10 @@ class GuardClient:
         silence = self._unanswered_seconds()
         if silence > self._stall_timeout and not self._is_stalled:
             self._is_stalled = True
-            text = f"the lease guard has not acknowledged a lease for {silence:.1f} s"
+            text = (
+                "the lease guard process seems to hang: it has not acknowledged a"
+                f" lease renewal for {silence:.1f} s"
+            )
             self._log("guard-stalled", text)
             self._on_stalled()
 
@@ -209,9 +212,16 @@ class GuardClient:
                 setsigmask=(),
             )
         except OSError as error:
-            self._log("guard-not-started", f"cannot start the lease guard: {error}")
+            self._log(
+                "guard-not-started",
+                "cannot start the lease guard (the process that stops resources on"
+                f" quorum loss): {error}",
+            )
         else:
-            text = f"started the lease guard (pid {self._process})"
+            text = (
+                f"started the lease guard (pid {self._process}), which stops resources"
+                " on quorum loss"
+            )
             self._log("guard-started", text, Level.INFO)
 
     def _reap(self) -> None:
@@ -225,7 +235,9 @@ class GuardClient:
         if ended:
             self._process = None
             code = os.waitstatus_to_exitcode(status)
-            self._warn("guard-ended", f"the lease guard exited with status {code}")
+            self._warn(
+                "guard-ended", f"the lease guard process exited with status {code}"
+            )
 
     def _flush(self) -> None:
         """Send the newest lease; if that fails, the next renewal follows soon."""
@@ -266,7 +278,7 @@ class GuardClient:
             except (GuardProtocolError, ValueError) as error:
                 self._log(
                     "guard-misunderstood",
-                    f"invalid message from the lease guard: {error}",
+                    f"invalid message from the lease guard process: {error}",
                 )
 
     def _handle_event(self, event: JsonObject) -> None:
@@ -300,7 +312,11 @@ class GuardClient:
                 )
             case {"event": "stuck", "resources": resources}:
                 self.unreleased = _names(resources)
-                self._log("guard-stuck", f"the lease guard cannot stop {resources}")
+                self._log(
+                    "guard-stuck",
+                    f"the lease guard cannot stop {', '.join(self.unreleased)},"
+                    " although this node's quorum lease has ended",
+                )
             case {"event": "lost", "resource": name, "address": ip}:
                 self._warn("address-lost", f"address {ip} of `{name}` vanished")
             case {"event": "trouble", "text": str() as text}:
@@ -308,7 +324,8 @@ class GuardClient:
             case {"event": "superseded"}:
                 self._log(
                     "guard-taken",
-                    "another clusterd daemon took control of the lease guard",
+                    "another clusterd daemon on this node took over the lease guard"
+                    " process; is clusterd running twice?",
                 )
             case _:
                 self._warn("guard-answer", f"unknown guard message: {event}")
@@ -316,7 +333,9 @@ class GuardClient:
     def _on_connection_lost(self) -> None:
         """Close the connection and schedule a reconnect."""
         self._disconnect()
-        self._warn("guard-lost", "lost the connection to the lease guard; reconnecting")
+        self._warn(
+            "guard-lost", "lost the connection to the lease guard process; reconnecting"
+        )
         # Not synchronously: an exiting guard still accepts, so this could recurse.
         self._retry = asyncio.get_running_loop().call_later(0.0, self._connect)
 

@@ -173,8 +173,8 @@ def parse_request(datagram: bytes, previous: Lease | None = None) -> Request:
             return StatusRequest(only)
         case _:
             raise GuardProtocolError(
-                f"unknown verb {json.dumps(verb)};"
-                " use attach, lease, end, hold, expect, release or status"
+                f"unknown request type {json.dumps(verb)}; expected attach, lease,"
+                " end, hold, expect, release or status"
             )
 
 
@@ -220,7 +220,9 @@ def parse_stops(found: object) -> dict[str, StopStep]:
     if not isinstance(found, dict) or not all(
         isinstance(each, list) and len(each) >= 4 for each in found.values()
     ):
-        raise GuardProtocolError("`stops` is not an object of lists of four numbers")
+        raise GuardProtocolError(
+            "field `stops` must map each resource to a list of four numbers"
+        )
     return {
         name: StopStep(
             level=_parse_integer(level, "stops"),
@@ -274,7 +276,8 @@ def _parse_lease(found: JsonObject, previous: Lease | None) -> Lease:
         stops: Mapping[str, StopStep] = parse_stops(found.get("stops", {}))
     elif previous is None:
         raise GuardProtocolError(
-            "`unchanged` is not allowed in the first lease message of a connection"
+            "field `unchanged` is not allowed in the first lease message of a"
+            " connection"
         )
     else:
         exclusive, stops = previous.exclusive, previous.stops
@@ -293,28 +296,30 @@ def _parse_rules(found: object) -> Mapping[str, str]:
     if not isinstance(found, dict) or not all(
         isinstance(each, str) for each in found.values()
     ):
-        raise GuardProtocolError("`exclusive` is not an object of strings")
+        raise GuardProtocolError(
+            "field `exclusive` must be a JSON object with string values"
+        )
     return found
 
 
 def _parse_seconds(value: object, name: str) -> float:
     # NaN compares false with every time, so such a lease would never expire.
     if not (type(value) is int or type(value) is float) or not abs(value) < 1e12:
-        raise GuardProtocolError(f"`{name}` is not a number of seconds")
+        raise GuardProtocolError(f"field `{name}` is not a number of seconds")
     return float(value)
 
 
 def _parse_integer(value: object, name: str, maximum: float = float("inf")) -> int:
     if type(value) is not int or not 0 <= value <= maximum:
-        upper = "" if maximum == float("inf") else f" to {maximum}"
-        raise GuardProtocolError(f"`{name}` is not an integer from 0{upper}")
+        upper = "upwards" if maximum == float("inf") else f"to {maximum}"
+        raise GuardProtocolError(f"field `{name}` is not an integer from 0 {upper}")
     return value
 
 
 def _parse_string(found: JsonObject, name: str) -> str:
     value = found.get(name)
     if not isinstance(value, str) or not value or "\0" in value:
-        raise GuardProtocolError(f"`{name}` is missing or not a string")
+        raise GuardProtocolError(f"field `{name}` is missing or not a string")
     return value
 
 
@@ -331,7 +336,7 @@ def _parse_address(found: JsonObject) -> Address:
     bits = 128 if ":" in ip else 32
     label = found.get("label") or ""
     if not isinstance(label, str) or len(label.encode()) > 15:
-        raise GuardProtocolError("`label` is not a string of at most 15 bytes")
+        raise GuardProtocolError("field `label` is not a string of at most 15 bytes")
     return Address(
         ip=ip,
         prefix=_parse_integer(found.get("prefix"), "prefix", bits),

@@ -292,7 +292,8 @@ class LogStore:
                 raise CorruptedLogError(
                     self.path,
                     f"entry {expected}",
-                    f"damaged or missing, but the later entry {record.index} is valid",
+                    "this Raft log entry is damaged or missing, although the later"
+                    f" entry {record.index} is intact",
                 )
             if record is not None:
                 yield record
@@ -332,12 +333,13 @@ class LogStore:
                 return
         if application != _APPLICATION:
             raise NotADatabaseError(
-                self.path, "an SQLite file, but not a clusterd Raft log"
+                self.path, "the file is an SQLite database, but not a clusterd Raft log"
             )
         if found != FORMAT:
             raise UnknownFormatError(
                 self.path,
-                f"the Raft log has format {found}; this version reads format {FORMAT}",
+                f"the Raft log has format {found}; this clusterd version reads format"
+                f" {FORMAT}",
             )
         self._head = self._read_head()
 

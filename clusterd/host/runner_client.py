@@ -260,7 +260,7 @@ class RunnerClient:
                 self._log("runner-trouble", text, Level.WARNING)
             case _:
                 raise protocol.RunnerProtocolError(
-                    f"expected a response, got a request: {message}"
+                    f"the agent runner sent a request instead of a response: {message}"
                 )
 
     def _spawn(self) -> None:

@@ -44,8 +44,8 @@ class CorruptedLogError(StorageError):
     """The log is damaged; `location` names the affected record."""
 
     hint = (
-        "the other voters have a full copy: move this file away, remove this node from"
-        " the cluster and join again"
+        "move the damaged file away, remove this node from the cluster and join again;"
+        " the other voters have a full copy of the Raft log"
     )
 
     def __init__(self, path: Path, location: str, cause: str) -> None:
@@ -62,13 +62,17 @@ class StorageBusyError(StorageError):
 class StorageDeniedError(StorageError):
     """The file or its directory cannot be read or written."""
 
-    hint = "check the directory's owner and mode, and whether it is mounted read-only"
+    hint = (
+        "check the data directory's owner and mode, and whether it is mounted read-only"
+    )
 
 
 class StorageFullError(StorageError):
     """The file system is full, or the quota is exhausted."""
 
-    hint = "free some space on that file system, then start clusterd again"
+    hint = (
+        "free some space on the data directory's file system, then start clusterd again"
+    )
 
 
 class StorageIOError(StorageError):

@@ -65,7 +65,9 @@ class UnknownTransitionError(SavedInputError):
     """No input is saved under this ID; `suggestions` lists similar IDs."""
 
     def __init__(self, name: str, suggestions: tuple[str, ...]) -> None:
-        super().__init__(f'no saved input for transition "{name}" on this node')
+        super().__init__(
+            f'no saved scheduler input for transition "{name}" on this node'
+        )
         self.name = name
         self.suggestions = suggestions
 
@@ -225,6 +227,6 @@ def _parse_state(path: Path, header: SavedHeader, payload: bytes) -> ClusterStat
         return decode(ClusterState, zlib.decompress(payload))
     except WireError as error:
         raise IncompatibleInputError(
-            f"{path}: version {__version__} cannot read this scheduler input, saved by"
-            f" version {header.program}: {error}"
+            f"{path}: clusterd {__version__} cannot read this scheduler input, which"
+            f" clusterd {header.program} saved: {error}"
         ) from None

@@ -58,8 +58,8 @@ class Watchdog:
         info = fcntl.ioctl(self._device, _GET_SUPPORT, bytes(_INFO.size))
         if not _INFO.unpack(info)[0] & _MAGIC_CLOSE and not self._has_no_way_out():
             text = (
-                "the watchdog driver does not support magic close; load it with"
-                " nowayout=1"
+                "the watchdog driver does not support magic close, so a crash would"
+                " disarm it; load the driver with nowayout=1"
             )
             raise OSError(errno.ENOTSUP, text)
 

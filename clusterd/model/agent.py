@@ -66,7 +66,10 @@ class AgentName:
         if parts[0] in ("systemd", "service"):  # A unit name may have many colons.
             parts = [parts[0], ":".join(parts[1:])]
         if not all(parts) or len(parts) not in (2, 3):
-            raise ValueError(f"`{text}` is not PROVIDER:TYPE or ocf:PROVIDER:TYPE")
+            raise ValueError(
+                f"agent name `{text}` does not have the form PROVIDER:TYPE or"
+                " ocf:PROVIDER:TYPE"
+            )
         if parts[0] in ("systemd", "lsb", "service", "fence"):
             # Template unit instances may contain colons: `systemd:tunnel@10:eth0`.
             return cls(parts[0], "", ":".join(parts[1:]))

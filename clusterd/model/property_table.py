@@ -67,11 +67,10 @@ PROPERTY_TABLE = (
         choices=_by_value(NoQuorumPolicy),
         default="stop",
         description="What a node without quorum does with its resources, unless a"
-        " resource sets `on-doubt`. `stop` and `demote` stop them when"
-        " the lease expires, `freeze` and `ignore` leave them running,"
-        " and with `fence` the node is fenced or reset by its watchdog."
-        " The resources start elsewhere once they are proven stopped;"
-        " with `ignore`, at once. Changing this restarts the affected"
+        " resource sets `on-doubt`. `stop` and `demote`: stop them. `freeze` and"
+        " `ignore`: leave them running. `fence`: the node is fenced or reset by its"
+        " watchdog. Other nodes start the resources once they are known to be stopped"
+        " (with `ignore`, immediately). Changing this property restarts the affected"
         " resources.",
     ),
     PropertySpec(
@@ -79,8 +78,8 @@ PROPERTY_TABLE = (
         pacemaker_names=("symmetric-cluster",),
         type=PropertyType.BOOLEAN,
         default="true",
-        description="Resources may run on any node unless banned. `false`: only where"
-        " a location constraint allows it.",
+        description="Resources may run on any node unless banned. If `false`, they run"
+        " only where a location constraint allows it.",
     ),
     PropertySpec(
         key="maintenance",
@@ -94,8 +93,8 @@ PROPERTY_TABLE = (
         pacemaker_names=("start-failure-is-fatal",),
         type=PropertyType.BOOLEAN,
         default="true",
-        description="One failed start bans the resource from that node. `false`:"
-        " `migration-threshold` applies.",
+        description="One failed start bans the resource from that node. If `false`, a"
+        " failed start only counts towards `migration-threshold`.",
     ),
     PropertySpec(
         key="failure-retry",
@@ -173,7 +172,7 @@ PROPERTY_TABLE = (
         pacemaker_names=("have-watchdog",),
         type=PropertyType.BOOLEAN,
         unset="false",
-        description="Nodes have a watchdog and can reset themselves.",
+        description="Whether the nodes have a watchdog and can reset themselves.",
     ),
     PropertySpec(
         key="concurrent-fencing",
@@ -187,7 +186,7 @@ PROPERTY_TABLE = (
         pacemaker_names=("startup-fencing",),
         type=PropertyType.BOOLEAN,
         unset="true",
-        description="Fence nodes that have never been seen.",
+        description="At cluster startup, fence nodes that have not been seen yet.",
     ),
     PropertySpec(
         key="fence-remote-without-quorum",
@@ -318,7 +317,8 @@ PROPERTY_TABLE = (
         pacemaker_names=(),
         type=PropertyType.BOOLEAN,
         default="false",
-        description="Accept cycles, contradictions and unknown nodes in constraints.",
+        description="Do not reject a configuration whose constraints form cycles,"
+        " contradict each other or name unknown nodes.",
     ),
 )
 """All cluster properties, in the order of the documentation."""

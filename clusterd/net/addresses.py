@@ -38,7 +38,8 @@ def complete_address(text: str) -> str:
     twice = next((each for each in found if found.count(each) > 1), None)
     if twice is not None:
         raise NetworkError(
-            f"address {twice} is given twice", "each link needs its own address"
+            f"address {twice} is given twice",
+            "each redundant network link needs its own address",
         )
     return ",".join(found)
 

@@ -29,7 +29,7 @@ def check_credentials(
     found = common_name(credentials.certificate)
     if found != node:
         raise CertificateError(
-            f"the certificate belongs to `{found}`, but this node is `{node}`",
+            f"the node certificate was issued to `{found}`, but this node is `{node}`",
             "give each node its own data directory and certificate",
         )
     check_issuer(certificate, ca, f"the certificate of `{node}`")
@@ -108,7 +108,7 @@ def check_issuer(
     if not _has_issued(ca, certificate):
         raise CertificateError(
             f"{subject} was not issued by this cluster's CA",
-            "join again with a new token",
+            "join this node to the cluster again with a new token",
         )
 
 
@@ -119,14 +119,15 @@ def check_dates(certificate: x509.Certificate, subject: str, now_wall: float) ->
         raise CertificateError(
             f"{subject} expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} "
             f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
-            "join again with a new token, or set the clock if it is wrong",
+            "correct this machine's clock if it is wrong; otherwise join the cluster"
+            " again with a new token",
         )
     if now < certificate.not_valid_before_utc:
         raise CertificateError(
             f"{subject} is not valid before "
             f"{certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
             f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
-            "set the clock of this machine",
+            "correct this machine's clock",
         )
 
 

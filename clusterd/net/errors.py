@@ -58,7 +58,8 @@ class FingerprintMismatchError(JoinError):
         super().__init__(
             f"{address} belongs to another cluster: its CA fingerprint is "
             f"{found[:16]}, but the token expects {expected[:16]}",
-            "create a new token on a member, and rule out a man-in-the-middle attack",
+            "create a new token on a member of the intended cluster; if the error"
+            " persists, the connection may be intercepted",
         )
         self.expected = expected
         self.found = found

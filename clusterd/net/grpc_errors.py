@@ -8,18 +8,18 @@ from clusterd.net.certificate_checks import check_credentials
 from clusterd.net.errors import CertificateError
 from clusterd.net.local_node import LocalNode
 
-_OTHER_CA = "its certificate was issued by another cluster's CA"
+_OTHER_CA = "the peer's certificate was issued by another cluster's CA"
 
 # Substrings of gRPC's error details, most specific first.
 _CAUSES = (
-    ("certificate has expired", "its certificate has expired"),
+    ("certificate has expired", "the peer's certificate has expired"),
     (
         "not yet valid",
-        "its certificate is not valid yet: check the clocks of both nodes",
+        "the peer's certificate is not valid yet: check the clocks of both nodes",
     ),
     ("BAD_SIGNATURE", _OTHER_CA),
     ("CERTIFICATE_VERIFY_FAILED", _OTHER_CA),
-    ("Hostname Verification", "its certificate belongs to a different node"),
+    ("Hostname Verification", "the peer's certificate belongs to a different node"),
     ("WRONG_VERSION_NUMBER", "the service on that port does not use TLS"),
     ("Connection refused", "connection refused: nothing is listening"),
     ("No route to host", "no route to host"),

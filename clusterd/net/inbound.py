@@ -53,9 +53,10 @@ class InboundStreams:
         if age > self._silence_timeout:
             return ""
         return (
-            f"another daemon named `{node}` is connected from {daemon.address} and "
-            f"was active {age:.1f} s ago; two machines must not share a node name and "
-            "certificate: stop one of them, and join it under a different name"
+            f"another daemon named `{node}` is connected from {daemon.address} and was"
+            f" active {age:.1f} s ago; two machines must not share a node name and"
+            " certificate: stop one of the two daemons, and join its machine under a"
+            " different name"
         )
 
     def add(

@@ -150,7 +150,7 @@ async def _send_join_request(
         except WireError as error:
             raise JoinError(
                 f"invalid join response from {address}: {error}",
-                "check that both nodes run compatible versions",
+                "check that both nodes run compatible clusterd versions",
             ) from None
     if isinstance(response, JoinRefused):
         raise JoinRefusedError(response.reason, response.hint)
@@ -166,7 +166,7 @@ def _to_join_error(address: str, error: grpc.aio.AioRpcError) -> JoinError:
         )
     return JoinError(
         f"{address}: {error.details() or error.code().name.lower()}",
-        "check that member's log, then join again with the same token",
+        f"check the clusterd log on {address}, then join again with the same token",
     )
 
 
@@ -192,7 +192,7 @@ async def fetch_chain(address: str, seconds: float) -> tuple[bytes, ...]:
     if len(chain) < 2:
         raise JoinError(
             f"{address} did not present a cluster CA certificate",
-            "check that this is a member's join port (peer port + 1)",
+            f"check that {address} is a member's join port (peer port + 1)",
         )
     certificates = map(x509.load_der_x509_certificate, chain)
     return tuple(each.public_bytes(Encoding.PEM) for each in certificates)

@@ -126,8 +126,8 @@ def _check_protocol(request: JoinRequest) -> JoinRefused | None:
     if request.protocol_min <= PROTOCOL_MAX and request.protocol_max >= PROTOCOL_MIN:
         return None
     return JoinRefused(
-        reason=f"no common protocol version: `{request.node[:_NAME_LOGGED]}` "
-        f"supports {request.protocol_min} to {request.protocol_max}, "
-        f"the cluster {PROTOCOL_MIN} to {PROTOCOL_MAX}",
+        reason=f"no common protocol version: `{request.node[:_NAME_LOGGED]}` supports"
+        f" {request.protocol_min} to {request.protocol_max}, but the cluster supports"
+        f" {PROTOCOL_MIN} to {PROTOCOL_MAX}",
         hint="install the cluster's version of clusterd on the joining node",
     )

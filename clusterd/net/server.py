@@ -260,11 +260,16 @@ class PeerServer:
         if not is_trusted(certificate, self._local.credentials.trusted_cas):
             await self._refuse(
                 context,
-                "client certificate is from a CA that was replaced by a rotation",
+                "the client certificate was issued by a former cluster CA, which has"
+                " since been rotated",
             )
         (name,) = context.auth_context()["x509_common_name"]
         if name.startswith(USER_PREFIX.encode()):
-            await self._refuse(context, f"`{name.decode()}` is a user, not a node")
+            await self._refuse(
+                context,
+                f"the client certificate belongs to a user (`{name.decode()}`), but"
+                " only nodes may connect here",
+            )
         return NodeName(name.decode())
 
     async def _refuse_duplicate(
@@ -272,7 +277,10 @@ class PeerServer:
     ) -> None:
         refusal = self._inbound.duplicate_reason(node, instance, self._now())
         if node == self._local.node and instance != self._local.instance:
-            refusal = f"the caller uses this node's name `{node}`; names must be unique"
+            refusal = (
+                f"the connecting node and the receiving node are both named `{node}`;"
+                " node names must be unique"
+            )
         if refusal:
             await self._refuse(context, refusal, grpc.StatusCode.ALREADY_EXISTS)
 
@@ -309,7 +317,7 @@ def _client_certificate(context: ServerContext) -> bytes:
 
 def _protocol_mismatch_message(hello: Hello) -> str:
     return (
-        f"no common protocol version: `{hello.node}` supports "
-        f"{hello.protocol_min} to {hello.protocol_max}, "
-        f"this node {PROTOCOL_MIN} to {PROTOCOL_MAX}; upgrade the older node"
+        f"no common protocol version: `{hello.node}` supports {hello.protocol_min} to"
+        f" {hello.protocol_max}, but this node supports {PROTOCOL_MIN} to"
+        f" {PROTOCOL_MAX}; upgrade the older node"
     )

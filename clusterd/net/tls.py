@@ -91,10 +91,14 @@ def issue_certificate(
             f"invalid certificate signing request: {error}"
         ) from None
     if not csr.is_signature_valid:
-        raise CertificateError("the signing request has an invalid signature")
+        raise CertificateError(
+            "the certificate signing request has an invalid signature"
+        )
     public = csr.public_key()
     if not isinstance(public, ec.EllipticCurvePublicKey):
-        raise CertificateError("the signing request's key is not an EC key")
+        raise CertificateError(
+            "the key in the certificate signing request is not an elliptic-curve key"
+        )
     names = x509.SubjectAlternativeName(_alternative_names(node, addresses))
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     builder = _leaf(ca, _x509_name(node), public, now_wall, NODE_CERTIFICATE_LIFETIME)
@@ -290,5 +294,5 @@ def _load_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
     except (ValueError, TypeError) as error:
         raise CertificateError(f"unreadable private key: {error}") from None
     if not isinstance(key, ec.EllipticCurvePrivateKey):
-        raise CertificateError("the private key is not an EC key")
+        raise CertificateError("the private key is not an elliptic-curve key")
     return key

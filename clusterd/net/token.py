@@ -64,7 +64,11 @@ def parse_token(text: str) -> Token:
     """Parse a token, ignoring white space. Raises InvalidTokenError."""
     pasted = "".join(text.split())
     if not pasted.startswith(PREFIX):
-        raise InvalidTokenError("not a join token, or its format is unsupported", _HINT)
+        raise InvalidTokenError(
+            "this is not a join token, or its format is not supported by this clusterd"
+            " version",
+            _HINT,
+        )
     packed = _decode_base64(pasted.removeprefix(PREFIX))
     checksum, body = packed[:_CHECKSUM], packed[_CHECKSUM:]
     if len(body) <= _FINGERPRINT + _SECRET or _checksum(body) != checksum:

@@ -218,7 +218,7 @@ def _to_kernel(
     try:
         index = socket.if_nametoindex(address.nic)
     except OSError:  # Python raises it without an errno.
-        reason = f"no interface is named `{address.nic}`"
+        reason = f"network interface `{address.nic}` does not exist"
         raise NetlinkError(errno.ENODEV, reason) from None
     flags = IFA_NOPREFIXROUTE if address.noprefixroute else 0
     if address.family == socket.AF_INET6:

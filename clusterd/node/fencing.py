@@ -223,9 +223,9 @@ class FencingDriver:
         ):
             return
         if member is None or member.state is MemberState.OFFLINE:
-            reason = "the node has released all its resources"
+            reason = "the node's resources are known to be stopped"
         elif member.evicted_at < fencing.number and _is_back(member, context):
-            reason = "the node is back with its resources intact"
+            reason = "the node has rejoined, and its resources are intact"
         else:
             return
         yield from self._feed_fencer(
@@ -450,4 +450,4 @@ def _reason(node: NodeName, held: list[ResourceName]) -> str:
         if len(held) > _MAX_NAMED_RESOURCES
         else ""
     )
-    return f"{node} is lost and may still run {named}{more}"
+    return f"{node} is lost and may still be running {named}{more}"

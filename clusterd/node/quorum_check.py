@@ -36,8 +36,8 @@ def check_quorum_after(command: Command, context: Context) -> Refused | None:
     return Refused(
         why=Refusal.NOT_SAFE,
         text=(
-            f"quorum would be lost: without {leaver},"
-            f" {heard} of {len(left)} voters are reachable"
+            f"quorum would be lost: without {leaver}, only {heard} of {len(left)}"
+            " voters would be reachable"
         ),
-        hint="first bring back the unreachable voters, or remove them for good",
+        hint="first bring back the unreachable voters, or remove them from the cluster",
     )

@@ -24,8 +24,8 @@ _REJOIN_HINT = (
     " `clusterctl cluster join TOKEN`. The other members have the full Raft log"
 )
 _UNKNOWN_MEMBER_STOP = Stop(
-    reason="the Raft log lists no other member, but a member that joined later is"
-    f" running: was the log restored from a backup? {_REJOIN_HINT}",
+    reason="this node's Raft log lists no other member, but another member of the"
+    f" cluster has contacted it: was the log restored from a backup? {_REJOIN_HINT}",
     restart=False,
 )
 
@@ -62,8 +62,9 @@ def step_unless_rolled_back(
     end = driver.saved.last_index
     if message.kind is MessageKind.HEARTBEAT and message.commit > end:
         text = (
-            f"the Raft log ends at entry {end}, but had entry {message.commit} before:"
-            f" was the log restored from a backup? {_REJOIN_HINT}"
+            f"this node's Raft log ends at entry {end}, but the node had already"
+            f" acknowledged entry {message.commit}: was the log restored from a"
+            f" backup? {_REJOIN_HINT}"
         )
         return [Stop(reason=text, restart=False)]
     driver.step(message)
@@ -77,9 +78,9 @@ def _is_unassigned_id(raft_id: int, driver: RaftDriver, state: Replicated) -> bo
 
 def _rollback_stop(saved: Saved, remembered: Saved, peer: str) -> Stop:
     text = (
-        f"the Raft log ends at entry {saved.last_index} of term {saved.term}, but"
-        f" {peer} saw it at entry {remembered.last_index} of term {remembered.term}:"
-        " was the log restored from a backup? This node has lost acknowledged votes"
-        f" or entries and must not vote; {_REJOIN_HINT}"
+        f"this node's Raft log ends at entry {saved.last_index} of term {saved.term},"
+        f" but {peer} has seen it reach entry {remembered.last_index} of term"
+        f" {remembered.term}: was the log restored from a backup? This node has lost"
+        f" acknowledged votes or entries and must not vote; {_REJOIN_HINT}"
     )
     return Stop(reason=text, restart=False)

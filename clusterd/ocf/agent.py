@@ -81,8 +81,8 @@ class Agent:
         for operation in cls.operations:
             if not callable(getattr(cls, operation.method, None)):
                 raise TypeError(
-                    f"{cls.__name__} lists `{operation.name}` "
-                    f"but has no method `{operation.method}`"
+                    f"agent class {cls.__name__} declares the operation"
+                    f" `{operation.name}` but has no method `{operation.method}`"
                 )
 
     @classmethod

@@ -24,7 +24,8 @@ def run_tool(name: str, *words: str) -> tuple[int, str]:
     except FileNotFoundError:
         os.close(read_end)
         raise Failed(
-            f"`{name}` not found; is the agent running in a cluster?"
+            f"command `{name}` not found; it is available only when the cluster runs"
+            " the agent"
         ) from None
     finally:
         os.close(write_end)

@@ -53,7 +53,7 @@ def parse_address(text: str) -> int:
         except OSError:
             continue
         return int(family)
-    raise ValueError("must be an address such as 192.0.2.1")
+    raise ValueError("must be an IP address such as 192.0.2.1")
 
 
 def is_answered(host: str, port: int, seconds: float) -> bool:
@@ -105,5 +105,5 @@ def _look_up(host: str, port: int, until: float) -> "list[tuple[int, Address]]":
     thread.start()
     thread.join(left(until))
     if thread.is_alive():
-        raise TimeoutError(f"looking up `{host}` timed out")
+        raise TimeoutError(f"DNS lookup of `{host}` timed out")
     return list(found)

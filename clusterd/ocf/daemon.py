@@ -25,8 +25,8 @@ class Daemon(Agent):
 
     command = Text(
         required=True,
-        help="Command line to run, with shell quoting; it is not run by a shell. It"
-        " must stay in the foreground.",
+        help="Command line to run. Shell quoting applies, but no shell is used. The"
+        " program must stay in the foreground.",
     )
     user = Text(help="User to run the command as. Default: the agent's user.")
     group = Text(help="Group to run the command as. Default: the user's group.")
@@ -37,9 +37,9 @@ class Daemon(Agent):
     )
     umask = Text("022", help="Umask of the command, in octal.")
     limits = Text(
-        help="Resource limits, separated by spaces: `nofile=65536 core=unlimited`. "
-        "Write `nproc=100:200` for different soft and hard limits. Default: those of "
-        "the agent."
+        help="Resource limits, separated by spaces: `nofile=65536 core=unlimited`."
+        " Write `nproc=100:200` for different soft and hard limits. Default: the"
+        " limits of the agent's process."
     )
     log_file = Text(
         help="File to append the output to, or `journal` for the systemd journal "
@@ -51,8 +51,8 @@ class Daemon(Agent):
         minimum=1,
         maximum=100,
         reloadable=True,
-        help="Number of consecutive failed checks after which monitor fails. A missing "
-        "process fails at once.",
+        help="Number of consecutive failed checks after which monitor fails. If the"
+        " process is gone, monitor fails at once.",
     )
     settle = Seconds(
         "500ms",
@@ -66,8 +66,9 @@ class Daemon(Agent):
     stop_timeout = Seconds(
         "30s",
         reloadable=True,
-        help="Time allowed for a graceful shutdown. At most 70 % of the stop timeout "
-        "is used. Remaining processes then get SIGTERM, and SIGKILL a second later.",
+        help="Time allowed for a graceful shutdown. Limited to 70 % of the stop"
+        " operation's timeout. Remaining processes then get SIGTERM, and SIGKILL a"
+        " second later.",
     )
     reload_signal = Text(
         "HUP",
@@ -178,7 +179,8 @@ class Daemon(Agent):
         return lambda: (
             ""
             if time.monotonic() >= until
-            else "the process has not yet run for the time set in parameter `settle`"
+            else "the process has not been running long enough to count as started"
+            " (parameter `settle`)"
         )
 
     def _readiness_problem(self) -> str:
@@ -198,7 +200,10 @@ class Daemon(Agent):
         for word in split_words("environment", self.environment):
             name, mark, value = word.partition("=")
             if not name or not mark:
-                raise NotConfigured(f"parameter `environment`: `{word}` has no value")
+                raise NotConfigured(
+                    f"parameter `environment`: `{word}` does not have the form"
+                    " NAME=VALUE"
+                )
             pairs[name] = value
         return pairs
 

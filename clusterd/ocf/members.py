@@ -32,7 +32,9 @@ def parse_members(text: str) -> list[Member]:
         name, _, where = word.partition("=")
         address, port = _split_port(where or name)
         if not name or not address or not port.isdigit():
-            raise NotConfigured(f"parameter `members`: `{word}` is not NODE=ADDRESS")
+            raise NotConfigured(
+                f"parameter `members`: `{word}` does not have the form NODE=ADDRESS"
+            )
         if name in [each.name for each in members]:
             raise NotConfigured(f"parameter `members` names {name} twice")
         members.append(Member(name, address, int(port)))

@@ -213,7 +213,7 @@ def parse_seconds(text: str) -> float:
     try:
         span = float(number) * factor
     except ValueError:
-        raise ValueError("must be a time such as 3s, 250ms or 2min") from None
+        raise ValueError("must be a duration such as 3s, 250ms or 2min") from None
     if not 0 <= span < float("inf"):
-        raise ValueError("must be a time of zero or more")
+        raise ValueError("must be a duration of zero or more")
     return span

@@ -70,7 +70,8 @@ def await_daemon(program: Process, pidfile: str, call: Call) -> Process:
             return found
         if not call.remaining(reserve=reserve):
             raise Failed(
-                f"`{pidfile}` does not name a process that the program started"
+                f"pid file `{pidfile}` does not contain the pid of a process that the"
+                " program started"
             )
         time.sleep(_STEP_FIRST)
 

@@ -83,8 +83,10 @@ class _Resolver:
         if accounts and target != os.devnull:
             owner = os.fstat(found[2]).st_uid if found[2] >= 0 else None
             if accounts != {owner}:
-                cause = f"uid {min(accounts)} controls symlink `{name}`"
-                raise UnsafePathError(self._path, f"{cause} but not its target")
+                cause = f"uid {min(accounts)} can change symlink `{name}`"
+                raise UnsafePathError(
+                    self._path, f"{cause} but does not own its target"
+                )
         return found
 
     def _open(self, directory: int | None, name: str) -> int:

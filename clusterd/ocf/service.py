@@ -56,7 +56,8 @@ class Service:
         orphans = relatives(self._call, process)
         if orphans:
             raise Failed(
-                f"main process {process.pid} is gone, but left {pids(orphans)} running"
+                f"main process {process.pid} has exited, but other processes of the"
+                f" resource are still running ({pids(orphans)})"
             )
         from clusterd.ocf.parent import end_of  # noqa: PLC0415  # See above.
 
@@ -168,7 +169,10 @@ class Service:
         process = recall(self._call)
         if process is not None:
             if relatives(self._call, process):
-                log_info(f"stopping processes left over from process {process.pid}")
+                log_info(
+                    "stopping leftover processes of the former main process"
+                    f" {process.pid}"
+                )
             self.stop(polite=())
 
     def _truncate_log(self) -> None:

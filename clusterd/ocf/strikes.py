@@ -63,7 +63,9 @@ def load() -> str:
     for resource in ("io", "memory"):
         share = pressure(read_text(f"/proc/pressure/{resource}"))
         if share > _HIGH_PRESSURE:
-            found += f"; tasks stalled on {resource} {share:.0f} % of the time"
+            found += (
+                f"; high {resource} pressure (tasks stalled {share:.0f} % of the time)"
+            )
     return found
 
 

@@ -118,7 +118,7 @@ def stop_session(
         _send_and_wait(remaining, number, call, reserve)
     remaining = _remaining(process, known, call)
     if remaining:
-        raise Failed(f"{pids(remaining)} is still running after SIGKILL")
+        raise Failed(f"{pids(remaining)} still running after SIGKILL")
 
 
 def kill_all(processes: list[Process], call: Call) -> None:
@@ -128,7 +128,7 @@ def kill_all(processes: list[Process], call: Call) -> None:
     log_warning(f"killing {pids(processes)}")
     _send_and_wait(processes, signal.SIGKILL, call, min(1.0, call.timeout * 0.05))
     if remaining := [each for each in processes if each.is_alive]:
-        raise Failed(f"{pids(remaining)} is still running after SIGKILL")
+        raise Failed(f"{pids(remaining)} still running after SIGKILL")
 
 
 def kill_parent(process: Process, call: Call) -> None:

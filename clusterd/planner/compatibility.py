@@ -13,6 +13,7 @@ import copyreg
 import functools
 import io
 import pickle
+import re
 from collections.abc import Mapping
 from dataclasses import MISSING, Field, fields, is_dataclass
 from enum import Enum
@@ -39,7 +40,7 @@ LAYOUT_TRAILER = layout_trailer(Transition, Loaded)
 
 
 class UnsupportedByDaemonError(Exception):
-    """A response contains something that the daemon's version cannot represent."""
+    """The daemon's version cannot represent part of a response; the text names it."""
 
 
 @functools.cache
@@ -83,7 +84,10 @@ def response_frame(
 
 
 def _rejection(request: Request, error: UnsupportedByDaemonError) -> PlanAnswer:
-    message = f"the running daemon is older than the installed version: {error}"
+    message = (
+        "the running daemon is older than the installed clusterd and does not support"
+        f" {error}; run `systemctl reload clusterd` on this node"
+    )
     if not isinstance(request, LoadRequest):
         return PlanAnswer(number=request.number, result=None, fault=message)
     diagnostic = Diagnostic(
@@ -95,6 +99,11 @@ def _rejection(request: Request, error: UnsupportedByDaemonError) -> PlanAnswer:
     )
     result = Loaded(configuration=None, diagnostics=(diagnostic,))
     return PlanAnswer(number=request.number, result=result)
+
+
+def _plain_name(cls: type) -> str:
+    """Return a class name as lower-case words: `FencingLevel` is `fencing level`."""
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", cls.__name__).lower()
 
 
 def _default(field: Field[object]) -> object:
@@ -161,9 +170,7 @@ class _DowngradingPickler(pickle.Pickler):
             return NotImplemented
         names = self._layout.get(class_path(cls))
         if names is None:
-            raise UnsupportedByDaemonError(
-                f"the daemon does not support {cls.__name__}"
-            )
+            raise UnsupportedByDaemonError(f"{_plain_name(cls)} entries")
         if isinstance(obj, Enum):
             return self._reduce_member(obj, names)
         return self._reduce_dataclass(obj, names)
@@ -174,9 +181,8 @@ class _DowngradingPickler(pickle.Pickler):
             return getattr, (type(member), member.name)
         if isinstance(member, Code):  # The diagnostic's message still explains it.
             return getattr, (Code, Code.BAD_VALUE.name)
-        kind = type(member).__name__
         raise UnsupportedByDaemonError(
-            f"the daemon does not support {kind} `{member.value}`"
+            f"the {_plain_name(type(member))} value `{member.value}`"
         )
 
     def _reduce_dataclass(self, obj: Any, names: list[str]) -> Any:
@@ -187,7 +193,9 @@ class _DowngradingPickler(pickle.Pickler):
             if each.name in names:
                 values[each.name] = value
             elif self._lossless and each.compare and value != _default(each):
-                setting = f"{cls.__name__}.{each.name}"
-                raise UnsupportedByDaemonError(f"the daemon does not support {setting}")
+                key = each.name.replace("_", "-")
+                raise UnsupportedByDaemonError(
+                    f"the {_plain_name(cls)} setting `{key}`"
+                )
         state = values if hasattr(obj, "__dict__") else [*values.values()]
         return copyreg.__newobj__, (cls,), state  # type: ignore[attr-defined]

@@ -87,7 +87,10 @@ def decision_time(cib: Cib, now: float | None) -> float:
         return now
     written = execution_date(cib)
     if written is None:
-        raise ValueError("no time given, and the CIB has no execution-date")
+        raise ValueError(
+            "cannot tell which time to simulate: none was given, and the CIB has no"
+            " execution-date attribute"
+        )
     return written
 
 

@@ -49,7 +49,8 @@ def _parse(arguments: Sequence[str]) -> Settings:
     for option, text in (
         (
             "--guard",
-            "path of the lease guard's socket, for agents of exclusive resources",
+            "socket of the lease guard, the process that stops resources on quorum"
+            " loss",
         ),
         ("--cgroup", "parent cgroup (v2) of the resources"),
         ("--scratch", "directory passed to agents as HA_RSCTMP"),
@@ -71,7 +72,9 @@ def _parse(arguments: Sequence[str]) -> Settings:
         help="exit after this long with no daemon connected and no resource to watch",
     )
     parser.add_argument(
-        "--warm", help="package to preload for Python agents; empty for none"
+        "--warm",
+        help="Python package to import in advance so that agents start faster;"
+        " empty for none",
     )
     given = vars(parser.parse_args(arguments))
     return Settings(**{k: value for k, value in given.items() if value is not None})

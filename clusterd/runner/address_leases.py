@@ -146,7 +146,7 @@ class AddressLeases:
         """Have the guard hold an address that is up; return why not, or ""."""
         found = _locate(claim.address)
         if found is None:
-            return f"{claim.address.ip} is not on this node"
+            return f"address {claim.address.ip} is not configured on this node"
         is_known = self._held.get(claim.instance) == claim
         if is_monitor and is_known and found.valid is not None:
             return ""
@@ -222,8 +222,8 @@ class AddressLeases:
             return ""
         reason = response.get("reason", "no response")
         return (
-            f"the lease guard has not tied {claim.address.ip} to the node's lease:"
-            f" {reason}"
+            f"cannot arrange for {claim.address.ip} to be removed on quorum loss;"
+            f" lease guard: {reason}"
         )
 
 

@@ -184,7 +184,10 @@ class RunManager:
         if self._active.get(active.request.run) is active:
             pid, run = active.child.pid, active.request.run
             self._send(
-                Trouble(text=f"process {pid} of agent run `{run}` survived SIGKILL")
+                Trouble(
+                    text=f"agent process {pid} (operation `{run}`) is still running"
+                    " after SIGKILL"
+                )
             )
 
     def _spawn(self, job: Job, worker: Worker | None) -> StartedProcess:

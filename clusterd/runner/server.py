@@ -102,7 +102,12 @@ class RunnerServer:
         for line in lines:
             self._handle_line(line)
         if len(peer.unread) > LINE_MAX:
-            self.send(Trouble(text=f"request exceeds {LINE_MAX} bytes; disconnecting"))
+            self.send(
+                Trouble(
+                    text=f"a request to the agent runner exceeds {LINE_MAX} bytes;"
+                    " disconnecting"
+                )
+            )
             self._disconnect()
 
     def _handle_line(self, line: bytes) -> None:

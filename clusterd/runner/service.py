@@ -120,7 +120,8 @@ class RunnerService:
         self._send_backlog()
         for pid in self._orphans:
             self._warn(
-                f"killed agent process {pid}, left behind by an agent runner that died"
+                f"killed agent process {pid}, which was still running after the"
+                " previous agent runner died"
             )
         self._orphans.clear()
 
@@ -182,7 +183,9 @@ class RunnerService:
 
     def _start_run(self, request: Run) -> None:
         if not request.argv:
-            self._warn(f"ignored agent run `{request.run}`: the command line is empty")
+            self._warn(
+                f"ignored operation `{request.run}`: the agent's command line is empty"
+            )
             return
         is_new = not self._runs.knows(request.run)
         if is_new and request.argv[-1] in _WATCH_RESETTING_ACTIONS:
@@ -194,8 +197,8 @@ class RunnerService:
         except OSError as error:
             # Without its record nobody would stop it after a lost lease.
             text = (
-                "agent not run: cannot record how to stop the resource after lease"
-                f" expiry: {error.strerror}"
+                "the agent was not run: cannot save the command that stops the"
+                f" resource on quorum loss: {error.strerror}"
             )
             result = Exited(run=request.run, error=text, wall=wall_time())
             self._runs.results.add(result)
@@ -209,8 +212,8 @@ class RunnerService:
             after_run(self._stops, request, result)
         except OSError as error:
             text = (
-                f"cannot update the record of how to stop `{request.instance}` after"
-                " lease expiry"
+                f"cannot update the saved command that stops `{request.instance}` on"
+                " quorum loss"
             )
             self._warn(f"{text}: {error.strerror}")
 
@@ -253,7 +256,9 @@ class RunnerService:
             self._warn(f"cannot stop watching `{instance}`: {error}")
 
     def _on_cgroup_empty(self, instance: str) -> None:
-        self._send(Noticed(instance=instance, what="its last process exited"))
+        self._send(
+            Noticed(instance=instance, what="the resource's last process exited")
+        )
 
     def _warn(self, text: str) -> None:
         self._server.send(Trouble(text=text))

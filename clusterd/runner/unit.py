@@ -72,14 +72,19 @@ def main(arguments: Sequence[str]) -> int:
     if action not in _ACTIONS:
         if script:
             return _run_script(script, action)
-        return _fail(f"systemd units do not support `{action}`", UNIMPLEMENTED)
+        return _fail(
+            f"systemd resources do not support the action `{action}`", UNIMPLEMENTED
+        )
     try:
         # jeepney is optional.
         from clusterd.runner.unit_bus import Bus  # noqa: PLC0415
     except ImportError:
         if script:
             return _run_script(script, action)
-        return _not_installed(action, "the Python package jeepney is not installed")
+        return _not_installed(
+            action,
+            "systemd resources need the Python package jeepney, which is not installed",
+        )
     if action == "stop" and _is_exclusive():
         UnitLease(unit).block()  # At once: the bus may be slow, or down.
     timeout = float(os.environ.get("CLUSTERD_TIMEOUT") or _DEFAULT_TIMEOUT)
@@ -161,9 +166,10 @@ class _Resource:
         is_hollow = self._unit.does_nothing and not family.workers
         if _is_exclusive() and is_hollow and family.shared:
             raise EnforcementError(
-                f"the unit only pulls in {', '.join(family.shared)}, which other units"
-                f" also want; add `PartOf={self._unit.name}` to the wanted unit, or"
-                " manage that one directly"
+                "the unit runs nothing itself and only starts"
+                f" {', '.join(family.shared)}, which other units also start; add"
+                f" `PartOf={self._unit.name}` to the started unit, or make that unit"
+                " the resource"
             )
         self._lease.record(replace(family.facts(self._name), is_starting=True))
         if self._lease.is_blocked:
@@ -180,7 +186,7 @@ class _Resource:
             return code
         health, reason = self._health()
         if health != RUNNING:
-            return _fail(f"{reason} right after its start")
+            return _fail(f"the unit did not stay running after its start: {reason}")
         self._restart_failed_triggers(".timer", ".path")
         self._watch()
         return DONE
@@ -239,7 +245,7 @@ class _Resource:
         if not is_up:
             groups = (each.cgroup() for each in (unit, *daemons))
             if _is_exclusive() and any(map(is_populated, filter(None, groups))):
-                return UNKNOWN, f"{reason}, but processes are left"
+                return UNKNOWN, f"{reason}, but some of its processes are still running"
             return DEAD, reason
         known = self._lease.facts()
         for each, state in states.items():
@@ -291,14 +297,17 @@ class _Resource:
         hint = f"see `systemctl cat {unit.name}`"
         if wanted not in (tuple(each[:4]) for each in unit.get("Asserts")):
             return (
-                "systemd ignores the AssertPathExists= that clusterd uses to block"
-                f" the unit; {hint}"
+                "systemd ignores the AssertPathExists= that clusterd uses to prevent"
+                f" starts outside cluster control; {hint}"
             )
         if unit.kind == "service" and (
             unit.specific("Restart") != "no"
             or any(unit.specific("RestartForceExitStatus") or ())
         ):
-            return f"systemd would still restart the unit; {hint}"
+            return (
+                "systemd would restart the unit by itself, although clusterd's drop-in"
+                f" sets Restart=no; {hint}"
+            )
         return ""
 
     def _remove_cluster_control(self) -> None:

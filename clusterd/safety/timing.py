@@ -37,7 +37,9 @@ class Timing:
             )
         if self.lease <= self.loss:
             # Otherwise a slow renewal would stop the resources of a healthy node.
-            raise ValueError("the lease must be longer than the node loss timeout")
+            raise ValueError(
+                "the quorum lease duration must be longer than the node loss timeout"
+            )
 
     @property
     def removal_grace(self) -> float:

@@ -29,7 +29,7 @@ def set_attributes(
     known = {_key(each): each for each in state.status.attributes}
     changed = [each for each in command.changes if _apply_change(known, each, command)]
     if len(known) > ATTRIBUTES_MAX:
-        text = f"too many attributes: {len(known)} (the limit is {ATTRIBUTES_MAX})"
+        text = f"too many node attributes: {len(known)} (the limit is {ATTRIBUTES_MAX})"
         return state, Refused(why=Refusal.BUSY, text=text)
     if not changed:
         return state, Accepted(index=state.index)

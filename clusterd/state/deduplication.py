@@ -11,7 +11,8 @@ REPLIES_KEPT = 1000
 
 LATE = Refused(
     why=Refusal.BUSY,
-    text="the request is too old to tell whether it was already applied",
+    text="the retried request is too old: the cluster no longer knows whether it was"
+    " already applied",
 )
 """The reply to a retry whose original may have left the cache."""
 

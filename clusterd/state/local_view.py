@@ -10,7 +10,8 @@ REACHABLE_WITHIN = 1.0
 """Seconds since a member's last renewal within which its vote counts as reachable."""
 
 REMOVED_HINT = (
-    "to delete its local data (the cluster is not affected): clusterctl cluster leave"
+    "to delete this node's local data (the cluster is not affected): clusterctl"
+    " cluster leave"
 )
 
 

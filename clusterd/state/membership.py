@@ -94,7 +94,8 @@ def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply
         return state, Refused(
             why=Refusal.NAME_TAKEN,
             text=f'a node named "{command.node}" ({known.address}) is already a member',
-            hint=f"choose another name, or clusterctl node remove {command.node}",
+            hint="choose another name, or remove the old member: clusterctl node"
+            f" remove {command.node}",
         )
     if state.format >= FORMAT_2 and command.version == LAST_FORMAT_1_VERSION:
         return state, not_safe(
@@ -151,7 +152,7 @@ def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated,
         return state, unknown_node(command.node)
     if member.state is MemberState.LOST:
         return state, not_safe(
-            f"{member.name} is lost and may still run resources",
+            f"{member.name} is lost and may still be running resources",
             hint=f"clusterctl node confirm-off {member.name}",
         )
     kept = tuple(m for m in state.members if m.name != command.node)
@@ -437,7 +438,8 @@ def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
         return state, unknown_node(command.node)
     if member.is_witness and not command.has_vote:
         return state, not_safe(
-            f"{member.name} is a witness, so its vote cannot be removed"
+            f"{member.name} is a witness (a node that only votes), so its vote cannot"
+            " be removed"
         )
     changed = replace(member, has_vote=command.has_vote)
     members = tuple(changed if each is member else each for each in state.members)
@@ -464,11 +466,12 @@ def check_remaining_voters(without: str, members: Iterable[Member]) -> Refused |
         if any(not each.is_witness for each in online):
             return None
         return not_safe(
-            f"{without}, only witnesses would vote, and a witness cannot be"
-            " coordinator",
+            f"{without}, all online voters would be witnesses (vote-only nodes), which"
+            " cannot coordinate the cluster",
             hint="to delete the whole cluster: clusterctl cluster destroy",
         )
     return not_safe(
-        f"{without}, {len(online)} of {len(voters)} voters are online: no quorum",
+        f"{without}, only {len(online)} of {len(voters)} voters would be online: no"
+        " quorum",
         hint="bring the other voters back first, or remove permanently lost nodes",
     )

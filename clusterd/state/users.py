@@ -20,7 +20,10 @@ def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
     user = command.user
     others = [each for each in state.users if each.name != user.name]
     if len(others) >= USERS_MAX:
-        text = f"the limit of {USERS_MAX} users is reached"
+        text = (
+            f"cannot add the user: the cluster already has the maximum of {USERS_MAX}"
+            " users"
+        )
         return state, Refused(why=Refusal.BUSY, text=text)
     users = sorted((*others, user), key=lambda each: each.name)
     text = f"user {user.name} has role {user.role.value}"

@@ -40,13 +40,17 @@ class ChunkAssembler:
             self._total = chunk.total
         self.size += len(chunk.data)
         if self.size > min(self._total, MAX_MESSAGE_BYTES):
-            raise DecodingError(f"message exceeds the announced {self._total} bytes")
+            raise DecodingError(
+                f"a peer message exceeds its announced size of {self._total} bytes"
+            )
         self._pieces.append(chunk.data)
 
     def message(self) -> Message:
         """Return the message. Raises DecodingError if it is incomplete."""
         if self.size < self._total or not self._pieces:
-            raise DecodingError(f"only {self.size} of {self._total} bytes arrived")
+            raise DecodingError(
+                f"only {self.size} of {self._total} bytes of a peer message arrived"
+            )
         data = b"".join(self._pieces)
         wire = parse_protobuf(raft_pb2.RaftMessage(), data, "Raft message")
         return message_from_wire(wire)

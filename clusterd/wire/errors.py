@@ -45,6 +45,6 @@ class UnsupportedVersionError(WireError):
     def __str__(self) -> str:
         """Return the found and supported versions, with a hint."""
         return (
-            f"{self.subject} has format {self.found}, this version reads "
-            f"{self.supported}; hint: run the newer clusterd version on this node"
+            f"{self.subject} has format {self.found}, but this clusterd version reads"
+            f" {self.supported}; hint: run the newer clusterd version on this node"
         )

@@ -223,13 +223,21 @@ def test_service_inherits_the_resource_marker(service: Resource) -> None:
     ("changes", "code", "says"),
     [
         pytest.param(
-            {"command": ""}, 6, "one of `command` and `unit`", id="no command"
+            {"command": ""},
+            6,
+            "one of the parameters `command` and `unit`",
+            id="no command",
         ),
         pytest.param({"command": "sh -c 'x"}, 6, "No closing", id="open quote"),
         pytest.param({"url": "ftp://x/"}, 6, "http://", id="scheme"),
         pytest.param({"expect_status": "2xx"}, 6, "status codes", id="status"),
         pytest.param({"stop_signal": "TREM"}, 6, "TREM", id="signal"),
-        pytest.param({"environment": "A"}, 6, "`A` has no value", id="environment"),
+        pytest.param(
+            {"environment": "A"},
+            6,
+            "`A` does not have the form NAME=VALUE",
+            id="environment",
+        ),
         pytest.param({"timeout": "soon"}, 6, "3s, 250ms", id="time"),
         pytest.param({"comand": "x"}, 6, "did you mean `command`", id="misspelt"),
         pytest.param({"command": "/nowhere"}, 5, "/nowhere", id="no program"),

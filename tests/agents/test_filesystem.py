@@ -167,7 +167,7 @@ def test_stop_fails_and_names_a_mount_on_top_of_ours(mounted: Resource) -> None:
     stopped = mounted.run("stop")
 
     assert stopped.code == 1
-    assert "other is mounted over tmpfs" in stopped.reason
+    assert "other is mounted on top of tmpfs" in stopped.reason
 
 
 def test_stop_can_wait_for_users_instead_of_killing_them(mounted: Resource) -> None:

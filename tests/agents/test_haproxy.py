@@ -188,7 +188,7 @@ def test_reload_of_an_invalid_configuration_keeps_the_old_one(
     outcome = balancer.run("reload")
 
     assert outcome.code == 1
-    assert "the old configuration stays in use" in outcome.reason
+    assert "keeps its old configuration" in outcome.reason
     assert balancer.run("reload-agent").code == 190
     assert balancer.run("monitor").code == 0
     assert get(port) == "one"
@@ -413,7 +413,10 @@ def test_old_workers_are_counted_and_stopped(balancer: Resource, port: int) -> N
         client.close()
 
     assert many.code == 190
-    assert "2 old workers still hold connections" in many.reason
+    assert (
+        "2 HAProxy workers from earlier reloads still have open connections"
+        in many.reason
+    )
     assert rest == b""
 
 

@@ -330,7 +330,10 @@ def test_cloned_data_directory_is_rejected_and_the_original_continues(
         copy.send_signal(SIGKILL, DAEMON)
         duplicate.wait(TIMEOUT)
 
-    assert "stop one of them, and join it under a different name" in site.log(copy)
+    assert (
+        "stop one of the two daemons, and join its machine under a different name"
+        in site.log(copy)
+    )
     event_kinds = {each["kind"] for each in site.cluster.history(since)}
     assert not event_kinds & {"node-lost", "coordinator", "failed"}
 

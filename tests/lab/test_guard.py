@@ -107,7 +107,10 @@ def test_hold_without_a_lease_is_refused_with_a_reason(
 
     refused = agent.hold(VIP)
 
-    assert refused == {"ok": False, "reason": "this node has no lease yet"}
+    assert refused == {
+        "ok": False,
+        "reason": "this node may not add the address: it has no quorum lease yet",
+    }
     assert not hosts.has(VIP)
 
 
@@ -123,7 +126,7 @@ def test_hold_on_a_missing_interface_is_refused_and_leaves_nothing(
     )
 
     assert not refused["ok"]
-    assert "no interface is named `no0`" in refused["reason"]
+    assert "network interface `no0` does not exist" in refused["reason"]
     assert agent.request(verb="status")["held"] == []
 
 

@@ -294,7 +294,10 @@ def test_service_started_through_systemctl_is_stop(node):
     assert "tomcat.service" in named.evidence_detail
     assert "tomcat.service" in reported.evidence_detail
     assert bystander.evidence == "process"
-    assert unnamed.evidence_detail == "its start activated helper.service"
+    assert (
+        unnamed.evidence_detail
+        == "the resource started helper.service, so the agent must stop it"
+    )
 
 
 @pytest.mark.parametrize(

@@ -211,7 +211,7 @@ def test_oneshot_with_a_stop_command_is_not_ended_by_killing(host):
 def test_stop_ends_processes_that_kill_mode_spares(host):
     act(host, "spare@1", "start")
     host.run("systemctl", "stop", "spare@1")
-    assert "processes are left" in act(host, "spare@1", "status", expect=4)
+    assert "processes are still running" in act(host, "spare@1", "status", expect=4)
 
     act(host, "spare@1", "stop")
 

@@ -104,7 +104,7 @@ def test_expired_certificate_is_reported_by_both_sides() -> None:
             from_one = await one.wait_for_note("peer-unreachable")
             from_two = await two.wait_for_note("peer-unreachable")
 
-        assert "its certificate has expired" in from_one.text
+        assert "the peer's certificate has expired" in from_one.text
         assert "the peer rejects this node's certificate" in from_two.text
         assert "the certificate of `node2` expired on" in from_two.text
 
@@ -125,7 +125,7 @@ def test_node_with_another_nodes_certificate_does_not_start() -> None:
 
     async def scenario() -> None:
         copied = Endpoint(N1, credentials(N2))
-        with pytest.raises(CertificateError, match="belongs to `node2`"):
+        with pytest.raises(CertificateError, match="issued to `node2`"):
             await copied.network.start()
 
     run(scenario)
@@ -205,7 +205,11 @@ def test_user_certificate_is_rejected_on_the_peer_port() -> None:
                     await ask(b"", timeout=2.0)
 
         assert caught.value.code() is grpc.StatusCode.PERMISSION_DENIED
-        assert caught.value.details() == "`user:alice` is a user, not a node"
+        assert (
+            caught.value.details()
+            == "the client certificate belongs to a user (`user:alice`), but only"
+            " nodes may connect here"
+        )
 
     run(scenario)
 
@@ -247,7 +251,9 @@ def test_unsupported_protocol_is_rejected_with_both_ranges() -> None:
         async with running(one):
             error = await refused(one, hello)
 
-        assert "`node2` supports 7 to 9, this node 1 to 1" in str(error.details())
+        assert "`node2` supports 7 to 9, but this node supports 1 to 1" in str(
+            error.details()
+        )
 
     run(scenario)
 
@@ -309,7 +315,8 @@ def test_ca_rotation_closes_only_streams_with_the_old_ca() -> None:
                     pass
                 ask = intruder.unary_unary("/clusterd.wire.v1.Peers/Ask", None, None)
                 with pytest.raises(
-                    grpc.aio.AioRpcError, match="a CA that was replaced by a rotation"
+                    grpc.aio.AioRpcError,
+                    match="a former cluster CA, which has since been rotated",
                 ):
                     await ask(request_to_bytes(b"who"), timeout=5.0)
 

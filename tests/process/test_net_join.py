@@ -301,7 +301,7 @@ def test_server_exception_becomes_a_join_error_with_a_hint() -> None:
         )
         await server.start()
         registrar = Registrar()
-        with pytest.raises(JoinError, match="check that member's log"):
+        with pytest.raises(JoinError, match="check the clusterd log on"):
             await join_as_node2(registrar.token(f"{LOOPBACK}:{server.port}"))
         await server.stop()
 

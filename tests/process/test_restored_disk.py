@@ -32,5 +32,5 @@ def test_backup_from_before_other_nodes_joined_is_refused() -> None:
         alone.rename(first.data)
         status, output = first.refuses_to_start()
 
-        assert "a member that joined later is running" in output
+        assert "another member of the cluster has contacted it" in output
         assert status == CANNOT_RUN

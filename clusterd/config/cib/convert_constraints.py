@@ -299,13 +299,16 @@ class ConstraintConverter:
         if name is None or target is None:
             raise _InvalidConstraintError(f"unknown resource `{name}`")
         if target != name:
-            text = f"`{found.id}` now refers to `{target}`, which contains `{name}`"
+            text = (
+                f"constraint `{found.id}` now refers to `{target}` instead of"
+                f" `{name}`, which is part of `{target}`"
+            )
             self.report.changed(found.line, text)
         return target
 
     def _name(self, found: CibConstraint) -> ConstraintName:
         if not is_name(found.id):
-            raise _InvalidConstraintError("its id is not a valid name")
+            raise _InvalidConstraintError("the constraint's id is not a valid name")
         return ConstraintName(found.id)
 
     def _role_of(self, text: str | None) -> Role | None:

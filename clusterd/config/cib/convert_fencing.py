@@ -48,7 +48,7 @@ def _invalid_reason(
     if not index.isdecimal() or int(index[:3]) not in _LEVELS:
         return f"index `{index}` is not between 1 and 9"
     if sum(level.get(each) is not None for each in _TARGETS) != 1:
-        return "it needs exactly one of target, target-pattern and target-attribute"
+        return "exactly one of target, target-pattern and target-attribute is required"
     if (level.get("target-attribute") is None) != (level.get("target-value") is None):
         return "target-attribute and target-value must be used together"
     target = level.get("target")

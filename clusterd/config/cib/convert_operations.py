@@ -64,7 +64,7 @@ def _with_migrations(primitive: CibPrimitive, report: ImportReport) -> Iterator[
 def _unsupported_reason(name: str, interval: float | None) -> str | None:
     """Return why an operation cannot be imported, or None."""
     if name not in CLUSTER_OPERATIONS:
-        return "the cluster never schedules this action"
+        return "clusterd never runs an operation of this name"
     if interval is None:
         return "invalid interval"
     if interval and name != "monitor":

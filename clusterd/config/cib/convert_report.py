@@ -1,4 +1,4 @@
-"""The import report: which parts of a CIB were kept, changed or left behind."""
+"""The import report: which parts of a CIB were kept, changed or not imported."""
 
 from dataclasses import dataclass, field
 from enum import Enum
@@ -25,9 +25,11 @@ class ImportNote:
     """Configuration that may have an effect in Pacemaker has none after the import."""
 
     def render(self, file: str) -> str:
-        """Return `cib.xml:12: left behind: ...`."""
+        """Return `cib.xml:12: not imported: ...`."""
         place = f"{file}:{self.line}" if self.line else file
-        return f"{place}: {self.disposition.value}: {self.text}"
+        is_left = self.disposition is Disposition.LEFT
+        label = "not imported" if is_left else self.disposition.value
+        return f"{place}: {label}: {self.text}"
 
 
 @dataclass(slots=True)

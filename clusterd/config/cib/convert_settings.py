@@ -47,7 +47,9 @@ def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]
     )
     if ruled:
         report.changed(
-            0, f"properties set by rules moved to `rules`: {', '.join(sorted(ruled))}"
+            0,
+            "these cluster properties depend on rules and are now under the key"
+            f" `rules`: {', '.join(sorted(ruled))}",
         )
     return name, properties
 
@@ -119,8 +121,8 @@ def convert_nodes(cib: Cib, report: ImportReport) -> Iterator[NodeSettings]:
     for each in cib.nodes:
         if each.type not in _KINDS:
             text = (
-                f"node `{each.name}` and all later nodes: unknown node type"
-                f" `{each.type}`"
+                f"node `{each.name}` (unknown node type `{each.type}`) and all nodes"
+                " listed after it"
             )
             report.left_behind(each.line, text)
             return

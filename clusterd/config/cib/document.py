@@ -170,7 +170,7 @@ def _reject_unsafe(text: bytes, diagnostics: CibDiagnostics) -> None:
     if endless := re.search(rb"\d{%d}" % DIGITS_MAX, text):
         diagnostics.error(
             Code.CIB_UNSAFE,
-            f"a number has {DIGITS_MAX} digits or more",
+            f"a number in the CIB is too long ({DIGITS_MAX} digits or more)",
             text.count(b"\n", 0, endless.start()) + 1,
         )
     # Entities can only be declared in a DOCTYPE, which a CIB never has.
@@ -181,7 +181,8 @@ def _reject_unsafe(text: bytes, diagnostics: CibDiagnostics) -> None:
             "a document type declaration is not allowed in a CIB",
             text.count(b"\n", 0, place) + 1,
             mark="<!DOCTYPE",
-            hint="remove the declaration and replace its entities with their values",
+            hint="remove the `<!DOCTYPE>` declaration and replace its entities with"
+            " their values",
         )
     diagnostics.raise_if_errors()
 

@@ -60,7 +60,8 @@ def _reject_duplicate_ids(document: Document, section: Element) -> None:
                 f"duplicate resource id `{name}`",
                 line_of(each),
                 mark=f'id="{name}"',
-                hint=f"first used on line {first[name]}; rename one of them",
+                hint=f"the id is first used on line {first[name]}; rename one of the"
+                " two resources",
             )
         first.setdefault(name, line_of(each))
 
@@ -108,7 +109,9 @@ class _Reader:
             filter(None, map(self._primitive, element.iterchildren("primitive")))
         )
         if not members and self._has_obsolete_child(element):
-            self._drop_obsolete(element, "all its members were dropped")
+            self._drop_obsolete(
+                element, "all members of the group are of unsupported types"
+            )
             return None
         return CibGroup(
             id=element.get("id", ""),
@@ -124,7 +127,9 @@ class _Reader:
     def _clone(self, element: Element) -> CibClone | None:
         child = self._child(element)
         if child is None and self._has_obsolete_child(element):
-            self._drop_obsolete(element, "the cloned resource was dropped")
+            self._drop_obsolete(
+                element, "the cloned resource is of an unsupported type"
+            )
             return None
         attributes = attributes_of(element, OBSOLETE_RESOURCE_META)
         if element.tag == "master":
@@ -163,7 +168,7 @@ class _Reader:
 
     def _drop_obsolete(self, element: Element, reason: str) -> None:
         name = element.get("id", "")
-        message = f"`{name}` is dropped: {reason}"
+        message = f"resource `{name}` is ignored: {reason}"
         mark = f'id="{name}"'
         self._document.warn(Code.CIB_OBSOLETE, message, element, mark=mark)
         self._obsolete.update(each.get("id", "") for each in element.iter(*TAGS))

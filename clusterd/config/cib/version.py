@@ -33,7 +33,7 @@ def _check_feature_set(document: Document) -> None:
         return
     found = _FEATURE_SET.match(written)
     if found is None:
-        message = f"invalid feature set `{written}`; it is ignored"
+        message = f"the CIB's feature set `{written}` is invalid and is ignored"
         document.warn(Code.CIB_VALUE, message, document.root, mark=f'"{written}"')
         return
     if (_number(found[1]), _number(found[2] or "0")) > FEATURE_SET:
@@ -43,7 +43,8 @@ def _check_feature_set(document: Document) -> None:
             f"the CIB has feature set {written}; the newest supported is {newest}",
             line_of(document.root),
             mark=f'"{written}"',
-            hint="newer features could be misread; upgrade clusterd",
+            hint="upgrade clusterd; this release could misread the CIB's newer"
+            " features",
         )
 
 
@@ -57,7 +58,8 @@ def _check_schema(document: Document) -> None:
             f" `pacemaker-{SCHEMA}`",
             line_of(document.root),
             mark=f'"{written}"',
-            hint="newer features could be misread; upgrade clusterd",
+            hint="upgrade clusterd; this release could misread the CIB's newer"
+            " features",
         )
 
 

@@ -103,7 +103,8 @@ def _existing_depth(document: YamlDocument, path: Path) -> int:
         node = found.value
         if node.form is Form.ALIAS:
             raise EditError(
-                f"`{path_text(path[: depth + 1])}` is a YAML alias; edit it by hand"
+                f"`{path_text(path[: depth + 1])}` is a YAML alias and cannot be"
+                " edited automatically; edit the file by hand"
             )
     return len(path) - 1
 
@@ -153,7 +154,7 @@ def _verify(
     before, after = document.plain(), YamlDocument.of(changed).plain()
     if _without_empty(after) != _without_empty(_with(before, path, expected)):
         raise EditError(
-            f"`{path_text(path)}` cannot be edited automatically; edit it by hand"
+            f"`{path_text(path)}` cannot be edited automatically; edit the file by hand"
         )
     return changed
 

@@ -28,7 +28,7 @@ class ObjectExistsError(Exception):
     """An object with this name already exists and has different settings."""
 
     def __init__(self, noun: str, name: str) -> None:
-        super().__init__(f"{name} already exists with different settings")
+        super().__init__(f"{noun} {name} already exists with different settings")
         self.noun, self.name = noun, name
 
 

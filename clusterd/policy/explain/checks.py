@@ -50,9 +50,9 @@ class Checks:
         yield self._location()
         yield self._colocation()
         yield self._order()
-        yield self._banned(Subject.CAPACITY, "enough capacity, or capacity is not used")
-        yield self._banned(Subject.COPIES, "no instance limit is reached")
-        yield self._banned(Subject.TICKET, "no ticket is missing")
+        yield self._banned(Subject.CAPACITY, "no utilization limit prevents it")
+        yield self._banned(Subject.COPIES, "no clone instance limit prevents it")
+        yield self._banned(Subject.TICKET, "no ticket constraint prevents it")
         yield self._score()
 
     def blocking(self) -> Check | None:
@@ -83,9 +83,11 @@ class Checks:
         if self.w.quorate:
             return _passes(subject, "the cluster has quorum")
         if policy is QuorumPolicy.IGNORE or not self.leaf.needs_quorum:
-            return _passes(subject, "no quorum, but it does not require quorum")
+            return _passes(subject, "no quorum, but the resource does not require it")
         if policy is QuorumPolicy.FREEZE and self.node in self.leaf.active:
-            return _passes(subject, "no quorum, but running resources keep running")
+            return _passes(
+                subject, "no quorum, but no-quorum-policy freeze keeps it running"
+            )
         text = f"no quorum, and no-quorum-policy is {policy.value}"
         return _fails(subject, text, "ACT-5", "no-quorum-policy")
 
@@ -188,9 +190,11 @@ class Checks:
         subject, leaf, chosen = Subject.SCORE, self.leaf, self.leaf.assigned_node
         own = leaf.table.scores.get(self.node, -INFINITY)
         if chosen is self.node and leaf.next_role is not Role.STOPPED:
-            return _passes(subject, f"this is the best node ({own:+d})")
+            return _passes(subject, f"this is the best node (score {own:+d})")
         if own < 0:
-            return _fails(subject, f"the score is {own:+d}, below 0", "PLC-39")
+            return _fails(
+                subject, f"its score on this node is negative ({own:+d})", "PLC-39"
+            )
         if chosen is None or chosen is self.node:
             return _fails(subject, "it cannot run on any node now", "PLC-32")
         best = leaf.table.scores.get(chosen, 0)

@@ -134,12 +134,12 @@ def _state_of(node: Node) -> str:
 
 _BY_TASK = {
     "promote": ("it is chosen for the promoted role", "PLC-125"),
-    "migrate_to": ("it moves, and allows live migration", "ACT-60"),
-    "migrate_from": ("it moves, and allows live migration", "ACT-60"),
+    "migrate_to": ("it moves to another node by live migration", "ACT-60"),
+    "migrate_from": ("it moves to another node by live migration", "ACT-60"),
     "delete": ("its operation history is no longer needed", "ACT-110"),
     "lrm_delete": ("its operation history is no longer needed", "ACT-110"),
-    "notify": ("its clone instances are notified", "ACT-100"),
-    "notified": ("its clone instances are notified", "ACT-100"),
+    "notify": ("the clone has notifications enabled", "ACT-100"),
+    "notified": ("the clone has notifications enabled", "ACT-100"),
 }
 
 
@@ -147,11 +147,13 @@ def _implied(action: Action, resource: Resource) -> Reason:
     """Return the reason for an action for which the scheduler recorded none."""
     match action.task:
         case "start" | "promote" if not resource.active:
-            return Reason(text="it should be running and is stopped", rule="ACT-24")
+            return Reason(text="it is stopped but should be running", rule="ACT-24")
         case "stop" | "demote" | "start":
             return _leaving(action.task, resource)
         case "monitor" if action.interval:
-            return Reason(text="its role has a recurring monitor", rule="ACT-55")
+            return Reason(
+                text="a recurring monitor is configured for its role", rule="ACT-55"
+            )
         case "monitor":
             return Reason(text="its state on this node is unknown", rule="ACT-42")
         case _:

@@ -230,13 +230,13 @@ def _chosen(leaf: Resource, node: Node) -> Reason:
         score for each, score in leaf.table.scores.items() if each.avail and score >= 0
     ]
     if len(scores) <= 1:
-        return Reason(text="chosen: the only candidate", rule="PLC-33")
+        return Reason(text="chosen: the only eligible node", rule="PLC-33")
     best = leaf.table.scores.get(node, 0)
     if scores.count(best) == 1 and best == max(scores):
-        return Reason(text="chosen: the highest score", rule="PLC-33")
+        return Reason(text="chosen: the node with the highest score", rule="PLC-33")
     if node is current_of(leaf):
         return Reason(
-            text="chosen: equal score, and already running there", rule="PLC-37"
+            text="chosen: scores are tied, and it already runs there", rule="PLC-37"
         )
-    text = "chosen: equal score, and the fewest resources"
+    text = "chosen: scores are tied, and this node has the fewest resources"
     return Reason(text=text, rule="PLC-33")

@@ -283,7 +283,10 @@ def _why_not_fence(context: DecisionContext, action: Action) -> Reason | None:
         return Reason(text="no quorum", rule="ACT-82")
     if action.node is not None and context.needs_fencing(action.node):
         return None
-    return Reason(text="an online node cannot be fenced in this cluster", rule="ACT-82")
+    return Reason(
+        text="the node is online, and no fence device is available to fence it",
+        rule="ACT-82",
+    )
 
 
 def _flatten(ready: list[Action], inputs: Inputs, action_order: ActionOrder) -> None:

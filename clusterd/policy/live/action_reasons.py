@@ -92,7 +92,7 @@ class ActionReasons:
             return changes[action.task](resource)
         match action.task:
             case "notify":
-                text = "notification of a change to another instance"
+                text = "another instance of the clone changes state"
                 return [Reason(text=text, rule="ACT-103")]
             case "cancel":
                 in_maintenance = resource.in_maintenance
@@ -114,7 +114,8 @@ class ActionReasons:
         key = f"{action.task}-{action.interval}"
         if history is not None and key in history.monitors:
             text = (
-                "its monitor is renewed after a change, an expired failure or a start"
+                "its recurring monitor restarts after a configuration change, an"
+                " expired failure or a start"
             )
             return Reason(text=text, rule="HIS-103")
         return Reason(text="it is not monitored yet", rule="ACT-55")
@@ -126,7 +127,7 @@ class ActionReasons:
             return self.placement.why_nowhere(resource)
         if len(resource.active) > 1:
             names = ", ".join(node.name for node in resource.active)
-            text = f"it is active on {names} at once"
+            text = f"it is active on several nodes: {names}"
             return [Reason(text=text, rule="ACT-20")]
         failures = open_failures(self.context, resource)
         for current in resource.active:
@@ -150,7 +151,8 @@ class ActionReasons:
         text = "it no longer has a promotion score"
         if score >= 0:
             text = (
-                f"another instance has a promotion score above {notation.score(score)}"
+                "another instance has a higher promotion score; this one has"
+                f" {notation.score(score)}"
             )
         return [Reason(text=text, rule="PLC-125")]
 
@@ -158,4 +160,4 @@ class ActionReasons:
         """Return why a primitive starts."""
         if resource.active:
             return self.why_stop(resource)
-        return [Reason(text="it should be running and is stopped", rule="ACT-24")]
+        return [Reason(text="it is stopped but should be running", rule="ACT-24")]

@@ -67,7 +67,10 @@ def recorded_agent(history: NodeHistory) -> AgentName:
     """Return the agent that started a removed resource. Raises ValueError."""
     dispatched = recorded_operation(history)
     if dispatched is None:
-        raise ValueError(f"the agent of {history.instance} is unknown")
+        raise ValueError(
+            "the operation history does not record the agent of removed resource"
+            f" {history.instance}"
+        )
     return AgentName.parse(dispatched.agent)
 
 

@@ -78,8 +78,8 @@ class _Placer:
         """Return the reasons, the first blocking check first, and the node."""
         notes, node = self.causes.placement.notes(leaf), leaf.assigned_node
         if not leaf.managed:
-            text = "stays: blocked after a failure" if leaf.blocked else ""
-            unmanaged = Reason(text=text or "stays: unmanaged", rule="PLC-161")
+            text = "not moved: blocked after a failure" if leaf.blocked else ""
+            unmanaged = Reason(text=text or "not moved: unmanaged", rule="PLC-161")
             return [unmanaged, *notes], node
         if node is None or leaf.next_role is Role.STOPPED:
             return self.causes.placement.why_nowhere(leaf), None
@@ -102,14 +102,14 @@ class _Placer:
             if each.avail and score >= 0
         }
         if len(scores) <= 1:
-            return Reason(text="chosen: the only candidate", rule="PLC-33")
+            return Reason(text="chosen: the only eligible node", rule="PLC-33")
         best = scores.get(node, 0)
         if sum(1 for score in scores.values() if score == best) == 1:
-            return Reason(text="chosen: the highest score", rule="PLC-33")
+            return Reason(text="chosen: the node with the highest score", rule="PLC-33")
         if node is current_of(leaf):
-            text = "chosen: equal score, and already running there"
+            text = "chosen: scores are tied, and it already runs there"
             return Reason(text=text, rule="PLC-37")
-        text = "chosen: equal score, and the fewest resources"
+        text = "chosen: scores are tied, and this node has the fewest resources"
         return Reason(text=text, rule="PLC-33")
 
 

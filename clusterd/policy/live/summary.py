@@ -44,7 +44,7 @@ def fencing_reason(context: DecisionContext, node: Node) -> Reason:
     """Return why a node is to be fenced (ACT-85)."""
     if context.is_fenced_while_online(node):
         return Reason(text=node.fenced_reason or "it failed", rule="ACT-82")
-    text = f"{node.name} is lost and may still run resources"
+    text = f"{node.name} is lost and may still be running resources"
     return Reason(text=text, rule="ACT-85")
 
 

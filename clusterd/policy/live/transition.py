@@ -91,7 +91,10 @@ def _actions(
         numbers[action] = next(counter)
         operation = build_operation(context, action)
         if operation is None:
-            raise ValueError(f"no operation can be built for {action!r}")
+            raise ValueError(
+                "internal error: no agent operation corresponds to scheduler action"
+                f" {action!r}"
+            )
         yield Action(
             number=numbers[action],
             kind=_kind(action),

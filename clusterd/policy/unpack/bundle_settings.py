@@ -55,7 +55,9 @@ def read_settings(cib: CibBundle) -> BundleSettings:
     promoted = _count(cib, "promoted-max", 0, least=0)
     replicas = _count(cib, "replicas", promoted or 1, least=1)
     if replicas > REPLICAS_MAX:
-        raise InvalidResourceError(f"{replicas} replicas: the limit is {REPLICAS_MAX}")
+        raise InvalidResourceError(
+            f"the bundle has {replicas} replicas; the limit is {REPLICAS_MAX}"
+        )
     per_host = _count(cib, "replicas-per-host", 1, least=1)
     return BundleSettings(
         cib=cib,

@@ -44,7 +44,10 @@ def _set_unique(w: World, clone: Resource, members: tuple[CibPrimitive, ...]) ->
     if clone.unique and any(
         member.standard not in _UNIQUE_STANDARDS for member in members
     ):
-        w.notices.append(f"{clone.id}: globally-unique ignored: not an OCF agent")
+        w.notices.append(
+            f"{clone.id}: globally-unique is ignored because the agent is not an OCF"
+            " agent"
+        )
         clone.unique = False
         clone.clone_node_max = 1
         clone.clone_max = min(clone.clone_max, max(len(w.nodes), 1))
@@ -58,7 +61,7 @@ def _check_promotable(members: tuple[CibPrimitive, ...]) -> None:
     for member in members:
         if member.standard != "ocf":
             raise InvalidResourceError(
-                f"{member.id} cannot be promoted: it is not an OCF agent"
+                f"{member.id} cannot be promoted: its agent is not an OCF agent"
             )
 
 

@@ -59,7 +59,9 @@ def _with_sets_for_tags(w: World, constraint: CibConstraint) -> CibConstraint:
     if many is None and others is None:
         return constraint
     if many is not None and others is not None:
-        raise ValueError("only one side may be a template or tag")
+        raise ValueError(
+            "only one of the two colocated resources may be a template or tag"
+        )
     attributes = {
         name: value
         for name, value in constraint.attributes.items()

@@ -242,7 +242,7 @@ def _limits(
         if end is None:
             raise ValueError("a duration needs a start")
     if start is None and end is None:
-        raise ValueError("a range needs a start or an end")
+        raise ValueError("a date range needs a start or an end")
     return start, end
 
 

@@ -85,7 +85,7 @@ def changes_since(before: Snapshot) -> Iterator[Change]:
         if unit != entry and unit.endswith(".service"):
             stem = unit.removesuffix(".service")
             names = frozenset({unit, stem, stem.partition("@")[0]})
-            detail = f"its start activated {unit}"
+            detail = f"the resource started {unit}, so the agent must stop it"
             yield Change(Evidence(STOP, detail), names, needs_claim=True)
 
 
@@ -106,13 +106,15 @@ def _network_changes(before: Snapshot, now: Snapshot) -> Iterator[Change]:
     for index, ip in sorted(new_addresses):
         if link := visible.get(index):
             detail = (
-                f"address {ip} on {link.name} does not expire with the node's lease"
+                f"address {ip} on {link.name} does not expire on quorum loss, so the"
+                " agent must remove it"
             )
             yield Change(Evidence(STOP, detail), frozenset({ip}))
     for index in sorted(new_links):
         if (link := visible.get(index)) and link.kind not in _PROCESS_LINKS:
             detail = (
-                f"network interface {link.name} appeared while the resource started"
+                f"network interface {link.name} appeared during the start, so the"
+                " agent must remove it"
             )
             yield Change(Evidence(STOP, detail), frozenset({link.name}))
 

@@ -168,7 +168,9 @@ class Inspector:
             raise inspection.error
         if _is_address_agent(request):
             unheld = Evidence(
-                STOP, "the lease guard does not manage the resource's address"
+                STOP,
+                "the IP address does not expire on quorum loss, so the agent must"
+                " remove it",
             )
             return self._held_address(request) or unheld
         found = self._find_processes(inspection)
@@ -186,7 +188,11 @@ class Inspector:
             change
             or by_processes
             or self._held_address(request)
-            or Evidence(STOP, "no process or leased address found")
+            or Evidence(
+                STOP,
+                "no process to kill and no expiring IP address, so the agent must stop"
+                " the resource",
+            )
         )
 
     def _find_processes(
@@ -197,7 +203,9 @@ class Inspector:
         if facts := unit_facts(request):
             if not facts.has_processes:
                 return [], Evidence(
-                    STOP, f"unit {facts.name} cannot be stopped by killing processes"
+                    STOP,
+                    f"unit {facts.name} cannot be stopped by killing processes, so"
+                    " it needs a regular stop",
                 )
             members = [pid for each in facts.cgroups for pid in cgroup_members(each)]
             return members, Evidence(PROCESS, f"unit {facts.name}")
@@ -208,11 +216,15 @@ class Inspector:
                 if process.pid not in pids:
                     pids |= self._finder.adopt(request.instance, process.pid)
         except AdoptionError as error:
-            return [*pids, *(each.pid for each in reported)], Evidence(STOP, str(error))
+            detail = f"{error}, so the agent must stop the resource"
+            return [*pids, *(each.pid for each in reported)], Evidence(STOP, detail)
         processes = self._own_processes(inspection, pids, search=not reported)
         if not processes and not reported:
             unit = unit_of(request.argv, request.environment)
-            return [], Evidence(STOP, f"no process of {unit} found") if unit else None
+            return [], Evidence(
+                STOP,
+                f"{unit} has no process to kill, so the agent must stop the resource",
+            ) if unit else None
         is_settled = (
             reported
             or any(each.group != inspection.agent_group for each in processes)
@@ -272,7 +284,11 @@ class Inspector:
                 guard.send(encode({"verb": "status", "resource": request.instance}))
                 held = parse_object(guard.recv(_MAX_GUARD_REPLY)).get("held")
         except (OSError, ValueError):
-            return Evidence(STOP, "the lease guard did not confirm an address")
+            return Evidence(
+                STOP,
+                "no confirmation that the IP address expires on quorum loss, so the"
+                " agent must remove it",
+            )
         for each in held if isinstance(held, list) else ():
             if each["resource"] == request.instance:
                 return Evidence(KERNEL, f"{each['address']} on {each['nic']}")

@@ -132,8 +132,7 @@ class ProcessFinder:
             for member in sorted(family - done):
                 if not self._timer_slacks.adopt(instance, member) and not is_ours:
                     raise AdoptionError(
-                        f"process {member} cannot be marked to be killed when the"
-                        " lease expires"
+                        f"process {member} cannot be tracked for killing on quorum loss"
                     )
             done |= family
             family = _family(pid)
@@ -143,10 +142,12 @@ class ProcessFinder:
 
     def _check_adoptable(self, pid: int, family: Collection[int]) -> None:
         if os.getpid() in family:
-            raise AdoptionError(f"process {pid} is an ancestor of clusterd")
+            raise AdoptionError(
+                f"process {pid} is an ancestor of clusterd and cannot be killed"
+            )
         slacks = self._timer_slacks.instances_by_slack()
         if other := slacks.get(slack_of(pid) or 0):
-            raise AdoptionError(f"process {pid} belongs to resource {other}")
+            raise AdoptionError(f"process {pid} also belongs to resource {other}")
         # systemd may restart a service whose processes are killed. A service that has
         # other processes as well (cron, another cluster manager) only launched it.
         cgroup = _cgroup_of(pid)
@@ -154,7 +155,10 @@ class ProcessFinder:
             members = cgroup_members(cgroup_mount_point() / cgroup.lstrip("/"))
             if all(member in family for member in members):
                 unit = cgroup.rpartition("/")[2]
-                raise AdoptionError(f"process {pid} is run by systemd as {unit}")
+                raise AdoptionError(
+                    f"process {pid} belongs to {unit} and systemd may restart it if"
+                    " killed"
+                )
 
 
 class AdoptionError(Exception):

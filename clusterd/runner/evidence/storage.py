@@ -86,7 +86,10 @@ def open_block_device(pids: Iterable[int]) -> str:
                 with suppress(OSError):  # It has just been closed.
                     target = os.readlink(descriptor)  # noqa: PTH115  # Thousands of them.
                     if target.startswith("/dev/") and _is_block_device(descriptor.path):
-                        return f"process {pid} has block device {target} open"
+                        return (
+                            f"process {pid} has block device {target} open, so"
+                            " failover needs fencing"
+                        )
     return ""
 
 

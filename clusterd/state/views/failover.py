@@ -26,7 +26,10 @@ from clusterd.state.views.bans import is_banned
 
 NEEDS_FENCING = "it must be fenced first, and there is no fence device or watchdog"
 
-_WAITS = {Release.STOP: "its stop timeouts", Release.FENCE: "the watchdog reset"}
+_WAITS = {
+    Release.STOP: "its stop timeout has passed",
+    Release.FENCE: "the watchdog has reset the node",
+}
 _HARD_ERRORS = {
     ExitCode.NOT_INSTALLED: "is not installed",
     ExitCode.BAD_ARGUMENTS: "has invalid parameters",

@@ -86,7 +86,7 @@ def _clock_skew(found: Sequence[VitalsResponse]) -> Iterator[Finding]:
             continue
         word = "ahead of" if each.clock_offset > 0 else "behind"
         skew = abs(each.clock_offset)
-        text = f"the clock of {each.node} is {skew:.1f} s {word} {here}'s"
+        text = f"the clock of {each.node} is {skew:.1f} s {word} that of {here}"
         yield "warning", text, f"on {each.node}: chronyc makestep"
 
 
@@ -108,7 +108,7 @@ def _missing_votes(
         return
     count, next_ = f"{there} of {voters} voters respond", "clusterctl node list"
     if there > voters // 2:
-        yield "warning", f"{count}: one more failure loses quorum", next_
+        yield "warning", f"{count}: quorum is lost if one more fails", next_
     else:
         yield "error", f"{count}: no quorum", next_
 
@@ -152,7 +152,11 @@ def _agents(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
                 if str(part.agent) == agent
             )
             text = f"agent {agent} is not installed on {each.node} (used by {users})"
-            yield "error", text, f"install it on {each.node}, or ban {users} there"
+            yield (
+                "error",
+                text,
+                f"install the agent on {each.node}, or ban {users} from that node",
+            )
         for name in each.missing_secrets:
             text = f"secret {name} is missing on {each.node}, but a resource uses it"
             yield "error", text, f"clusterctl secret set {name}"
@@ -181,10 +185,10 @@ def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
     )
     if stuck:
         text = (
-            f"no fencing device, but {', '.join(stuck)} may start elsewhere only when"
-            " the lost node is known to be off"
+            f"no fence device is configured, so {', '.join(stuck)} cannot fail over"
+            " until an operator confirms that the lost node is off"
         )
-        yield "warning", text, "after a loss: clusterctl node confirm-off NODE"
+        yield "warning", text, "after losing a node: clusterctl node confirm-off NODE"
 
 
 def _votes(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
@@ -193,7 +197,7 @@ def _votes(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
         return  # The survivor fences its peer and continues alone.
     if state.cluster and voters < 3:
         word = "one voter" if voters == 1 else f"{voters} voters"
-        text = f"only {word}: losing a node loses quorum and stops the cluster"
+        text = f"only {word}: if one node fails, the cluster loses quorum and stops"
         yield "warning", text, "clusterctl cluster token, then join a third node"
 
 
@@ -202,7 +206,7 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     newest = max(versions.values(), key=_numbers, default="")
     for node, version in versions.items():
         if version != newest:
-            text = f"{node} runs version {version}; other nodes run {newest}"
+            text = f"{node} runs clusterd {version}; other nodes run {newest}"
             yield (
                 "warning",
                 text,
@@ -211,8 +215,9 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if each.outdated:
             text = (
-                f"{each.node} still runs the {' and '.join(each.outdated)} of an older"
-                " version: if its lease expires, resources are killed, not stopped"
+                f"{each.node} still runs helper processes ({', '.join(each.outdated)})"
+                " of an older clusterd: on quorum loss, its resources are killed"
+                " instead of stopped cleanly"
             )
             hint = (
                 f"clusterctl standby {each.node} --wait; on {each.node}:"
@@ -221,7 +226,7 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             )
             yield "warning", text, hint
     if state.members and state.format < FORMAT and len({*versions.values()}) == 1:
-        text = "the upgrade is not finalized: nodes can still be downgraded"
+        text = "the clusterd upgrade is not finalized: nodes can still be downgraded"
         yield "warning", text, "clusterctl cluster upgrade finalize"
 
 
@@ -258,23 +263,27 @@ def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if not each.is_punctual:
             text = f"the daemon on {each.node} has no real-time priority"
-            hint = f"on {each.node}: start it with the packaged clusterd.service"
+            hint = (
+                f"on {each.node}: start the daemon with the packaged clusterd.service"
+            )
             yield "warning", text, hint
         if not each.has_filter:
-            text = f"{each.node} has no nftables: its addresses fail over more slowly"
+            text = (
+                f"{each.node} has no nftables: its IP addresses fail over more slowly"
+            )
             yield "warning", text, f"on {each.node}: apt-get install nftables"
 
 
 _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("links", "all nodes can reach each other", _links),
-    ("packets", "no full-size packet was lost", _packets),
+    ("packets", "no MTU-sized test packet was lost", _packets),
     ("clocks", "synchronized on every node", _clocks),
     ("votes", "quorum survives the loss of a node", _votes),
     ("agents", "every configured agent is installed on every node", _agents),
-    ("units", "no systemd unit of an exclusive resource is enabled", _units),
-    ("fencing", "no resource lacks a fencing device that it needs", _fencing),
+    ("units", "systemd starts no single-instance resource at boot", _units),
+    ("fencing", "no resource needs a fence device that is missing", _fencing),
     ("versions", "every node runs the same clusterd version", _versions),
     ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
     ("disk", "enough free space for the Raft log", _disk),
-    ("timing", "real-time priority and nftables everywhere", _timing),
+    ("timing", "every node has real-time priority and nftables", _timing),
 )

@@ -101,7 +101,7 @@ def _problem(
 def _unreleased(local: LocalView) -> Iterator[ProblemDocument]:
     for name in local.unreleased:
         text = f"{name} may still be running on {local.node}"
-        cause = "it could not be stopped after the lease ended"
+        cause = "it could not be stopped when the node's quorum lease ended"
         hint = f"on {local.node}: journalctl -u clusterd"
         yield _problem("error", name, text, cause, hint)
 
@@ -129,26 +129,26 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
 
 def _lease_ended(state: Replicated, local: LocalView) -> str:
     if local.is_releasing:
-        done = "it is stopping its exclusive resources"
+        done = "the node is stopping its exclusive resources"
     elif local.unreleased:
-        done = "it could not stop all of its exclusive resources"
+        done = "the node could not stop all of its exclusive resources"
     else:
-        done = "it has stopped its exclusive resources"
+        done = "the node has stopped its exclusive resources"
     kept = ", ".join(sorted(unleased_resources(state, local.node)))
     if kept and not leased_resources(state, local.node):
-        return (
-            f"the lease of {local.node} has ended; still running without a lease:"
-            f" {kept}"
-        )
-    rest = f"; still running without a lease: {kept}" if kept else ""
-    return f"the lease of {local.node} has ended: {done}{rest}"
+        return f"{local.node} lost its quorum lease; still running there: {kept}"
+    rest = f"; still running there: {kept}" if kept else ""
+    return f"{local.node} lost its quorum lease: {done}{rest}"
 
 
 def _no_quorum(state: Replicated, local: LocalView) -> ProblemDocument:
     seen = local.reachable_voters()
     share = f"{len(seen)} of {len(local.voters)}"
     if local.has_majority:
-        text = f"no coordinator: {share} voters are electing one"
+        text = (
+            f"no coordinator (Raft leader): election in progress, {share} voters"
+            " reachable"
+        )
         return _problem("warning", "coordinator", text)
     unseen = sorted(set(local.voters) - set(seen))
     names = f" ({', '.join(seen)})" if seen else ""
@@ -166,7 +166,7 @@ def _quorum_hint(state: Replicated, local: LocalView, unseen: list[NodeName]) ->
     back = f"start or reconnect {some}{', '.join(unseen)}"
     if len(state.members) == len(state.hosts) == len(local.voters) == 2:
         command = f"clusterctl node confirm-off {unseen[0]}"
-        return f"{back}; if you are certain that it is off: {command}"
+        return f"{back}; if you are certain that {unseen[0]} is off: {command}"
     can_recover = any(e.name == local.node and e.has_vote for e in state.hosts)
     where = "" if can_recover else ", on a voter"
     return f"{back}; if permanently lost{where}: clusterctl cluster recover"
@@ -221,7 +221,11 @@ def _links(member: Member, local: LocalView) -> Iterator[ProblemDocument]:
     if not local.reaches(name):
         text = f"{local.node} receives no heartbeats from {name}, but other nodes do"
         yield _problem(
-            "warning", f"node {name}", text, "check the network between them", hint
+            "warning",
+            f"node {name}",
+            text,
+            f"check the network between {local.node} and {name}",
+            hint,
         )
         return
     for link in local.links:

@@ -25,9 +25,9 @@ from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
 _MECHANISMS = {
-    Release.KERNEL: "the kernel drops the address when the lease ends",
-    Release.PROCESS: "the lease guard kills it when the lease ends",
-    Release.STOP: "its agent stops it when the lease ends",
+    Release.KERNEL: "the kernel removes the address if its node loses quorum",
+    Release.PROCESS: "its processes are killed if its node loses quorum",
+    Release.STOP: "its agent stops it if its node loses quorum",
     Release.FENCE: "only fencing or a watchdog reset reliably stops it",
 }
 _WATCHDOG = "`clusterd --watchdog`"
@@ -112,9 +112,9 @@ class _View:
             document["waits_for"] = name if longest > protection.stop_wait else ""
         if found is not None and most_cautious(release, found) is not release:
             document["advice"] = (
-                f"the node detected release class `{found.value}`, so the resource may"
-                " run twice; remove the meta attribute `release` unless that is"
-                " harmless"
+                "the resource may run twice during a failover: it has `release:"
+                f" {release.value}`, but seems to need `release: {found.value}`;"
+                " remove that meta attribute unless running twice is harmless"
             )
 
     def _find_longest_stop(self, member: Member) -> tuple[float, str]:
@@ -193,23 +193,23 @@ class _View:
 
     def _advice(self, release: Release, basis: ProtectionBasis, member: Member) -> str:
         if basis == "maintenance":
-            return "end the maintenance to get failover back"
+            return "end maintenance mode to enable failover again"
         if basis == "assumed":
             return (
-                "`clusterctl cluster upgrade finalize` lets the nodes detect its"
-                " release class"
+                "run `clusterctl cluster upgrade finalize`, so that the nodes can"
+                " detect how to stop the resource safely"
             )
         if basis == "pending":
             return (
-                "set the meta attribute `release`, or declare the release class in"
-                " the agent's metadata"
+                "to specify how it is stopped on quorum loss, set the meta attribute"
+                " `release` or declare the release class in the agent's metadata"
             )
         if basis == "unleased":
             if self._has_fencing:
                 return ""
             return (
-                "add a fence device; after a node is lost: `clusterctl node"
-                " confirm-off`"
+                "add a fence device; without one, run `clusterctl node confirm-off`"
+                " after a node is lost"
             )
         match release:
             case Release.KERNEL:
@@ -217,15 +217,19 @@ class _View:
                     "" if member.has_filter else "install nftables to speed up failover"
                 )
             case Release.PROCESS:
-                return "" if member.watchdog else f"{_WATCHDOG} covers a frozen guard"
+                return (
+                    ""
+                    if member.watchdog
+                    else f"use {_WATCHDOG} to be safe even if the node hangs"
+                )
             case Release.STOP if self._has_fencing:
                 return ""
             case Release.STOP if member.watchdog:
                 return "shorter stop timeouts or a fence device speed up failover"
             case Release.STOP:
                 return (
-                    f"a fence device or {_WATCHDOG} covers a stop that fails; shorter"
-                    " stop timeouts speed up failover"
+                    f"add a fence device or {_WATCHDOG} in case the stop fails;"
+                    " shorter stop timeouts speed up failover"
                 )
             case Release.FENCE if self._has_fencing:
                 return ""
@@ -238,15 +242,18 @@ class _View:
 def _mechanism(release: Release, basis: ProtectionBasis) -> str:
     match basis:
         case "maintenance":
-            return "it keeps running without a lease, and is not started elsewhere"
+            return (
+                "in maintenance, it keeps running on quorum loss and is not started"
+                " elsewhere"
+            )
         case "unleased":
-            return "it keeps running without a lease; only fencing stops it"
+            return "it keeps running if its node loses quorum; only fencing stops it"
         case "pending":
             return (
-                "release class not detected yet, so it is both killed and stopped by"
-                " its agent"
+                "not inspected yet, so on quorum loss its processes are killed and its"
+                " agent's stop action runs"
             )
         case "assumed":
-            return "the lease guard kills its processes (not verified that it has any)"
+            return "its processes, if it has any, are killed if its node loses quorum"
         case _:
             return _MECHANISMS[release]

@@ -13,8 +13,10 @@ def wait_text(document: ProtectionDocument) -> str:
         return "no failover"
     if document["wait"] is None:
         has_fencing = document["has_fencing"]
-        return "failover waits for " + ("fencing" if has_fencing else "confirm-off")
-    fenced = ", or until fenced" if document["has_fencing"] else ""
+        return "failover waits for " + (
+            "fencing" if has_fencing else "`clusterctl node confirm-off`"
+        )
+    fenced = ", or until the node is fenced" if document["has_fencing"] else ""
     return f"failover waits {document['wait']:.1f} s{fenced}"
 
 
@@ -22,7 +24,9 @@ def summaries(documents: Iterable[ProtectionDocument]) -> Iterator[tuple[str, st
     """Yield a sentence and its advice for each set of equally protected resources."""
     groups: dict[tuple[str, str], dict[str, None]] = {}
     for each in documents:
-        text = f"class {each['release']}: {each['mechanism']}; {wait_text(each)}"
+        text = (
+            f"{each['mechanism']} (release class {each['release']}); {wait_text(each)}"
+        )
         if each["waits_for"]:
             text += f", because of {each['waits_for']}"
         groups.setdefault((text, each["advice"]), {})[each["resource"]] = None

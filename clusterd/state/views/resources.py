@@ -167,7 +167,7 @@ def _bundle(bundle: Bundle, state: Replicated) -> ResourceDocument:
         "running": 0,
         "address": None,
         "since_wall": None,
-        "note": "this version does not support this kind of bundle",
+        "note": "clusterd cannot run this kind of bundle yet",
         "release": "none",
         "members": members,
     }

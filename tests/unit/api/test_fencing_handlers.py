@@ -62,7 +62,7 @@ def test_status_reports_timeouts_and_nodes_without_a_device() -> None:
 
     problems = {each["node"]: each["problem"] for each in document["targets"]}
     assert problems["n1"] == problems["n2"] == ""
-    assert "(ipmi) can perform `reboot` on n3" in problems["n3"]
+    assert "no fence device can perform `reboot` on n3" in problems["n3"]
     assert document["targets"][0]["total"] == 60.0
     assert document["devices"][0]["hosts"] == ["n1", "n2"]
 
@@ -103,7 +103,7 @@ def test_fence_with_off_overrides_the_configured_action() -> None:
 
 @pytest.mark.parametrize(
     ("text", "why"),
-    [("", "no fence device is configured"), (TEXT, "(ipmi) can perform `reboot`")],
+    [("", "no fence device is configured"), (TEXT, "pcmk_host_map of ipmi")],
 )
 def test_fence_without_a_usable_device_is_refused(text: str, why: str) -> None:
     request = Request(verb="fence", args={"node": "n3"}, author="ann")

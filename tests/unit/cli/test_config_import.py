@@ -47,8 +47,8 @@ def test_import_prints_yaml_on_stdout_and_report_on_stderr(file: Path) -> None:
 
     loaded = load(found.stdout, file="site.yaml", metadata=None)
     assert loaded.configuration is not None
-    assert f"{file}:9: left behind: " in found.stderr
-    assert f"{file}:11: left behind: ACLs" in found.stderr
+    assert f"{file}:9: not imported: " in found.stderr
+    assert f"{file}:11: not imported: ACLs" in found.stderr
     assert "2 not imported" in found.stderr
     assert "resources: 1" not in found.stderr
 

@@ -77,7 +77,7 @@ def test_finalize_requires_all_nodes_and_is_idempotent(
 
     assert (pending.code, refused.code) == (10, 7)
     assert "n3 does not respond" in refused.stderr
-    assert "the upgrade is not finalized" in health.stdout
+    assert "the clusterd upgrade is not finalized" in health.stdout
     assert "clusterctl cluster upgrade finalize" in due.stdout
     assert (due.code, done.code, again.code, after.code) == (10, 0, 0, 0)
     assert "already finalized" in again.stdout

@@ -232,7 +232,7 @@ def test_duplicate_replica_address_warns() -> None:
     loaded = load(text, file="site.yaml", metadata={"ocf:clusterd:VIP": VIP})
 
     (warning,) = loaded.diagnostics
-    assert "`vip` also uses the address 192.0.3.2" in warning.message
+    assert "and `vip` both use the IP address 192.0.3.2" in warning.message
 
 
 @pytest.mark.parametrize(

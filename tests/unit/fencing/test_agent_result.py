@@ -46,7 +46,10 @@ def test_status_is_on_off_or_unknown(status: int | None, state: Power) -> None:
         (Answer(error="no agent"), "no agent"),
         (Answer(status=1, stderr="login\n  failed"), "exit code 1: login failed"),
         (Answer(status=1, stdout="said here"), "exit code 1: said here"),
-        (Answer(timed_out=True, duration=20.2), "timed out after 20 s and was killed"),
+        (
+            Answer(timed_out=True, duration=20.2),
+            "the fence agent timed out after 20 s and was killed",
+        ),
         (Answer(), "killed"),
     ],
 )

@@ -54,8 +54,8 @@ def test_reason_gives_delay_count_and_hint() -> None:
     backoff.record(node(1), 100.0, DONE)
 
     assert backoff.reason(node(1), 101.0, SETTINGS) == (
-        "fencing delayed by 19 s: node1 was a fencing target 2 times in the last "
-        "10 min; `clusterctl node fence node1` skips the delay"
+        "fencing delayed by 19 s: fencing of node1 was already attempted 2 times in"
+        " the last 10 min; `clusterctl node fence node1` skips the delay"
     )
 
 

@@ -31,9 +31,9 @@ def test_host_map_allows_several_ports() -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("node1", "`node1` is not NODE:PORT"),
-        ("node1:", "`node1:` is not NODE:PORT"),
-        (":1", "`:1` is not NODE:PORT"),
+        ("node1", "entry `node1` does not have the form NODE:PORT"),
+        ("node1:", "entry `node1:` does not have the form NODE:PORT"),
+        (":1", "entry `:1` does not have the form NODE:PORT"),
         ("node1:1;NODE1:2", "`NODE1` is listed twice"),
     ],
 )

@@ -62,7 +62,10 @@ def test_off_fails_if_status_fails() -> None:
     site.run()
 
     assert not site.succeeded()
-    assert "`off` reported success but could not be verified" in site.result().detail
+    assert (
+        "the fence agent reported success for `off`, but `status` did not confirm that"
+        " the node is off"
+    ) in site.result().detail
 
 
 def test_no_retry_with_little_time_left() -> None:
@@ -238,7 +241,7 @@ def test_wait_for_a_busy_device_times_out() -> None:
     site.submit(request("r2", target=4))
     site.run(until=165.0)
 
-    assert "busy with `reboot` for node1" in site.result().detail
+    assert "still running `reboot` for node1" in site.result().detail
 
 
 def test_unknown_target_is_refused() -> None:
@@ -289,7 +292,10 @@ def test_target_missing_from_the_list_is_not_fenced() -> None:
     site.run()
 
     assert site.call_names() == ["vms list"]
-    assert "(vms) can perform `off` on node1" in site.result().detail
+    assert (
+        "`off` on node1; check pcmk_host_list and pcmk_host_map of vms"
+        in site.result().detail
+    )
 
 
 def test_failed_first_list_falls_back_to_status() -> None:
@@ -560,7 +566,10 @@ def test_device_that_cannot_be_queried_is_excluded() -> None:
 
     site.submit()
 
-    assert "(a) can perform `reboot` on node1" in site.result().detail
+    assert (
+        "`reboot` on node1; check pcmk_host_list and pcmk_host_map of a"
+        in site.result().detail
+    )
 
 
 def test_reconfiguration_recomputes_the_backoff() -> None:

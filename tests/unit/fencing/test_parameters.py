@@ -74,11 +74,11 @@ def test_host_check_defaults_from_parameters_and_actions(
         ({"pcmk_hots_map": "x"}, "did you mean `pcmk_host_map`"),
         ({"pcmk_cycle_action": "x"}, "`pcmk_cycle_action`: unknown parameter"),
         ({"pcmk_host_check": "dynamic"}, "static-list, dynamic-list, status, none"),
-        ({"pcmk_host_map": "node1"}, "`node1` is not NODE:PORT"),
+        ({"pcmk_host_map": "node1"}, "entry `node1` does not have the form NODE:PORT"),
         ({"pcmk_delay_base": "soon"}, "`pcmk_delay_base`: `soon` is not a duration"),
         ({"pcmk_delay_base": "node1:"}, "5s, or NODE:5s;NODE:0"),
         ({"pcmk_off_timeout": "-1"}, "for example 30s"),
-        ({"pcmk_off_retries": "many"}, "a number of tries"),
+        ({"pcmk_off_retries": "many"}, "use a number of attempts"),
     ],
 )
 def test_invalid_parameter_is_refused_with_a_hint(

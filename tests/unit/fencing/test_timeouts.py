@@ -41,9 +41,9 @@ def test_delays_and_status_checks_are_subtracted_first() -> None:
         ("1 - delay requested before fencing", 10.0),
         ("1 a delay", 5.0),
         ("1 a off (up to 2 tries)", 20.0),
-        ("1 a verify that it is off (status)", 10.0),
+        ("1 a verify that the node is off (status)", 10.0),
         ("1 b off (up to 2 tries)", 12.0),
-        ("1 b verify that it is off (status)", 3.0),
+        ("1 b verify that the node is off (status)", 3.0),
     ]
     assert chain.total == 60.0
     assert chain.overrun is None
@@ -67,8 +67,9 @@ def test_overrun_names_the_needed_timeout() -> None:
     chain = _chain((switch("a", timeouts={FenceAction.REBOOT: 120.0}),))
 
     assert chain.overrun == (
-        "level 1 needs up to 120 s to fence node1, but fencing-timeout is 60 s; set "
-        "fencing-timeout to 120 s or more, or shorten delays and pcmk_*_timeout"
+        "fencing level 1 needs up to 120 s to fence node1, but fencing-timeout is 60"
+        " s; set fencing-timeout to 120 s or more, or reduce the fencing delays and"
+        " pcmk_*_timeout"
     )
 
 
@@ -87,8 +88,8 @@ def test_queries_run_first_and_in_parallel() -> None:
     chain = _chain((listing,), (asking,))
 
     assert _steps(chain)[:2] == [
-        ("0 a check that it can fence the node (list)", 25.0),
-        ("0 b check that it can fence the node (status)", 10.0),
+        ("0 a check that the device can fence the node (list)", 25.0),
+        ("0 b check that the device can fence the node (status)", 10.0),
     ]
     assert chain.total == 25.0 + 60.0 + 60.0
 

@@ -77,12 +77,15 @@ def test_invalid_pattern_never_matches() -> None:
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"index": 0, "devices": (A,), "node": node(1)}, "level 0 is not in 1..9"),
-        ({"index": 1, "devices": (), "node": node(1)}, "names no device"),
-        ({"index": 1, "devices": (A,)}, "one of: node, pattern, attribute"),
+        (
+            {"index": 0, "devices": (A,), "node": node(1)},
+            "level 0 is not between 1 and 9",
+        ),
+        ({"index": 1, "devices": (), "node": node(1)}, "has no fence device"),
+        ({"index": 1, "devices": (A,)}, "exactly one target"),
         (
             {"index": 1, "devices": (A,), "node": node(1), "pattern": "x"},
-            "one of: node, pattern, attribute",
+            "exactly one target",
         ),
     ],
 )

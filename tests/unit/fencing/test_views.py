@@ -38,9 +38,12 @@ def test_node_without_a_device_is_reported() -> None:
 
     problems = {each.target: each.problem for each in targets}
     assert problems[node(1)] is None
-    assert "(ipmi) can perform `reboot` on node2" in (problems[node(2)] or "")
+    assert "`reboot` on node2; check pcmk_host_list and pcmk_host_map of ipmi" in (
+        problems[node(2)] or ""
+    )
     assert configuration_warnings(site.fencer.registry) == (
-        "ipmi: `nod2` in its host list or map is not a cluster node",
+        "fence device ipmi lists `nod2` in pcmk_host_list or pcmk_host_map, but there"
+        " is no such cluster node",
     )
 
 
@@ -61,7 +64,7 @@ def test_overrun_and_unknown_device_are_errors() -> None:
     found = configuration_errors(site.configuration(), FenceAction.REBOOT)
 
     assert found[0] == "fencing level 2 names `pud`, which is not a fence device"
-    assert found[1].startswith("level 1 needs up to 100 s to fence node1")
+    assert found[1].startswith("fencing level 1 needs up to 100 s to fence node1")
     assert found[2].endswith("(2 more nodes affected)")
     assert len(found) == 3
 

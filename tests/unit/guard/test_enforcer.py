@@ -41,8 +41,8 @@ def test_address_is_saved_before_it_is_added() -> None:
 @pytest.mark.parametrize(
     ("until", "reason"),
     [
-        (None, "this node has no lease yet"),
-        (100.04, "this node has no valid lease"),
+        (None, "this node may not add the address: it has no quorum lease yet"),
+        (100.04, "this node may not add the address: its quorum lease expired"),
     ],
 )
 def test_hold_is_refused_without_enough_lease(until: float | None, reason: str) -> None:
@@ -283,7 +283,7 @@ def test_same_address_on_another_interface_is_refused() -> None:
     response = enforcer.handle(rival)
 
     assert response is not None
-    assert "already held on eth0 for `vip`" in str(response["reason"])
+    assert "already in use on eth0 by resource `vip`" in str(response["reason"])
     assert enforcer._addresses.held == (VIP,)
 
 
@@ -297,7 +297,8 @@ def test_hold_is_refused_if_the_state_cannot_be_saved() -> None:
 
     assert response == {
         "ok": False,
-        "reason": "cannot save the lease guard's state: No space left on device",
+        "reason": "the lease guard cannot write its state file: No space left on"
+        " device",
     }
     assert kernel.valid == {}
 

@@ -181,7 +181,8 @@ def test_hold_from_an_earlier_session_is_refused() -> None:
     assert late is not None
     assert (
         late["reason"]
-        == "the operation belongs to this node's membership session 1, which has ended"
+        == "the operation is outdated: it began in this node's membership session 1,"
+        " which has ended"
     )
     assert prompt == {"ok": True}
 

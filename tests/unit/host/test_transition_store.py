@@ -151,7 +151,9 @@ def test_newer_format_is_rejected_with_both_versions(tmp_path: Path) -> None:
     path = tmp_path / "1-1.input"
     path.write_bytes(path.read_bytes().replace(b'"format":1', b'"format":9'))
 
-    with pytest.raises(IncompatibleInputError, match="format 9, this version reads 1"):
+    with pytest.raises(
+        IncompatibleInputError, match="format 9, but this clusterd version reads 1"
+    ):
         store.load("1-1")
 
 

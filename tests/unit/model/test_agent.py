@@ -35,7 +35,9 @@ def test_agent_name_round_trips(name: AgentName) -> None:
     "text", ["", "VIP", "ocf:clusterd:VIP:extra", ":VIP", "clusterd:", "ocf::VIP"]
 )
 def test_invalid_agent_name_is_quoted_in_the_error(text: str) -> None:
-    with pytest.raises(ValueError, match="is not PROVIDER:TYPE") as caught:
+    with pytest.raises(
+        ValueError, match="does not have the form PROVIDER:TYPE"
+    ) as caught:
         AgentName.parse(text)
 
     assert f"`{text}`" in str(caught.value)

@@ -85,8 +85,8 @@ def test_valid_credentials_pass_until_the_last_day() -> None:
     ("credentials", "now", "words"),
     [
         (GOOD, NOW + 731 * DAY, "expired on 2029-01-1"),
-        (GOOD, NOW - 2 * DAY, "set the clock"),
-        (issue_node_credentials(CA, N2, [], NOW), NOW, "belongs to `node2`"),
+        (GOOD, NOW - 2 * DAY, "correct this machine's clock"),
+        (issue_node_credentials(CA, N2, [], NOW), NOW, "issued to `node2`"),
         (
             dataclasses.replace(GOOD, trusted_cas=OTHER_CA.certificate),
             NOW,

@@ -82,7 +82,7 @@ def test_class_fence_resource_is_recovered_after_fencing() -> None:
 
     (fencing,) = world.state(world.leader()).fencings
     assert fencing.state is FencingState.SUCCEEDED
-    assert fencing.reason == f"{holder} is lost and may still run vip"
+    assert fencing.reason == f"{holder} is lost and may still be running vip"
 
 
 def test_failed_fencing_blocks_recovery_and_is_retried_with_backoff() -> None:
@@ -315,7 +315,7 @@ def test_fencing_is_withdrawn_when_the_node_returns_during_backoff() -> None:
     last = world.state(world.leader()).fencings[-1]
     assert (last.state, last.detail) == (
         FencingState.WITHDRAWN,
-        "the node is back with its resources intact",
+        "the node has rejoined, and its resources are intact",
     )
 
 

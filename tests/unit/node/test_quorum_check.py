@@ -25,7 +25,7 @@ def test_removal_is_refused_while_a_dead_voter_is_logged_as_online(
 
     assert isinstance(reply, Refused)
     assert reply.text == (
-        "quorum would be lost: without n2, 1 of 2 voters are reachable"
+        "quorum would be lost: without n2, only 1 of 2 voters would be reachable"
     )
 
 

@@ -60,7 +60,7 @@ def test_log_from_a_single_node_cluster_stops_on_hearing_a_member() -> None:
     world.run(0.5)
 
     (stop, *_) = world.computers[N1].stops
-    assert "a member that joined later is running" in stop.reason
+    assert "another member of the cluster has contacted it" in stop.reason
     assert not stop.restart
 
 
@@ -80,7 +80,7 @@ def test_emptied_log_does_not_vote_and_stops_on_a_heartbeat() -> None:
 
     assert not [each for each in says(MessageKind.VOTE) if isinstance(each, SendRaft)]
     (stop,) = (e for e in says(MessageKind.HEARTBEAT) if isinstance(e, Stop))
-    assert "but had entry 4 before" in stop.reason
+    assert "had already acknowledged entry 4" in stop.reason
 
 
 def test_node_killed_while_joining_still_joins() -> None:

@@ -41,7 +41,7 @@ def test_all_errors_are_reported_together() -> None:
     told = str(caught.value)
     assert "`path` is required but not set" in told
     assert "`port` must be at least 1, not `0`" in told
-    assert "`wait` must be a time" in told
+    assert "`wait` must be a duration" in told
     assert "not `saef` (did you mean `safe`?)" in told
     assert "unknown parameter `prot` (did you mean `port`?)" in told
 

@@ -25,7 +25,7 @@ def test_durations_accept_the_usual_units(text: str, seconds: float) -> None:
 
 @pytest.mark.parametrize("text", ["", "soon", "-1s", "inf", "nan", "3 parsecs", "ms"])
 def test_invalid_duration_is_rejected(text: str) -> None:
-    with pytest.raises(ValueError, match="must be a time"):
+    with pytest.raises(ValueError, match="must be a duration"):
         parse_seconds(text)
 
 

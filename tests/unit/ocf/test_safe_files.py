@@ -126,7 +126,7 @@ def test_dangling_link_creates_nothing(service, protected):
 def test_symlinked_parent_is_refused(service, protected, action):
     parent = plant(service / "parent", protected.parent)
 
-    with pytest.raises(UnsafePathError, match="controls symlink `parent`"):
+    with pytest.raises(UnsafePathError, match="can change symlink `parent`"):
         action(str(parent))
 
 

@@ -53,10 +53,14 @@ def test_healthy_cluster_has_one_line_per_check() -> None:
         (
             {"version": "0.10.0"},
             "versions",
-            "n1 runs version 0.2.0; other nodes run 0.10.0",
+            "n1 runs clusterd 0.2.0; other nodes run 0.10.0",
         ),
         ({"certificate_ends_wall": START_WALL - 1}, "certificates", "has expired"),
-        ({"outdated": ("guard",)}, "versions", "n2 still runs the guard of an older"),
+        (
+            {"outdated": ("guard",)},
+            "versions",
+            "n2 still runs helper processes (guard) of an older",
+        ),
         ({"disk_free": 2**20}, "disk", "1 MiB free"),
         ({"is_punctual": False}, "timing", "no real-time priority"),
         ({"has_filter": False}, "timing", "no nftables"),
@@ -79,7 +83,7 @@ def test_clock_skew_is_reported_only_beyond_the_uncertainty() -> None:
         node=N2, vitals=WELL, clock_offset=2.5, clock_uncertainty=0.1
     )
 
-    assert "2.5 s ahead of n1" in _findings(ahead)[0]["text"]
+    assert "2.5 s ahead of that of n1" in _findings(ahead)[0]["text"]
     assert _findings(replace(ahead, clock_uncertainty=2.0)) == []
 
 
@@ -94,7 +98,7 @@ def test_resource_that_needs_fencing_warns_without_a_device() -> None:
 
     (found,) = _findings(VitalsResponse(node=N2, vitals=WELL), text)
 
-    assert "vip may start elsewhere only when" in found["text"]
+    assert "vip cannot fail over until" in found["text"]
 
 
 def test_node_without_a_cluster_can_be_checked() -> None:

@@ -260,7 +260,7 @@ def test_node_needed_for_quorum_cannot_be_removed() -> None:
     refused = log.refused(RemoveMember(node=N2))
 
     assert refused.why is Refusal.NOT_SAFE
-    assert "without n2, 1 of 2 voters are online" in refused.text
+    assert "without n2, only 1 of 2 voters would be online" in refused.text
     log.accepted(RemoveMember(node=N3))
     log.accepted(RemoveMember(node=N2))
 
@@ -277,7 +277,7 @@ def test_last_voter_besides_a_witness_cannot_be_removed(command: Command) -> Non
     refused = log.refused(command)
 
     assert refused.why is Refusal.NOT_SAFE
-    assert "only witnesses would vote" in refused.text
+    assert "all online voters would be witnesses" in refused.text
 
 
 def test_removing_an_unknown_node_is_refused(log: Log) -> None:

@@ -101,9 +101,13 @@ def problems(log, **live):
 @pytest.mark.parametrize(
     ("live", "state", "text"),
     [
-        ({"is_releasing": True}, "started", "it is stopping its exclusive resources"),
+        (
+            {"is_releasing": True},
+            "started",
+            "the node is stopping its exclusive resources",
+        ),
         ({"unreleased": ("db",)}, "started", "db may still be running on n2"),
-        ({}, "stopped", "it has stopped its exclusive resources"),
+        ({}, "stopped", "the node has stopped its exclusive resources"),
     ],
 )
 def test_cut_off_node_reports_a_stop_only_when_it_succeeded(live, state, text):
@@ -117,7 +121,7 @@ def test_cut_off_node_says_that_maintenance_keeps_resources_running():
     log = running(Release.PROCESS)
     log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
 
-    assert "has ended; still running without a lease: db" in problems(log)[1]
+    assert "lost its quorum lease; still running there: db" in problems(log)[1]
 
 
 @pytest.mark.parametrize(

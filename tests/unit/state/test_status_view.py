@@ -197,7 +197,10 @@ def test_election_with_a_majority_is_not_a_quorum_loss() -> None:
     assert document["quorum"]["has"]
     assert (document["health"], document["coordinator"]) == ("DEGRADED", None)
     (problem,) = document["problems"]
-    assert problem["text"] == "no coordinator: 2 of 3 voters are electing one"
+    assert (
+        problem["text"]
+        == "no coordinator (Raft leader): election in progress, 2 of 3 voters reachable"
+    )
 
 
 def test_one_of_two_nodes_reports_running_resources_and_confirm_off() -> None:
@@ -209,7 +212,7 @@ def test_one_of_two_nodes_reports_running_resources_and_confirm_off() -> None:
 
     assert lost["next"] == (
         "start or reconnect n2;"
-        " if you are certain that it is off: clusterctl node confirm-off n2"
+        " if you are certain that n2 is off: clusterctl node confirm-off n2"
     )
     assert kept["text"].startswith("n1 keeps its resources running")
 

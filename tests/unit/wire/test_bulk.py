@@ -28,7 +28,7 @@ def test_chunks_reassemble_to_the_message() -> None:
 
 
 def test_missing_chunk_is_detected() -> None:
-    with pytest.raises(DecodingError, match="bytes arrived"):
+    with pytest.raises(DecodingError, match="bytes of a peer message arrived"):
         assembled(list(chunks(LARGE))[:-1])
 
 

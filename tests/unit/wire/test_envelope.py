@@ -62,8 +62,8 @@ def test_other_major_version_is_rejected_with_a_hint() -> None:
         envelope(Old).unpack(b'2.0 {"a":1}')
 
     assert str(caught.value) == (
-        "a thing has format 2.0, this version reads 1.0 to 1.0; "
-        "hint: run the newer clusterd version on this node"
+        "a thing has format 2.0, but this clusterd version reads 1.0 to 1.0; hint: run"
+        " the newer clusterd version on this node"
     )
 
 

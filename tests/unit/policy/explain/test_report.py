@@ -17,7 +17,7 @@ def test_explanation_has_placement_reasons_and_scores() -> None:
     assert vip.now == (("n2", "Started"),)
     assert vip.node == "n2"
     assert [(each.text, each.rule) for each in vip.because] == [
-        ("chosen: the highest score", "PLC-33")
+        ("chosen: the node with the highest score", "PLC-33")
     ]
     totals = {each.node: each.total for each in vip.nodes}
     assert totals["n1"] == 0

@@ -231,5 +231,5 @@ def test_removed_resource_keeps_the_agent_it_started_with() -> None:
 
 
 def test_removed_resource_without_a_recorded_operation_raises() -> None:
-    with pytest.raises(ValueError, match="the agent of vip is unknown"):
+    with pytest.raises(ValueError, match="agent of removed resource vip"):
         recorded_agent(BLANK)

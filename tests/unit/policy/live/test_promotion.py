@@ -236,7 +236,7 @@ def test_promotion_reason_includes_the_score() -> None:
 
     assert (starting.verb, starting.reasons[0].text) == (
         Verb.START,
-        "it should be running and is stopped",
+        "it is stopped but should be running",
     )
     assert promoting.verb is Verb.PROMOTE
     assert promoting.reasons[0].text == "it has the highest promotion score (10)"
@@ -248,4 +248,7 @@ def test_demotion_reason_mentions_the_higher_score() -> None:
 
     actual = {each.verb: each.reasons[0].text for each in dbs.plan().summary}
 
-    assert actual[Verb.DEMOTE] == "another instance has a promotion score above 5"
+    assert (
+        actual[Verb.DEMOTE]
+        == "another instance has a higher promotion score; this one has 5"
+    )

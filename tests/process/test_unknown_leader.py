@@ -9,6 +9,7 @@ from tests.process.local_daemon import machines
 pytestmark = pytest.mark.process
 
 
+@pytest.mark.long
 def test_returning_node_follows_a_leader_it_does_not_know() -> None:
     """The leader's address is only in log entries that the node has yet to receive."""
     with machines("n1", "n2", "n3", "n4") as (first, second, away, newcomer):

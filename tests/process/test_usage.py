@@ -62,6 +62,7 @@ def _shell(text: str, **environment: str) -> Iterator[subprocess.Popen[bytes]]:
             os.killpg(process.pid, signal.SIGKILL)
 
 
+@pytest.mark.long
 def test_any_node_reports_usage_from_all_nodes() -> None:
     """Both nodes share a machine, so both see the process."""
     with machines("n1", "n2") as (first, second):

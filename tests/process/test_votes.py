@@ -9,6 +9,7 @@ from tests.process.local_daemon import machines
 pytestmark = pytest.mark.process
 
 
+@pytest.mark.long
 def test_single_voter_keeps_quorum_when_both_non_voters_die() -> None:
     with machines("n1", "n2", "n3") as nodes:
         first, *others = nodes

@@ -31,6 +31,7 @@ from clusterd.host.planner_frames import (
     frame,
     layout_trailer,
 )
+from clusterd.model.agent import AgentName
 from clusterd.model.transition import Transition
 from clusterd.planner.first_release import FIRST_RELEASE_LAYOUT
 
@@ -171,6 +172,9 @@ class _DowngradingPickler(pickle.Pickler):
         names = self._layout.get(class_path(cls))
         if names is None:
             raise UnsupportedByDaemonError(f"{_plain_name(cls)} entries")
+        is_new_name = isinstance(obj, AgentName) and obj.type.count(":") > 1
+        if is_new_name and self._layout is parse_layout(FIRST_RELEASE_LAYOUT):
+            raise UnsupportedByDaemonError(f"the daemon does not support `{obj}`")
         if isinstance(obj, Enum):
             return self._reduce_member(obj, names)
         return self._reduce_dataclass(obj, names)

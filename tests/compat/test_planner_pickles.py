@@ -11,7 +11,7 @@ from enum import Enum
 import pytest
 
 from clusterd.config.diagnostic import Code, Diagnostic, Span
-from clusterd.config.loader import Loaded
+from clusterd.config.loader import Loaded, load
 from clusterd.host.planner_frames import (
     LAYOUT_MARKER,
     LENGTH,
@@ -123,6 +123,15 @@ def test_released_planner_answers_a_current_daemon():
 
     steps = [(e.verb.value, e.subject, e.target) for e in answer.result.summary]
     assert steps == _steps(fixture("planner-plans")["failover"])
+
+
+def test_released_daemon_gets_no_agent_name_that_it_cannot_parse():
+    text = "resources: {a: {agent: 'systemd:x@a:b:c'}}"
+    answer = PlanAnswer(number=1, result=load(text, file="f", metadata=None))
+
+    data = response_frame(LOAD, answer, parse_layout(FIRST_RELEASE_LAYOUT))
+
+    assert b"the daemon does not support `systemd:x@a:b:c`" in data
 
 
 def test_request_of_the_same_version_needs_no_conversion():

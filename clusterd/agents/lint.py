@@ -116,7 +116,7 @@ def _check_parameters(root: etree._Element) -> Iterator[Finding]:
             yield _error(f"duplicate parameter `{name}`", each)
         seen.add(name)
         if not _VARIABLE.fullmatch(name):
-            text = f"parameter `{name}` is not a valid shell variable name"
+            text = f"parameter name `{name}` is not a valid shell variable name"
             yield _error(text, each)
         yield from _check_flags(each, name)
         yield from _check_content(each, name)
@@ -170,7 +170,7 @@ def _check_actions(root: etree._Element) -> Iterator[Finding]:
         yield _advice("action `validate-all` is not listed in the metadata", root)
     for one, other in PAIRS:
         if (one in names) != (other in names):
-            text = f"actions `{one}` and `{other}` must be listed together"
+            text = f"the metadata must list both `{one}` and `{other}`, or neither"
             yield _error(text, root)
     reloadable = root.xpath("boolean(.//parameter[@reloadable='1'])")
     if reloadable and "reload-agent" not in names:

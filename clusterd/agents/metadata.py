@@ -125,8 +125,9 @@ def _release(root: etree._Element, agent: AgentName) -> str:
     value = (declarations[0].text or "").strip()
     if value not in _RELEASE_CLASSES:
         message = (
-            f"unknown release class `{value[:40]}` in `{RELEASE_TAG}`; "
-            f"use one of: {', '.join(_RELEASE_CLASSES)}"
+            f"unknown release class `{value[:40]}` in `{RELEASE_TAG}` (how the"
+            " resource is stopped on a node that loses quorum); use one of:"
+            f" {', '.join(_RELEASE_CLASSES)}"
         )
         raise MetadataError(agent, message, line_of(declarations[0]))
     return value

@@ -177,7 +177,7 @@ _NOT_INSTALLED = frozenset(
 )
 
 _EXEC_HINTS = {
-    errno.ENOENT: " (the file or the interpreter in its first line is missing)",
+    errno.ENOENT: " (the file, or the interpreter in its `#!` line, is missing)",
     errno.EACCES: " (is it executable? try chmod +x)",
     errno.ENOEXEC: " (neither a program nor a script with a `#!` line)",
 }

@@ -17,7 +17,7 @@ from clusterd.state.resource_state import all_names
 NAME_MAX = 64
 MESSAGE_MAX = 500
 """Maximum length of a `-m` message, which `status` prints on one line."""
-_ORDER_HINT = "the resource comes first, then the node"
+_ORDER_HINT = "check the argument order: the resource comes first, then the node"
 
 
 class Arguments:
@@ -94,8 +94,8 @@ class Arguments:
         message = " ".join((self.optional_text("message") or "").split())
         if len(message) > MESSAGE_MAX:
             raise usage_error(
-                f"the message has {len(message)} characters, at most"
-                f" {MESSAGE_MAX} are allowed"
+                f"--message has {len(message)} characters; at most {MESSAGE_MAX} are"
+                " allowed"
             )
         return message
 

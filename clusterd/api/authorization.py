@@ -38,7 +38,8 @@ def require_role(caller: Caller, verb: str, needed: Role) -> None:
     raise forbidden(
         f"permission denied: `{verb}` requires role `{needed.value}`;"
         f" user {caller.name} has role `{caller.role.value}`",
-        f"on a node: clusterctl user create {caller.name} --role {needed.value}",
+        "to change the role, run on a cluster node: clusterctl user create"
+        f" {caller.name} --role {needed.value}",
     )
 
 

@@ -38,7 +38,12 @@ async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
     """Build and commit a change, unless its request ID was already applied."""
     before = context.previous_reply()
     if before is not None:
-        summary = (f"already applied as Raft log entry {before.index}",)
+        summary = (
+            (
+                "a request with this ID was already applied as Raft log entry"
+                f" {before.index}"
+            ),
+        )
         is_dry = context.arguments.flag("dry_run")
         return change_response(
             Change(summary=summary), before.index, plan=[], is_dry=is_dry

@@ -128,7 +128,7 @@ class LocalClient(Client):
             return Fault(
                 code="E-FORBIDDEN",
                 text=f"permission denied: cannot open {self.place}",
-                hint="run it as root, or as the user the daemon runs as",
+                hint="run the command as root, or as the daemon's user",
                 exit=Exit.FORBIDDEN,
             )
         return unreachable_error(self.place, describe_os_error(error))

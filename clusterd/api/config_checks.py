@@ -93,12 +93,13 @@ def check_addresses(
         replace(
             locate_diagnostic(
                 f"resource `{primitive.name}`: `{written}` is a cluster address of"
-                f" member {owners[ip]}; moving it would cut that member off",
+                f" member {owners[ip]}; moving the address would disconnect that"
+                " member",
                 text,
                 file,
             ),
             code=Code.MEMBER_ADDRESS,
-            hint="give the resource an address that no member uses for the cluster",
+            hint="give the resource an address that no member uses for cluster traffic",
         )
         for primitive in loaded.configuration.primitives()
         for ip, written in dict(

@@ -79,8 +79,8 @@ def _unknown(
 def not_finalized() -> RequestRefusedError:
     """Return the error for a change that the current log format cannot hold."""
     text = (
-        "this change needs a finalized upgrade: until then, a node with an older"
-        " version may rejoin"
+        "this change requires the rolling upgrade to be finalized, because older"
+        " clusterd versions do not support it"
     )
     return not_safe(text, "clusterctl cluster upgrade finalize")
 
@@ -89,7 +89,7 @@ def no_cluster() -> RequestRefusedError:
     """Return the error for a node that does not belong to a cluster."""
     return request_error(
         "E-NO-CLUSTER",
-        "this node belongs to no cluster",
+        "this node is not a member of any cluster",
         "clusterctl cluster init, or clusterctl cluster join TOKEN",
     )
 
@@ -104,7 +104,9 @@ def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedErr
         )
         age = "" if live.freshness is None else f" (data is {live.freshness:.0f} s old)"
         text = f"no quorum; {outcome}. {_describe_votes(live)}"
-        hint = f"reads still work{age}. List the nodes: clusterctl node list"
+        hint = (
+            f"read-only commands still work{age}. List the nodes: clusterctl node list"
+        )
     return request_error(
         "E-NO-QUORUM", text, hint, Exit.NOT_SAFE, is_unknown=is_unknown
     )

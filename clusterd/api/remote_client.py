@@ -28,7 +28,10 @@ class RemoteClient(Client):
         self._context.load_cert_chain(file)
 
     def _connect(self, timeout: float) -> socket.socket:
-        causes, hint = [], "on a cluster node: clusterctl status"
+        causes, hint = (
+            [],
+            "check the daemon by running on a cluster node: clusterctl status",
+        )
         for node, address in self._endpoints:
             try:
                 return self._dial(node, address, timeout)

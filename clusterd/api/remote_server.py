@@ -68,7 +68,8 @@ class RemoteServer(ApiServer):
         origin, *_ = writer.get_extra_info("peername")
         if user is None:
             raise forbidden(
-                "this certificate belongs to no user; it may have been revoked",
-                "on a node: clusterctl user create NAME",
+                "your client certificate matches no user; it may have been revoked",
+                "to get new credentials, run on a cluster node: clusterctl user create"
+                " NAME",
             )
         return Caller(name=user.name, role=user.role, origin=str(origin))

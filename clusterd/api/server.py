@@ -119,7 +119,9 @@ class ApiServer(ABC):
             self._caller(writer)  # Authenticate before reading.
             if len(self._open) > REQUESTS_MAX:
                 text = f"too many concurrent API requests (limit {REQUESTS_MAX})"
-                raise request_error("E-BUSY", text, "look for a runaway client: ss -xp")
+                raise request_error(
+                    "E-BUSY", text, "to list the connected clients: ss -xp"
+                )
             request = await _read_request(reader)
             caller = self._caller(writer)  # The role may have changed meanwhile.
         except RequestRefusedError as refusal:
@@ -257,7 +259,9 @@ class LocalServer(ApiServer):
             raise ConnectionResetError
         uid = _peer_uid(writer)
         if uid not in self._uids:
-            raise forbidden(f"permission denied for user id {uid}", "run it as root")
+            raise forbidden(
+                f"permission denied for user id {uid}", "run the command as root"
+            )
         return Caller(role=Role.ADMIN, origin=f"user id {uid}")
 
 

@@ -100,7 +100,7 @@ def require_stable_switchover(
     if other in (None, node):
         return
     text = f"{other} would immediately be promoted again, undoing the move."
-    hint = f"why: clusterctl explain {move.resource}"
+    hint = f"to see why: clusterctl explain {move.resource}"
     raise request_error("E-NOT-STAY", text, hint)
 
 

@@ -23,8 +23,10 @@ if TYPE_CHECKING:
 
 
 _HINTS = {
-    "cannot assign requested address": "start the resource for that address first, or "
-    "set net.ipv4.ip_nonlocal_bind=1",
+    "cannot assign requested address": (
+        "start the virtual IP that HAProxy binds to first, or set"
+        " net.ipv4.ip_nonlocal_bind=1"
+    ),
     "address already in use": "check whether haproxy.service is also running",
 }
 _CHUNK = 65536
@@ -46,7 +48,7 @@ class HAProxyClient:
         response = self._command(self._admin, "show info")
         fields = dict(line.partition(": ")[::2] for line in response.splitlines())
         if not fields.get("Pid"):
-            raise Failed("invalid response from the admin socket")
+            raise Failed("invalid response from the HAProxy admin socket")
         if fields.get("Stopping", "0") != "0":
             raise Failed("the HAProxy worker is stopping")
         return fields["Pid"]
@@ -85,7 +87,10 @@ class HAProxyClient:
         while time.monotonic() < until:
             said = response or _read_from(log, mark)
             if "Loading failure" in said or said.startswith("Success=0"):
-                raise Failed(f"the old worker keeps serving: {summarize_alerts(said)}")
+                raise Failed(
+                    "reload failed; the old worker keeps serving:"
+                    f" {summarize_alerts(said)}"
+                )
             try:
                 if self.worker_pid() != before:
                     # Wait for an older master to reopen its socket.

@@ -19,7 +19,9 @@ def validate_expectation(text: str) -> None:
     elif text.startswith(_JSON):
         pointer, mark, _ = text.removeprefix(_JSON).partition("=")
         if not mark or (pointer and not pointer.startswith("/")):
-            raise ValueError("must have the form json:/status=ok")
+            raise ValueError(
+                "must have the form json:/POINTER=VALUE, such as json:/status=ok"
+            )
 
 
 def check_body(body: bytes, expected: str) -> str:

@@ -60,7 +60,10 @@ class LogLineSignal:
                     return ""
                 if line.endswith(b"\n"):
                     self._begin += len(line)
-        return f"no output line matches `{self._pattern.pattern.decode()}`"
+        return (
+            "the process has printed no line that matches"
+            f" `{self._pattern.pattern.decode()}`"
+        )
 
 
 def watch_ready_signal(

@@ -76,7 +76,7 @@ class SystemdUnit:
         pid = read_text(file).partition("\n")[0]
         process = identify(int(pid)) if pid else None
         if process is None:
-            raise Failed(f"{self._name} has no main process")
+            raise Failed(f"systemd unit {self._name} has no main process")
         remember(self._call, process)
         return process
 

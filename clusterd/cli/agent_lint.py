@@ -37,14 +37,18 @@ METADATA_STEP = LintStep("meta-data", (0,), "meta-data must succeed without para
 READ_ONLY_STEPS = (
     LintStep(_UNKNOWN_ACTION, (3,), "an unknown action must return 3 (unimplemented)"),
     LintStep(
-        "monitor", (0, 2, 5, 6, 7, 8), "a probe must return 7 for a stopped resource"
+        "monitor",
+        (0, 2, 5, 6, 7, 8),
+        "a probe must return 7 (not running) for a stopped resource",
     ),
     LintStep("validate-all", (0, 2, 3, 5, 6), "validate-all must return 0, 2, 5 or 6"),
 )
 """Steps that do not change the resource's state."""
 
 LIFECYCLE_STEPS = (
-    LintStep("monitor", (7,), "a probe must return 7 before the first start"),
+    LintStep(
+        "monitor", (7,), "a probe must return 7 (not running) before the first start"
+    ),
     LintStep("stop", (0,), "stopping a stopped resource must succeed"),
     LintStep("start", (0,), "the start must succeed"),
     LintStep(
@@ -59,7 +63,7 @@ LIFECYCLE_STEPS = (
     ),
     LintStep("stop", (0,), "the stop must succeed"),
     LintStep("stop", (0,), "a second stop must succeed"),
-    LintStep("monitor", (7,), "monitor must return 7 after a stop"),
+    LintStep("monitor", (7,), "monitor must return 7 (not running) after a stop"),
 )
 """Steps for `--lifecycle`, following the OCF resource agent API 1.1."""
 
@@ -111,7 +115,8 @@ def _check_file(file: Path) -> Iterator[Finding]:
         yield _error("the first line does not name an interpreter (`#!`)")
     elif first.rstrip(b"\n").endswith(b"\r"):
         yield _error(
-            "the file has CR LF line endings; Linux would look for interpreter `...\\r`"
+            "the file has CR LF line endings; they break the `#!` line, so convert"
+            " them to LF"
         )
     else:
         yield from _check_interpreter(first[2:].decode(errors="replace").split())
@@ -126,7 +131,8 @@ def _check_interpreter(words: list[str]) -> Iterator[Finding]:
     ):
         missing = words[0] if words else "the interpreter"
         yield _error(
-            f"{missing}, named in its first line, is not installed on this machine"
+            f"interpreter {missing} from the agent's `#!` line is not installed on"
+            " this machine"
         )
 
 

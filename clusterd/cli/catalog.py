@@ -9,7 +9,7 @@ COMMON_COMMANDS = {
     "maintenance": ("maintenance:maintenance", "Turn maintenance mode on or off."),
     "cleanup": ("cleanup:cleanup", "Clear failures and probe resources again."),
     "simulate": ("simulate:simulate", "Show what the cluster would do after an event."),
-    "wait": ("wait:wait", "Wait for the cluster to settle."),
+    "wait": ("wait:wait", "Wait until no operations are pending."),
     "events": ("history:events", "Print or follow cluster events."),
     "history": ("history:history", "Show past incidents and their effects."),
 }

@@ -159,7 +159,8 @@ def _report_dry_run(
         _show_protection(session, response, is_whole_file=is_whole_file)
         if response["changes"]:
             session.inform(
-                f"Nothing was changed. Apply with: --if-version {response['base']}"
+                "Nothing was changed. To apply exactly this plan, repeat the command"
+                f" with --if-version {response['base']}"
             )
     return Exit.DIFFERS if response["changes"] else Exit.DONE
 

@@ -59,8 +59,8 @@ config_command = combine(
     change_options,
     click.option(
         "--if-version", type=int, metavar="N",
-        help="Base the change on configuration version N; exit 6 if it conflicts with"
-        " a later change.",
+        help="Configuration version that this change is based on; exit 6 if the"
+        " change conflicts with a later version.",
     ),
     session_options(),
 )  # fmt: skip

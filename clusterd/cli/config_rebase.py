@@ -56,7 +56,8 @@ def rebase_request(
         raise ApiError(_conflict_error(session, conflict.fault, base, merged.conflicts))
     kept = ", ".join(merged.kept) or "no settings"
     session.inform(
-        f"merged concurrent change v{newest['version']} by {newest['author']}: {kept}"
+        f"merged with concurrent configuration v{newest['version']} by"
+        f" {newest['author']}, keeping its changes to {kept}"
     )
     return {**args, "text": merged.text, "if_version": newest["version"]}
 

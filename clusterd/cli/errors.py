@@ -13,16 +13,16 @@ class CommandLineError(click.UsageError):
 
 
 EXIT_MEANINGS = {
-    Exit.DONE: "success; for a check: healthy",
+    Exit.DONE: "success, or a check found no problems",
     Exit.REFUSED: "the request was rejected, or an action failed",
     Exit.NO: "a check failed: for example, `status --problems` found problems",
-    Exit.UNKNOWN: "status unknown: no current data (`status --check`)",
+    Exit.UNKNOWN: "`status --check` could not determine the cluster's status",
     Exit.FORBIDDEN: "permission denied",
     Exit.NOT_FOUND: "object not found (a similar name is suggested)",
     Exit.CONFLICT: "conflict: the object was changed concurrently or already exists",
-    Exit.NOT_SAFE: "no quorum, or not safe without `--override`",
+    Exit.NOT_SAFE: "no quorum, or the change is unsafe without `--override`",
     Exit.UNREACHABLE: "the daemon is unreachable",
-    Exit.DIFFERS: "changes are pending (`--dry-run`, `simulate`, `config diff`)",
+    Exit.DIFFERS: "something would change (`--dry-run`, `simulate`, `config diff`)",
     Exit.USAGE: "invalid command line or configuration file",
     Exit.TIMEOUT: "timed out while waiting (cluster operations continue)",
     Exit.INTERRUPTED: "interrupted by the user (cluster operations continue)",

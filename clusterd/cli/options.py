@@ -152,8 +152,8 @@ change_options = combine(
     ),
     click.option(
         "--wait", "wait_for", cls=OptionalValueOption, bare="10min", type=Duration(),
-        help="Wait until the cluster has settled (default on a terminal), for at"
-        " most 10min or --wait=DURATION.",
+        help="Wait until the resulting operations have finished (default on a"
+        " terminal). The limit is 10min; set another with --wait=DURATION.",
     ),
     click.option(
         "--no-wait", is_flag=True,

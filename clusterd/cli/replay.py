@@ -96,7 +96,7 @@ def render_replay_result(found: ReplayDocument) -> Span:
     if found["same"]:
         return Span("replay matches the original transition exactly", Style.GOOD)
     text = (
-        "replay DIFFERS from the original transition (planned by version"
+        "replay DIFFERS from the original transition (planned by clusterd"
         f" {found['program']}, replayed by {found['replayed_by']})"
     )
     return Span(text, Style.BAD)

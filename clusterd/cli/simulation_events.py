@@ -40,8 +40,8 @@ class EventOptions(TypedDict):
 
 _OPTIONS = (
     ("--node-up", "NODE", "Simulate the node joining or returning."),
-    ("--node-down", "NODE", "Simulate the node being confirmed off."),
-    ("--node-fail", "NODE", "Simulate losing the node, with its state unknown."),
+    ("--node-down", "NODE", "Simulate that the node is known to be powered off."),
+    ("--node-fail", "NODE", "Simulate an unexpected node failure (unclean node)."),
     ("--node-drain", "NODE", "Simulate draining the node, as `standby` does."),
     ("--ticket-grant", "TICKET", "Simulate granting the ticket."),
     ("--ticket-revoke", "TICKET", "Simulate revoking the ticket."),
@@ -66,7 +66,8 @@ event_options = combine(
     ),
     click.option(
         "--partition", metavar="NODE,NODE/NODE",
-        help="Simulate a network partition into these groups, as seen by the majority.",
+        help="Simulate a network partition into `/`-separated groups of nodes; show"
+        " what the majority side would do.",
     ),
     click.option(
         "--quorum", type=click.Choice(("yes", "no")),
@@ -153,7 +154,7 @@ def _parse_exit_code(word: str) -> int:
 
 _EVENT_TEXTS = {
     NodeChange.UP: "joins",
-    NodeChange.DOWN: "is confirmed off",
+    NodeChange.DOWN: "is powered off",
     NodeChange.FAIL: "is lost (state unknown)",
     NodeChange.DRAIN: "is drained",
     TicketChange.GRANT: "is granted",
@@ -174,7 +175,7 @@ def format_event(event: Event) -> str:
         case OperationEvent(resource=resource, task=task, node=node, code=code):
             return f"{task} of {resource} on {node} ends with exit code {code}"
         case ClearHistoryEvent(scope=memory, resource=resource, node=node):
-            return f"{memory.value} of {resource} is cleared on {node}"
+            return f"history of {resource} on {node} is cleared ({memory.value})"
         case _:
             assert_never(event)
 

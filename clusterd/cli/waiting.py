@@ -34,7 +34,7 @@ class WaitResult(NamedTuple):
         if not failed:
             return f"Done in {took}."
         name = failed[-1]["resource"].partition(":")[0]
-        text = f"Settled after {took}, but {len(failed)} operation(s) failed"
+        text = f"Finished after {took}, but {len(failed)} operation(s) failed"
         return f"{text}; see: clusterctl explain {name}"
 
 

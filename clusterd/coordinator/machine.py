@@ -376,7 +376,7 @@ class CoordinatorMachine:
         for move in context.state.status.moves:
             end = EndMove(
                 resource=move.resource,
-                cause="no further action is possible or needed",
+                cause="the scheduler has no further actions for it",
                 wall=context.wall,
             )
             effects.append(Propose(command=end))

@@ -34,7 +34,9 @@ def advertised_address(requested: str, peer_address: str | None) -> str:
     except OSError:
         found = _only_address()
     if ipaddress.ip_address(found).is_loopback:
-        raise AddressError("found only a loopback address; specify --address HOST")
+        raise AddressError(
+            "found only a loopback address for this node; specify --address HOST"
+        )
     return format_address(found, PEER_PORT)
 
 

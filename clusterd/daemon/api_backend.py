@@ -113,7 +113,7 @@ class DaemonBackend:
         engine = self._engine
         if engine is None:
             return Refused(
-                why=Refusal.NO_QUORUM, text="this node belongs to no cluster"
+                why=Refusal.NO_QUORUM, text="this node is not a member of any cluster"
             )
         return await engine.propose(command, request)
 

@@ -68,7 +68,9 @@ async def _query_node(
     except PeerUnreachableError as error:
         problem = error.cause
     except DecodingError:
-        problem = "its clusterd version does not support this request"
+        problem = (
+            f"the clusterd version on {node} does not support load balancer requests"
+        )
     names = [history_name(each.instance) for each in known]
     return tuple(Balancer(node=node, resource=n, trouble=problem) for n in names)
 

@@ -32,8 +32,8 @@ async def keep_boot_blocks(
         except OSError as error:
             if str(error) != last_error:
                 text = (
-                    "cannot save the files that keep managed systemd units from"
-                    f" starting at boot: {error}"
+                    "cannot write the files that prevent cluster-managed systemd units"
+                    f" from starting at boot: {error}"
                 )
                 log(Note(name="boot-blocks", level=Level.WARNING, text=text))
             last_error = str(error)

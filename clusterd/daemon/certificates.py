@@ -187,13 +187,16 @@ async def _request_stage(engine: Engine, node: NodeName, request: bytes) -> str:
     except PeerUnreachableError as error:
         return error.cause
     if response == b"{}":
-        return "its clusterd version does not support CA rotation"
+        return "that node's clusterd version does not support CA rotation"
     return "" if response == DONE else response.decode()
 
 
 def _rotation_error(stage: Stage, errors: list[str]) -> RequestRefusedError:
     is_harmless = stage is Stage.BELIEVE
     state = "the old CA remains in use" if is_harmless else "both CAs remain trusted"
-    hint = "retry when all members respond; remove dead members: clusterctl node remove"
+    hint = (
+        "retry when all members respond; to remove a dead member: clusterctl node"
+        " remove NAME"
+    )
     text = f"CA rotation incomplete, {state}: {'; '.join(errors)}"
     return request_error("E-KEYS", text, hint)

@@ -164,7 +164,7 @@ async def _query_peer(engine: Engine, node: NodeName) -> VitalsResponse:
         return VitalsResponse(node=node, error=error.cause)
     except DecodingError:
         return VitalsResponse(
-            node=node, error="its clusterd version has no health checks"
+            node=node, error="its clusterd version does not support health checks"
         )
     now = wall_time()
     return VitalsResponse(

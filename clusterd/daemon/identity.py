@@ -45,8 +45,8 @@ def load_identity(file: Path) -> NodeIdentity | None:
         return _parse(json.loads(content))
     except (ValueError, KeyError, TypeError) as error:
         raise IdentityFileError(
-            f"{file} cannot be read ({error}); restore it from a backup, or remove "
-            f"the directory {file.parent} and join again"
+            f"{file} cannot be read ({error}); restore it from a backup, or remove the"
+            f" directory {file.parent} and join the cluster again"
         ) from error
 
 

@@ -42,7 +42,7 @@ class JoinHandler:
             name = self._engine.identity.name
             return JoinRefused(
                 reason=f"{name} has no quorum and cannot admit a new member",
-                hint="check `clusterctl status` on that node; the token remains valid",
+                hint=f"check `clusterctl status` on {name}; the token remains valid",
             )
         digest = secret_digest(request.secret)
         await self._wait_for_token(digest)

@@ -88,13 +88,16 @@ class LogLostError(Exception):
     ) -> None:
         name = identity.name
         is_missing = isinstance(error, MissingLogError)
-        mount = "if its file system is not mounted, mount it. Otherwise " * is_missing
+        mount = (
+            "if the data directory's file system is not mounted, mount it. Otherwise "
+            * is_missing
+        )
         super().__init__(
             f"{error.path}: {error.cause}; {name} may have lost acknowledged entries"
-            f" and must not vote; hint: {mount}rejoin to copy the Raft log: on another"
-            f" member, run `clusterctl node remove {name}` and `clusterctl cluster"
-            f" token`; on this node, run `rm -r {data}`, start clusterd and run"
-            " `clusterctl cluster join TOKEN`"
+            f" and must not vote; hint: {mount}rejoin the cluster to get a new copy of"
+            f" the Raft log: on another member, run `clusterctl node remove {name}`"
+            f" and `clusterctl cluster token`; on this node, run `rm -r {data}`, start"
+            " clusterd and run `clusterctl cluster join TOKEN`"
         )
 
 

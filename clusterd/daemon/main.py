@@ -51,7 +51,7 @@ instead of 80, during which no heartbeat is sent.
 def main() -> None:
     """Run the daemon until it is stopped."""
     if not __debug__:
-        sys.exit("clusterd requires assertions: do not run it with python -O")
+        sys.exit("clusterd requires Python assertions: do not run it with python -O")
     options = _parse_arguments(sys.argv[1:])
     listening = wait_for_predecessor()
     journal.configure(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
@@ -169,8 +169,8 @@ def _startup_message(lifecycle: Lifecycle) -> str:
     engine = lifecycle.engine
     if engine is None:
         return (
-            "this node has no cluster yet; run `clusterctl cluster init`"
-            " or `clusterctl cluster join TOKEN`"
+            "this node is not in a cluster yet; run `clusterctl cluster init` or"
+            " `clusterctl cluster join TOKEN`"
         )
     identity = engine.identity
     return f"{identity.name} of cluster {identity.cluster} at {identity.address}"

@@ -138,7 +138,11 @@ def _node_metrics(engine: Engine) -> Iterable[Metric]:
     yield _gauge(
         "coordinator", "1 if this node is the coordinator.", facts.is_coordinator
     )
-    yield _gauge("lease_valid", "1 if this node's lease is valid.", facts.lease_valid)
+    yield _gauge(
+        "lease_valid",
+        "1 if this node's lease (time-limited permission to run resources) is valid.",
+        facts.lease_valid,
+    )
     yield _gauge("raft_term", "Raft term of the current coordinator.", state.term)
     yield _gauge(
         "raft_applied_index", "Index of the last applied Raft log entry.", state.index
@@ -194,4 +198,6 @@ def _states(
         for labels, current in found
         for state in get_args(states)
     ]
-    return _family(name, f"{subject}; 1 for the current state.", samples)
+    return _family(
+        name, f"{subject}: 1 for the current state, 0 for the others.", samples
+    )

@@ -82,7 +82,7 @@ class PeerRpcDispatcher:
             return _UNKNOWN_REQUEST
         if prefix not in _SERVED_WITHOUT_LEADER and not await self._has_leader():
             kind = prefix.decode().strip(" :")
-            text = f"refused `{kind}` from {sender}: this node has no quorum"
+            text = f"refused `{kind}` request from {sender}: this node has no quorum"
             self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
             return b"it has no quorum"
         return await self._handlers[prefix](sender, request)

@@ -26,12 +26,15 @@ def check_readiness(
     if path != _READY and not path.startswith(_RESOURCE_PATH):
         return None
     if status is None:
-        return False, "this node belongs to no cluster"
+        return False, "this node is not a member of any cluster"
     node = status["node"]
     own = next((each for each in status["nodes"] if each["name"] == node), None)
     lease = own["lease"] if own is not None else None
     if not (status["quorum"]["has"] and lease is not None and lease["valid"]):
-        return False, f"{node} has no quorum or no valid lease"
+        return False, (
+            f"{node} is not ready: it has no quorum, or its lease (permission to run"
+            " resources) is not valid"
+        )
     if path == _READY:
         return True, f"{node} is ready"
     return _check_resource(unquote(path.removeprefix(_RESOURCE_PATH)), node, status)

@@ -122,11 +122,11 @@ async def _start(api_socket: int) -> tuple[socket.socket, int]:
         ours.close()
         why = str(error) or "timed out"
         raise ReloadError(
-            f"reload failed: cannot start the new process: {why}"
+            f"daemon reload failed: cannot start the new process: {why}"
         ) from error
     ours.close()
     raise ReloadError(
-        "reload failed: the new process exited; the old daemon keeps running"
+        "daemon reload failed: the new process exited; the old daemon keeps running"
     )
 
 

@@ -127,7 +127,8 @@ class ExecutorMachine:
                 self._log(
                     "runner-lost",
                     Level.WARNING,
-                    "lost the connection to the agent runner; agents cannot run",
+                    "lost the connection to the agent runner process; no resource"
+                    " agent can run until it is back",
                 )
             case Wake():
                 pass  # Handled by `_process_queues`.

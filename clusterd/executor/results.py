@@ -21,8 +21,10 @@ def result_of(
     """Return the result of an operation whose agent has ended."""
     if exited.too_late:
         outcome = Outcome.LOST if exited.was_started else Outcome.CANCELLED
-        what = "killed at startup" if exited.was_started else "not started"
-        why = f"{what}: the node's lease had ended"
+        what = (
+            "agent killed right after launch" if exited.was_started else "not started"
+        )
+        why = f"{what}: the node's lease (permission to run resources) had ended"
         return result_without_exit(operation, node, outcome, why, exited.wall)
     exited = _mask_output(operation, exited)
     found = _verdict(operation, exited)
@@ -48,7 +50,10 @@ def annotate_forced_stop(result: OperationResult, why: str) -> OperationResult:
             reason=f"{result.reason}; the stop still fails after the resource's"
             " processes were killed",
         )
-    return replace(result, reason=f"killed because its stop failed: {why}")
+    return replace(
+        result,
+        reason=f"the resource's processes were killed because its stop failed: {why}",
+    )
 
 
 def result_without_agent(

@@ -75,7 +75,7 @@ def test_foreign_container_with_the_same_name_is_never_touched(
     stopped = container.run("stop", timeout=60)
     is_left = podman("rm", name) == 0
 
-    assert (started.code, "does not belong to this resource" in started.reason) == (
+    assert (started.code, "this resource did not create it" in started.reason) == (
         1,
         True,
     )

@@ -212,7 +212,7 @@ def test_lint_finds_nothing_in_correct_agent(shop: Path) -> None:
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
-        ("#!/bin/sh", "#!/bin/nowhere", "/bin/nowhere, named in its first line"),
+        ("#!/bin/sh", "#!/bin/nowhere", "interpreter /bin/nowhere from the"),
         ("#!/bin/sh\n", "#!/bin/sh\r\n", "CR LF"),
         ("#!/bin/sh\n", "", "does not name an interpreter"),
         pytest.param(

@@ -101,7 +101,7 @@ def test_corrupt_log_message_has_working_recovery_steps(node: LocalDaemon) -> No
     assert "clusterctl cluster join" in output
     shutil.rmtree(node.data)
     node.start()
-    assert "belongs to no cluster" in node.ctl("status").stderr
+    assert "is not a member of any cluster" in node.ctl("status").stderr
     node.stop()
 
 

@@ -58,7 +58,7 @@ def _members(node: LocalDaemon) -> list[str]:
 def _is_outside(node: LocalDaemon) -> bool:
     """Return whether the node has no cluster and no leftover files."""
     left = [each.name for each in node.data.rglob("*") if each.is_file()]
-    return "belongs to no cluster" in node.ctl("status").stderr and not left
+    return "is not a member of any cluster" in node.ctl("status").stderr and not left
 
 
 def test_used_token_is_refused_and_names_its_user(

@@ -56,4 +56,4 @@ def test_cluster_survives_an_expired_certificate_and_a_ca_rotation() -> None:
 
         first.must("cluster", "destroy", "--yes")
         second.wait("both forget it", lambda: not any((second.data / "tls").iterdir()))
-        assert "belongs to no cluster" in second.ctl("status").stderr
+        assert "is not a member of any cluster" in second.ctl("status").stderr

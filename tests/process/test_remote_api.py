@@ -144,7 +144,7 @@ def test_removed_user_is_refused_despite_an_unexpired_certificate(site: Site) ->
         error = await refused(client, "status")
 
         assert error.code == "E-FORBIDDEN"
-        assert "belongs to no user" in error.text
+        assert "matches no user" in error.text
 
     site.run(scenario)
 

@@ -203,7 +203,8 @@ def _parse_value(arguments: Arguments) -> str | None:
     value = arguments.optional_text("value")
     if value is not None and (len(value) > VALUE_MAX or "\0" in value):
         raise usage_error(
-            f"a value must have at most {VALUE_MAX} characters and no NUL"
+            f"an attribute value must have at most {VALUE_MAX} characters and no NUL"
+            " byte"
         )
     return value
 

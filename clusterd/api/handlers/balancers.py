@@ -39,11 +39,12 @@ async def set_server_state(context: RequestContext) -> Json:
     if not (backend and name):
         raise usage_error(f'invalid server name "{server}"', "write BACKEND/SERVER")
     if state not in SERVER_STATES:
-        raise usage_error(f'invalid server state "{state}"', ", ".join(SERVER_STATES))
+        hint = f"use one of: {', '.join(SERVER_STATES)}"
+        raise usage_error(f'invalid server state "{state}"', hint)
     found = await _query_balancers(context, server, state)
     errors = [f"{each.node}: {each.trouble}" for each in found if each.trouble]
     if errors or not found:
-        text = "; ".join(errors) or "no load balancer of that name is running"
+        text = "; ".join(errors) or f"load balancer {resource} is not running"
         hint = f"clusterctl lb show {resource}"
         raise request_error("E-BALANCER", text, hint)
     return {"server": server, "state": state, "nodes": [each.node for each in found]}

@@ -140,12 +140,12 @@ async def recover(context: RequestContext) -> Json:
     if reachable:
         are = "is" if len(reachable) == 1 else "are"
         text = (
-            f"{', '.join(reachable)} {are} still reachable; recovery would exclude"
-            " reachable nodes"
+            f"{', '.join(reachable)} {are} still reachable; `cluster recover` requires"
+            " all other nodes to be gone"
         )
         raise not_safe(
             text,
-            "first run on each of those nodes: clusterctl cluster leave --override"
+            "first run on each reachable node: clusterctl cluster leave --override"
             " quorum",
         )
     recovery = context.backend.cluster_recover(context.request.author)
@@ -232,7 +232,9 @@ def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
         others = [each for each in eligible if each != state.coordinator]
         if not others:
             raise request_error(
-                "E-NODE", "no other node is online", "clusterctl node list"
+                "E-NODE",
+                "cannot transfer the coordinator role: no other node is online",
+                "clusterctl node list",
             )
         return min(others, key=lambda node: in_standby(node, state))
     if wanted not in eligible:
@@ -267,8 +269,8 @@ async def finalize_upgrade(context: RequestContext) -> Json:
         if version != own
     ]
     if behind:
-        hint = "upgrade these nodes, or remove dead ones: clusterctl node remove"
-        text = f"not every member runs {own}: {', '.join(behind)}"
+        hint = "upgrade these nodes; to remove a dead one: clusterctl node remove NAME"
+        text = f"not every member runs clusterd {own}: {', '.join(behind)}"
         raise request_error("E-VERSIONS", text, hint, Exit.NOT_SAFE)
     if context.state().format >= FORMAT:
         return {"changed": False, "version": own}

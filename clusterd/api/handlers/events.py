@@ -143,7 +143,8 @@ def _converged(context: RequestContext) -> Condition:
 def _resource_in_state(name: str, wanted: str) -> Condition:
     states = get_args(ResourceStateName)
     if wanted not in states:
-        raise usage_error(f'invalid resource state "{wanted}"', ", ".join(states))
+        hint = f"use one of: {', '.join(states)}"
+        raise usage_error(f'invalid resource state "{wanted}"', hint)
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
         queue = list(document["resources"])
@@ -160,7 +161,8 @@ def _resource_in_state(name: str, wanted: str) -> Condition:
 def _node_in_state(name: str, wanted: str) -> Condition:
     states = get_args(NodeStateName)
     if wanted not in states:
-        raise usage_error(f'invalid node state "{wanted}"', ", ".join(states))
+        hint = f"use one of: {', '.join(states)}"
+        raise usage_error(f'invalid node state "{wanted}"', hint)
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
         return any(

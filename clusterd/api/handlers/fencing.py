@@ -154,12 +154,12 @@ def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) ->
     setup = read_fencing_config(state.configuration, {}, nodes=nodes).configure
     view = preview_target(DeviceRegistry(setup), node, action)
     if not view.chain.tiers:
-        return view.problem or "no fence device can fence this node"
+        return view.problem or "no fence device covers it"
     is_alone = all(
         each.name == node or each.state is not MemberState.ONLINE
         for each in state.members
     )
-    return "no other node is online" if is_alone else ""
+    return "no other node is online to run the fence agent" if is_alone else ""
 
 
 @methods.request(
@@ -187,7 +187,7 @@ async def confirm_off(context: RequestContext) -> Json:
     if not is_dry:
         reply = await context.await_change(context.backend.propose(release))
         index = require_accepted(reply).index
-    summary = f"{node} confirmed off: {live.node} continues alone"
+    summary = f"{node} is now treated as fenced; {live.node} continues alone"
     change = Change(commands=(release,), summary=(summary,))
     return change_response(change, index, plan=None, is_dry=is_dry)
 
@@ -201,13 +201,13 @@ def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> C
     if member.state is not MemberState.LOST:
         raise request_error(
             "E-NOT-SAFE",
-            f"{node} is {member.state.value}, not lost:"
-            " confirming it off could start its resources twice",
+            f"{node} is {member.state.value}, not lost: treating it as fenced could"
+            " start its resources on two nodes",
             f"to move its resources away: clusterctl standby {node}",
             Exit.NOT_SAFE,
         )
     release = _release(member, request.author, now_wall)
-    summary = f"{node} confirmed off: its resources may start on other nodes"
+    summary = f"{node} is now treated as fenced; its resources may start on other nodes"
     return Change(commands=(release,), summary=(summary,))
 
 

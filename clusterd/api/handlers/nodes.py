@@ -139,7 +139,10 @@ def online(request: Request, state: Replicated, now_wall: float) -> Change:
             summary.append(f"{words} of {node} ends")
         elif in_standby(node, state):
             text = f"{node} is set to standby in the configuration"
-            hint = "remove `standby` under `nodes` and apply: clusterctl config show"
+            hint = (
+                "remove the node's `standby` setting under `nodes`: clusterctl config"
+                " edit"
+            )
             raise request_error("E-CONFIGURED", text, hint)
         else:
             summary.append(f"{node} is neither in standby nor in maintenance")
@@ -183,7 +186,10 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
         since_wall=now_wall,
         until_wall=arguments.expiry(now_wall),
     )
-    words = f"maintenance of {where}: no resource is started, stopped or monitored"
+    words = (
+        f"{where} is in maintenance: its resources are not started, stopped or"
+        " monitored"
+    )
     return Change(commands=(SetHold(hold=hold),), summary=(words,))
 
 
@@ -204,7 +210,9 @@ def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
     node = member.name
     if member.state is MemberState.ONLINE:
         text = f"{node} is online and may still be running resources"
-        raise not_safe(text, f"on {node}: clusterctl cluster leave")
+        raise not_safe(
+            text, f"to remove a running node, run on {node}: clusterctl cluster leave"
+        )
     command = RemoveMember(node=node, author=request.author, wall=now_wall)
     words = f"{node} is no longer a member; it must join again to return"
     return Change(commands=(command,), summary=(words,))

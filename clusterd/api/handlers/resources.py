@@ -116,7 +116,7 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
     document = resource_document(resource, state)
     if not document["nodes"]:
         raise _not_movable(
-            f"{name} is {document['state']}: there is nothing to move",
+            f"{name} is {document['state']} and cannot be moved",
             f"clusterctl explain {name}",
         )
     source, target = NodeName(document["nodes"][0]), arguments.node("node", state)
@@ -149,7 +149,8 @@ def _move_promoted_role(
     if len(promoted) != 1:
         where = ", ".join(promoted) or "no node"
         raise _not_movable(
-            f"cannot move {clone.name}: it is promoted on {where}, not on one node",
+            f"cannot move {clone.name}: exactly one instance must be promoted, but it"
+            f" is promoted on {where}",
             f"clusterctl explain {clone.name}",
         )
     if target is not None:
@@ -256,7 +257,7 @@ def _set_hold(
         for each in state.status.holds
         if (each.kind, each.resource) == (kind, resource) and each.node != node
     ]
-    before = f", no longer to {', '.join(str(e.node) for e in ended)}"
+    before = f", and no longer pinned to {', '.join(str(e.node) for e in ended)}"
     return Change(
         commands=(*_clear_commands(ended, request, now_wall), SetHold(hold=wanted)),
         summary=(f"{summary}{before * bool(ended)}",),
@@ -384,7 +385,9 @@ async def cancel_operations(context: RequestContext) -> Json:
             await context.backend.kill_agent(each.node, each.operation_id)
 
     await context.retry_until(
-        end, lambda state: not left(state), "the cancelled agents did not exit"
+        end,
+        lambda state: not left(state),
+        "the agents of the cancelled operations did not exit",
     )
     return {"cancelled": [f"{e.operation} {e.instance} on {e.node}" for e in wanted]}
 

@@ -52,7 +52,11 @@ class ContainerAddress:
         if not present:
             return f"container address {self._ip} is not on this node"
         link = network.link(present[0].index)
-        return "" if link.is_operational else f"{link.name} is down or has no carrier"
+        return (
+            ""
+            if link.is_operational
+            else f"interface {link.name} is down or has no carrier"
+        )
 
     def _locate(self) -> "tuple[RoutingDomain, list[InterfaceAddress]]":
         from clusterd.builtin_agents.vip.addresses import RoutingDomain  # noqa: PLC0415  # 5 ms; few need it.

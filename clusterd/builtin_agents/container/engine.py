@@ -93,7 +93,8 @@ class Engine:
         pid, code, oom_killed, *label = output.rpartition("\n")[2].split(" ", 3)
         if label != [self.call.instance]:
             raise ForeignContainerError(
-                f"container {self.name} does not belong to this resource"
+                f"a container named {self.name} exists, but this resource did not"
+                " create it"
             )
         process = identify(int(pid)) if pid.isdigit() and pid != "0" else None
         why = ", out of memory" if oom_killed == "true" else ""

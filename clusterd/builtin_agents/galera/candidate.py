@@ -9,6 +9,7 @@ import time
 from clusterd.builtin_agents.galera.election import (
     BOOTSTRAPPING,
     SERVING,
+    ElectionResult,
     choose_bootstrap_node,
 )
 from clusterd.ocf.board import Board
@@ -79,9 +80,7 @@ class Candidate:
         if result.node == self.local_member.name:
             return ""
         clear_promotion_score()
-        return (
-            f"{result.node} will bootstrap: {result.why}" if result.node else result.why
-        )
+        return _describe_election(result)
 
     def claim_bootstrap(self) -> None:
         """Make sure that only this node bootstraps the cluster. Raises Failed."""
@@ -90,7 +89,8 @@ class Candidate:
         result = choose_bootstrap_node(names, self._board.read())
         if result.node != local:
             raise Failed(
-                f"this node was not elected to bootstrap: {result.node} {result.why}"
+                "this node was not elected to bootstrap Galera;"
+                f" {_describe_election(result)}"
             )
         self.publish(BOOTSTRAPPING)
         # Attribute updates are totally ordered, so the second of two claimants sees the
@@ -105,7 +105,7 @@ class Candidate:
         if claimants != [local] or self._is_served(seen):
             self.publish(previous)
             raise Failed("another member is bootstrapping Galera at the same time")
-        log_info(f"bootstrapping the cluster: {result.why}")
+        log_info(f"this node is bootstrapping the Galera cluster: {result.why}")
 
     def score_waiting_members(self) -> None:
         """Score the waiting members, so they join before their next monitor."""
@@ -122,3 +122,9 @@ class Candidate:
             for each in self._members
             if each.name != self.local_member.name
         )
+
+
+def _describe_election(result: ElectionResult) -> str:
+    if not result.node:
+        return result.why
+    return f"{result.node} will bootstrap: {result.why}"

@@ -173,9 +173,11 @@ def choose_bootstrap_node(
     }
     for name, state in reported.items():
         if state == BOOTSTRAPPING:
-            return ElectionResult("", f"{name} is bootstrapping the cluster")
+            return ElectionResult("", f"{name} is bootstrapping the Galera cluster")
         if state == NON_PRIMARY:
-            return ElectionResult("", f"{name} is running outside a primary component")
+            return ElectionResult(
+                "", f"{name} is running outside a primary component (no Galera quorum)"
+            )
     positions = {
         name: position
         for name, state in reported.items()
@@ -243,8 +245,9 @@ def _wait_for_missing(
             [name for name in members if name in reported], positions, standalone
         )
         why += (
-            f". If it is lost, remove it from parameter `members`: then {then.node} "
-            f"bootstraps ({then.why}), and data that only {missing} had is lost"
+            f". If {missing} will not return, remove {missing} from parameter"
+            f" `members`; {then.node} then bootstraps ({then.why}), and data that only"
+            f" {missing} had is lost"
         )
     return ElectionResult("", why)
 
@@ -257,7 +260,9 @@ def _choose_newest(
     if standalone:
         return ElectionResult(standalone[0], "it is the only member with databases")
     if not positions:
-        return ElectionResult(members[0], "no member has data, and it is listed first")
+        return ElectionResult(
+            members[0], "it is listed first in `members`, and no member has data"
+        )
     known = [name for name in members if name in positions]
     best = max(
         known, key=lambda name: (positions[name].seqno, positions[name].note != "torn")

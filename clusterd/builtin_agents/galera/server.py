@@ -48,7 +48,7 @@ class GaleraServer:
                 ) from None
             return str(error), {}
         except OSError as error:
-            return f"the server does not respond: {error.strerror or error}", {}
+            return f"the MariaDB server does not respond: {error.strerror or error}", {}
         return describe_problem(status), status
 
     def is_receiving_sst(self) -> bool:
@@ -70,7 +70,7 @@ class GaleraServer:
         cause = (
             "another member"
             if queued == "0"
-            else f"this member, {queued} write sets behind"
+            else f"this member, which is {queued} write sets behind"
         )
         return f"flow control paused writes {share} % of the time, caused by {cause}"
 

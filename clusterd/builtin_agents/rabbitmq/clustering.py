@@ -69,11 +69,14 @@ def plan_start(
     if not is_blank and not has_lost:
         return StartPlan()
     if missing := [each for each in members if not reports.get(each)]:
-        return StartPlan(wait=f"waiting for {', '.join(missing)}")
+        return StartPlan(
+            wait=f"waiting for {', '.join(missing)} to report whether RabbitMQ has data"
+            " there"
+        )
     first = (with_data or members)[0]
     if first == here:
         return StartPlan(is_first=True)
-    return StartPlan(wait=f"waiting for {first} to start")
+    return StartPlan(wait=f"waiting for {first} to start RabbitMQ first")
 
 
 def parse_cluster(text: str) -> list[str]:
@@ -129,5 +132,8 @@ def describe_lost_majority(health: Health, cluster: "Sequence[str]") -> str:
 def describe_health(health: Health) -> str:
     """Describe a partition or alarms; empty if there are none."""
     if health.split_from:
-        return f"network partition: separated from {', '.join(health.split_from)}"
+        return (
+            "network partition: this node is separated from"
+            f" {', '.join(health.split_from)}"
+        )
     return f"alarm: {', '.join(health.alarms)}" if health.alarms else ""

@@ -95,7 +95,9 @@ class ErlangNode:
             self._send(_PORT_REQUEST + alive.encode(), 2)
             response = self._read_exactly(2)
             if response != _PORT_RESPONSE:
-                raise ConnectionRefusedError(f"node {alive} is not running on {host}")
+                raise ConnectionRefusedError(
+                    f"Erlang node {alive} is not running on {host}"
+                )
             return int.from_bytes(self._read_exactly(2), "big")
         finally:
             self._socket.close()

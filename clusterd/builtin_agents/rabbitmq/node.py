@@ -117,7 +117,7 @@ class RabbitNode:
             if self.has_data:
                 changed = int(os.stat(self.directory).st_mtime)
                 aside = f"{self.directory}.alone-{changed}"
-                log_info(f"{error}; moving its data to {aside}")
+                log_info(f"{error}; moving its data directory to {aside}")
                 rename_entry(self.directory, aside.rpartition("/")[2])
             remove(self._joining)
 

@@ -182,7 +182,10 @@ def wait_for_dad(
             return matches[0]
         left = until - time.monotonic()
         if left <= 0:
-            raise Failed(f"{format_ip(ip)} is still tentative after {seconds:.1f} s")
+            raise Failed(
+                f"{format_ip(ip)} is still tentative after {seconds:.1f} s (duplicate"
+                " address detection has not finished)"
+            )
         poll = select.poll()
         poll.register(kernel.fileno(), select.POLLIN)
         poll.poll(min(left, _STEP) * 1000)

@@ -64,7 +64,10 @@ def _request(
     )
     if response.get("ok") is not True:
         reason = response.get("reason") or "no reason given"
-        raise Failed(f"the lease guard refused to {verb} {address}: {reason}")
+        raise Failed(
+            f"the lease guard (clusterd's self-fencing process) refused to {verb}"
+            f" {address}: {reason}"
+        )
 
 
 def _exchange(
@@ -80,9 +83,15 @@ def _exchange(
         response = json.loads(connection.recv(_RESPONSE_MAX) or b"null")
     except OSError as error:
         reason = str(error) or type(error).__name__
-        raise Failed(f"the lease guard at {path} does not respond: {reason}") from None
+        raise Failed(
+            f"the lease guard (clusterd's self-fencing process) at {path} does not"
+            f" respond: {reason}"
+        ) from None
     except ValueError:
-        raise Failed(f"the lease guard at {path} sent an invalid response") from None
+        raise Failed(
+            f"the lease guard (clusterd's self-fencing process) at {path} sent an"
+            " invalid response"
+        ) from None
     finally:
         connection.close()
     return response if isinstance(response, dict) else {}

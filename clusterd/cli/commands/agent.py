@@ -180,7 +180,11 @@ def _render_agent(agent: AgentDocument, width: int | None) -> Lines:
     return (
         line(f"{agent['name']} {agent['version']}".rstrip()),
         line(agent["summary"]),
-        *([line(f"Release class: {release}")] if release else []),
+        *(
+            [line(f"Release class (how it is stopped on quorum loss): {release}")]
+            if release
+            else []
+        ),
         BLANK_LINE,
         *table(("PARAMETER", "KIND", "DEFAULT", "DESCRIPTION"), parameters, width),
         BLANK_LINE,
@@ -196,7 +200,7 @@ def _render_agent(agent: AgentDocument, width: int | None) -> Lines:
     " sh).",
 )  # fmt: skip
 def new(path: str, language: str) -> None:
-    """Create a working agent from a template that keeps a process running.
+    """Create a new agent from a template; the template supervises one process.
 
     The last part of PATH becomes the agent's name. An existing file is never
     overwritten.

@@ -77,7 +77,7 @@ def list_bundles(session: Session) -> None:
 )
 @click.option(
     "--options", "engine_options", metavar="TEXT", default="",
-    help="Extra options for `podman run` or another container engine.",
+    help="Extra options for the container engine's `run` command.",
 )  # fmt: skip
 @config_command
 def create(

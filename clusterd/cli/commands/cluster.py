@@ -162,17 +162,17 @@ def join(
 @cluster.command()
 @click.option(
     "--override", type=click.Choice(["quorum", "last-home"]), multiple=True,
-    help="Leave even if quorum is lost (quorum) or a resource loses its last eligible"
-    " node (last-home).",
+    help="Skip a safety check. quorum: leave even if the cluster loses quorum;"
+    " last-home: leave even if a resource has no other eligible node.",
 )  # fmt: skip
 @yes_option
 @session_options()
 def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
     """Remove this node from the cluster; its resources move or stop.
 
-    If a majority is permanently lost, `--override quorum` leaves without it, so that a
-    new cluster can be created here. On a node that was already removed, this only
-    deletes the local data.
+    If a majority is permanently lost, `--override quorum` lets the node leave anyway,
+    so that a new cluster can be created here. On a node that was already removed, the
+    command only deletes the local data.
 
     Examples:
       clusterctl standby node3             drain the node first
@@ -193,8 +193,8 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
         if left["alone"]:
             hint = f"clusterctl node remove {left['node']}"
             session.inform(
-                "no other member was notified; if other members remain, run on one of"
-                f" them: {hint}"
+                "the other members were not notified; if any remain, run on one:"
+                f" {hint}"
             )
 
 
@@ -230,7 +230,9 @@ def token(session: Session, valid_for: float, count: int) -> None:
         session.write("\n".join(each["token"] for each in tokens))
         end, now = tokens[0]["expires_wall"], now_wall()
         at = format_clock(end, now, time.localtime)
-        session.inform(f"valid for one join, until {at} ({format_span(end - now)})")
+        session.inform(
+            f"the token is valid for one join, until {at} ({format_span(end - now)})"
+        )
 
 
 def _read_token(text: str) -> str:

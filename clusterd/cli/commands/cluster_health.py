@@ -37,7 +37,7 @@ class ClusterDocument(TypedDict):
 def health(session: Session) -> int:
     """Check all nodes for problems that put availability at risk.
 
-    Checks links, full-size packets, clocks, votes, agents, fencing, versions,
+    Checks network links, path MTU, clocks, votes, agents, fencing, versions,
     certificates, disk and timing. Also works before the cluster is created. Exits with
     2 if there are errors.
 

@@ -84,7 +84,7 @@ def rename(session: Session, name: str, **options: Unpack[ConfigEditOptions]) ->
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @session_options()
 def hand_over(session: Session, node: str | None) -> None:
-    """Transfer the coordinator role to NODE, or to any eligible node.
+    """Make NODE, or any eligible node, the coordinator (Raft leader).
 
     No resource moves. This is not needed before a reboot: another node takes over
     automatically.
@@ -105,9 +105,10 @@ def hand_over(session: Session, node: str | None) -> None:
 def recover(session: Session, *, yes: bool) -> None:
     """Continue with this node alone after a majority is permanently lost.
 
-    The configuration, users and holds are kept. Recent changes that had not reached
-    this node are lost. The other nodes are removed and must never return with their old
-    state: two of them could form a majority and start every resource a second time.
+    The configuration, users, bans, pins, standby and maintenance are kept. Recent
+    changes that had not reached this node are lost. The other nodes are removed and
+    must never return with their old state: two of them could form a majority and start
+    every resource a second time.
 
     Examples:
       clusterctl cluster recover
@@ -118,11 +119,13 @@ def recover(session: Session, *, yes: bool) -> None:
     if not yes:
         if session.is_interactive:
             session.inform(
-                f"{others} must be off and must never return with their old state."
+                f"{others} must be powered off and must never restart with the old"
+                " cluster data."
             )
         session.confirm(
             f"Type {own} to continue with this node alone",
-            f"pass --yes to confirm that {others} are permanently off",
+            f"pass --yes to confirm that the other nodes ({others}) are permanently"
+            " off",
             expected=own,
         )
     response = session.change("cluster-recover", {})
@@ -163,4 +166,7 @@ def destroy(session: Session, *, yes: bool) -> None:
             hint = "clusterctl cluster leave --override quorum"
             session.inform(f"{each} was unreachable; run on that node: {hint}")
         if document["missed"]:
-            session.inform("Then delete that node's secrets (/etc/clusterd/secrets).")
+            session.inform(
+                "Then delete the secrets on each unreachable node"
+                " (/etc/clusterd/secrets)."
+            )

@@ -87,13 +87,18 @@ def show(session: Session, version: int | None) -> None:
     elif shown["text"]:
         session.write(shown["text"].rstrip("\n"))
     else:
-        session.inform("there is no configuration yet: clusterctl config apply FILE")
+        session.inform(
+            "there is no configuration yet; run: clusterctl config apply FILE"
+        )
 
 
 @config.command()
 @file_options
 @click.option(
-    "--offline", is_flag=True, help="Do not contact the daemon; agents are not checked."
+    "--offline",
+    is_flag=True,
+    help="Do not contact the daemon; this skips the checks of agents and their"
+    " parameters.",
 )
 @session_options()
 def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions]) -> int:
@@ -174,8 +179,8 @@ def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) 
             session.inform(diagnostics)
         if secret := response.get("not_compared"):
             session.inform(
-                "private values are hidden from role `read` and were not compared:"
-                f" {', '.join(secret)}"
+                "these private parameters are hidden from role `read` and were not"
+                f" compared: {', '.join(secret)}"
             )
         if response["ok"]:
             session.print_lines(
@@ -204,7 +209,9 @@ def log(session: Session) -> None:
             render_versions(versions, time.localtime, session.table_width)
         )
     else:
-        session.inform("there is no configuration yet: clusterctl config apply FILE")
+        session.inform(
+            "there is no configuration yet; run: clusterctl config apply FILE"
+        )
 
 
 @config.command(name="import")

@@ -54,7 +54,8 @@ def _select_draft(name: str | None) -> Draft:
     chosen = name or active_draft()
     if chosen is None:
         raise CommandLineError(
-            "no draft is in use; specify its name, or run: clusterctl config draft new"
+            "no draft is in use; name a draft, or create one: clusterctl config draft"
+            " new NAME"
         )
     return load_draft(chosen)
 
@@ -69,7 +70,10 @@ def new(session: Session, name: str) -> None:
       clusterctl config draft new spring
     """
     if name in drafts.list_names():
-        hint = f"clusterctl config draft use {name}, or drop {name}"
+        hint = (
+            f"clusterctl config draft use {name}, or clusterctl config draft drop"
+            f" {name}"
+        )
         text = f"draft {name} already exists"
         raise api_error("E-EXISTS", text, hint, Exit.CONFLICT)
     current = fetch_config(session)

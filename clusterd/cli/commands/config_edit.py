@@ -66,8 +66,8 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
 def edit(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
     """Edit the configuration in your editor, review the plan and apply it.
 
-    If the text has errors, you can edit it again. A text that is not applied is saved
-    to a file.
+    If there are errors, you can edit again. Edits that are not applied are saved to a
+    file.
 
     Examples:
       clusterctl config edit
@@ -75,7 +75,8 @@ def edit(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
     """
     if not session.is_interactive:
         raise CommandLineError(
-            "an editor needs a terminal; use: clusterctl config apply"
+            "`config edit` needs a terminal; in scripts, use: clusterctl config apply"
+            " FILE"
         )
     name = active_draft()
     if name is not None:
@@ -128,13 +129,18 @@ def _run_editor(path: Path, base: int) -> str:
     try:
         click.edit(filename=str(path))
     except click.ClickException as error:
-        message = f"{error.format_message()}; your text is in {path} (based on v{base})"
+        message = (
+            f"{error.format_message()}; your edits are saved in {path} (based on"
+            f" configuration v{base})"
+        )
         raise CommandLineError(message) from None
     return path.read_text(encoding="utf-8", errors="surrogateescape")
 
 
 def _report_saved_text(session: Session, path: Path, base: int) -> None:
-    session.inform(f"Nothing was changed. Your text is in {path}; to apply it:")
+    session.inform(
+        f"Nothing was changed. Your edits are saved in {path}; to apply them:"
+    )
     session.inform(f"  clusterctl config apply {path} --if-version {base}")
 
 
@@ -144,7 +150,7 @@ def _report_saved_text(session: Session, path: Path, base: int) -> None:
 def rollback(
     session: Session, version: int, **options: Unpack[ConfigEditOptions]
 ) -> int:
-    """Restore configuration VERSION, as a new version.
+    """Roll back to configuration VERSION; this creates a new version.
 
     Examples:
       clusterctl config log                     list the versions

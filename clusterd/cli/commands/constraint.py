@@ -307,7 +307,10 @@ def _sets(words: tuple[str, ...]) -> Iterator[Tree]:
         one, rest = rest[:end], rest[end + 1 :]
         members = [each for each in one if "=" not in each]
         if not members:
-            raise CommandLineError("a set has no resources; example: db cache / api")
+            raise CommandLineError(
+                "each `/`-separated set needs at least one resource; example: db cache"
+                " / api"
+            )
         given = parse_assignments([each for each in one if "=" in each])
         yield table_of(SHAPES["set"], {"members": ",".join(members), **given})
 

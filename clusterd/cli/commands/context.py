@@ -32,7 +32,8 @@ complete_contexts = completer(lambda _: contexts.list_names())
 def context() -> None:
     """Select a remote cluster to work with.
 
-    A context is an access file created by `clusterctl user create`.
+    A context holds the addresses of a remote cluster and your credentials for it. It
+    is added from the access file that `clusterctl user create` prints.
 
     Examples:
       clusterctl context add alice.access
@@ -43,10 +44,12 @@ def context() -> None:
 
 @context.command()
 @click.argument("file")
-@click.option("--name", help="Name of the context.  [default: the cluster's name]")
+@click.option(
+    "--name", help="Local name for the remote cluster.  [default: the cluster's name]"
+)
 @session_options()
 def add(session: Session, file: str, name: str | None) -> None:
-    """Add a context from access file FILE (- for stdin) and switch to it.
+    """Add a remote cluster from credentials FILE (- for stdin) and switch to it.
 
     Examples:
       clusterctl context add alice.access
@@ -56,7 +59,10 @@ def add(session: Session, file: str, name: str | None) -> None:
     try:
         access = parse_access_file(text)
     except AccessFileError as error:
-        hint = "create one on a node: clusterctl user create NAME"
+        hint = (
+            "to create an access file, run on a cluster node: clusterctl user create"
+            " NAME"
+        )
         raise CommandLineError(
             f"{file} is not a valid access file: {error}; {hint}"
         ) from None
@@ -74,7 +80,7 @@ def add(session: Session, file: str, name: str | None) -> None:
 @click.option("--none", "is_none", is_flag=True, help="Switch to the local daemon.")
 @session_options()
 def use(session: Session, name: str | None, *, is_none: bool) -> None:
-    """Switch to context NAME.
+    """Send further commands to the remote cluster saved as context NAME.
 
     Examples:
       clusterctl context use prod
@@ -91,7 +97,7 @@ def use(session: Session, name: str | None, *, is_none: bool) -> None:
 @context.command("list")
 @session_options(*FORMATS)
 def list_contexts(session: Session) -> None:
-    """List the contexts; `*` marks the current one.
+    """List the contexts (saved remote clusters); `*` marks the current one.
 
     Examples:
       clusterctl context list
@@ -107,14 +113,16 @@ def list_contexts(session: Session) -> None:
         ]
         session.print_table(["", "NAME", "CLUSTER", "USER"], rows)
     else:
-        session.write("no contexts; using the local daemon")
+        session.write("no remote clusters (contexts) are saved; using the local daemon")
 
 
 @context.command()
 @click.argument("name", shell_complete=complete_contexts)
 @session_options()
 def remove(session: Session, name: str) -> None:
-    """Delete a context. The user remains valid until `clusterctl user remove`.
+    """Delete a context (a saved remote cluster) from this machine.
+
+    Its credentials remain valid until `clusterctl user remove` revokes them.
 
     Examples:
       clusterctl context remove prod

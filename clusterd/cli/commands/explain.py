@@ -51,7 +51,8 @@ class ExplainOptions(TypedDict):
 )
 @click.option(
     "--why-not", "why_not_node", metavar="NODE", shell_complete=complete_nodes,
-    help="Show the placement checks for NODE, up to the first that fails.",
+    help="Explain why the resource does not run on NODE: show each placement check up"
+    " to the first failure.",
 )  # fmt: skip
 @click.option(
     "--cib",

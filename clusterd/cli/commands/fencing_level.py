@@ -120,9 +120,10 @@ def add(
             return
         if existing is not None:
             message = (
-                f"level {index} of {node} already has {', '.join(existing['devices'])}"
+                f"fencing level {index} of {node} already exists, with"
+                f" {', '.join(existing['devices'])}"
             )
-            raise CommandLineError(f"{message}; to change it, delete it first")
+            raise CommandLineError(f"{message}; to change the level, delete it first")
         yield from declare_nodes(session, text)
         fields = (
             ("node", quoted(node)),

@@ -105,7 +105,8 @@ def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -
     """
     if not options["yes"] and not options["dry_run"]:
         session.confirm(
-            f"If {name} is still running, data may be lost. Type its name to confirm",
+            f"If {name} is still running, data may be lost. Type the node name to"
+            " confirm",
             f"pass --yes if you are certain that {name} is off",
             expected=name,
         )
@@ -144,7 +145,7 @@ def fence(
     """
     if not options["yes"] and not options["dry_run"]:
         session.confirm(
-            f"{name} will be powered off or reset. Type its name to confirm",
+            f"{name} will be powered off or reset. Type the node name to confirm",
             f"{name} would be powered off or reset; pass --yes to confirm",
             expected=name,
         )
@@ -163,8 +164,9 @@ def fence(
 def remove(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Remove a permanently failed node from the cluster.
 
-    A lost node must be confirmed off first. Its vote no longer counts afterwards. To
-    remove a running node, run `clusterctl cluster leave` on it.
+    For a lost node, run `clusterctl node confirm-off` first. A removed node no longer
+    counts toward quorum. To remove a running node, run `clusterctl cluster leave` on
+    it.
 
     Examples:
       clusterctl node remove node1

@@ -38,7 +38,9 @@ def attr() -> None:
 @attr.command("list")
 @click.argument("name", required=False, shell_complete=complete_nodes)
 @click.option(
-    "--kind", type=_KINDS, help="List only attributes of the given kind (lifetime)."
+    "--kind",
+    type=_KINDS,
+    help="List only attributes of this kind, such as permanent or transient.",
 )
 @session_options(*FORMATS)
 def list_attributes(session: Session, name: str | None, kind: str | None) -> None:
@@ -72,7 +74,9 @@ def _row(attribute: AttributeDocument) -> tuple[Cell, ...]:
     "--kind",
     type=_KINDS,
     default="permanent",
-    help="Kind of attribute, which determines its lifetime.",
+    help="permanent: kept until deleted; transient: deleted when the node leaves;"
+    " private: transient and hidden from the scheduler; utilization: a node"
+    " capacity; cluster: permanent and cluster-wide.",
 )
 @change_command
 def set_attribute(
@@ -101,7 +105,7 @@ def set_attribute(
     "--kind",
     type=_KINDS,
     default="permanent",
-    help="Kind (lifetime) of the attribute to delete.",
+    help="Kind of the attribute to delete, such as permanent or transient.",
 )
 @change_command
 def unset_attribute(

@@ -158,7 +158,7 @@ def _render_detail(detail: OperationDetailDocument, now: float, width: int) -> L
 )
 @session_options()
 def cancel(session: Session, resource: str, node: str | None) -> None:
-    """Kill the agents running an operation of RESOURCE; the operation fails.
+    """Cancel running operations of RESOURCE: kill the agent and record a failure.
 
     Normal failure handling follows: after a start, another node is tried; after a stop,
     the resource's processes are killed.

@@ -70,7 +70,7 @@ def vote(
     """Remove or restore a node's vote.
 
     A node without a vote still runs resources but does not count toward quorum. Use
-    this for the fourth of four nodes, or for compute nodes beside three voters.
+    this to keep the number of voters odd, or to add compute-only nodes.
 
     Examples:
       clusterctl quorum vote compute1 off

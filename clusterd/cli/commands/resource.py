@@ -54,7 +54,7 @@ def list_resources(session: Session) -> None:
 @click.argument("name", shell_complete=complete_resources)
 @session_options("wide", "table", "json", "yaml", "tsv", "name")
 def show(session: Session, name: str) -> None:
-    """Show a resource, its members and the usage of its processes.
+    """Show a resource, its members, and its CPU and memory usage.
 
     CPU is the total CPU time since the processes started.
 
@@ -93,4 +93,4 @@ def _show(session: Session, document: StatusDocument) -> None:
         is_wide = session.output == "wide"
         session.print_lines(render_resources(document, session.width, is_wide=is_wide))
     else:
-        session.inform("there are no resources yet: clusterctl config apply FILE")
+        session.inform("there are no resources yet; run: clusterctl config apply FILE")

@@ -93,10 +93,10 @@ def _reject_if_running_elsewhere(status: StatusDocument, name: str) -> None:
     others = [each for each in found["nodes"] if each != status["node"]]
     if others and found["kind"] != "clone":
         text = (
-            f"{name} is running on {', '.join(others)}; a second instance could cause"
-            " damage"
+            f"{name} is running on {', '.join(others)}; a second instance on this node"
+            " could corrupt data"
         )
-        hint = f"on {others[0]}: clusterctl resource debug {name} stop"
+        hint = f"first run on {others[0]}: clusterctl resource debug {name} stop"
         raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
 
 

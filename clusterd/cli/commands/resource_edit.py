@@ -194,8 +194,8 @@ def _operation_path(text: str, path: Path) -> Path:
     if node is not None and isinstance(node.plain(), list):
         if len(node.entries) > 1:
             raise CommandLineError(
-                f"the resource has several {path[-1]} operations; use: clusterctl"
-                " config edit"
+                f"the resource has several {path[-1]} operations, so --op is"
+                " ambiguous; use: clusterctl config edit"
             )
         return (*path, 0)
     return path

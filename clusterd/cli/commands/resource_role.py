@@ -109,7 +109,10 @@ def stop(
         found = preview["interruptions"] if preview else []
         others = [e["resource"] for e in found if e["resource"] not in targets]
         if others:
-            text = f"not stopped: this would also interrupt {', '.join(others)}"
+            text = (
+                "not stopped because of --safe: the stop would also interrupt"
+                f" {', '.join(others)}"
+            )
             hint = "to see the full plan, use --dry-run without --safe"
             raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
 

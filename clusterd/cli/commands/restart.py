@@ -157,7 +157,10 @@ def _restart_on_node(
     after = _running_resource(session, name)
     if after["running"] < before["running"] or node not in after["nodes"]:
         running = f"{after['running']} of {before['running']}"
-        return f"{name} did not recover after its restart on {node}: {running} running"
+        return (
+            f"{name} did not recover after its restart on {node}: {running} instances"
+            " are running"
+        )
     return ""
 
 

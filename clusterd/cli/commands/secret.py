@@ -50,7 +50,9 @@ def set_secret(session: Session, name: str) -> int:
         value = sys.stdin.read().rstrip("\n")
     if not value:
         hint = f"clusterctl secret delete {name}"
-        raise CommandLineError(f"a secret cannot be empty; to delete it: {hint}")
+        raise CommandLineError(
+            f"a secret cannot be empty; to delete the secret: {hint}"
+        )
     return _set(session, name, value)
 
 

@@ -79,14 +79,13 @@ FORMATS = ("view", "corpus", "dot", "scores")
 )  # fmt: skip
 @click.option(
     "--config", metavar="FILE",
-    help="Use the live state with the configuration in FILE, in the format of `config"
-    " apply`.",
+    help="Simulate the live cluster as if configuration FILE had been applied.",
 )  # fmt: skip
 @click.option("--cib-dir", metavar="DIR", help="Simulate every *.xml file in DIR.")
 @click.option(
     "--transition", metavar="ID",
-    help="Replay a transition that this node saved as coordinator, and report whether"
-    " the result is the same.",
+    help="Rerun the scheduler on the saved input of a past transition, and report"
+    " whether the result is the same. Inputs are saved on the coordinator.",
 )  # fmt: skip
 @click.option(
     "--transitions",

@@ -96,7 +96,7 @@ def _drain_summary(session: Session, nodes: Sequence[str]) -> str:
     busy = [e for e in status["nodes"] if e["name"] in nodes and e["resources"]]
     if not busy:
         verb = "is" if len(nodes) == 1 else "are"
-        return f"{', '.join(nodes)} {verb} drained: safe to work on"
+        return f"{', '.join(nodes)} {verb} drained and ready for maintenance work"
     name, count = busy[0]["name"], busy[0]["resources"]
     return f"{name} still runs {count} resource(s); see: clusterctl node show {name}"
 

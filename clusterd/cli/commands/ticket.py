@@ -85,7 +85,7 @@ def list_tickets(session: Session) -> None:
 @click.argument("name", shell_complete=_complete)
 @change_command
 def grant(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
-    """Grant ticket NAME to this site. No other site may hold it.
+    """Grant ticket NAME to this site; first make sure that no other site has it.
 
     Examples:
       clusterctl ticket grant payroll --dry-run
@@ -93,7 +93,7 @@ def grant(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     needed = [each["name"] for each in _fetch_tickets(session) if each["constraints"]]
     if name not in needed:
         others = f"; tickets in use: {', '.join(needed)}" if needed else ""
-        session.inform(f"No constraint needs ticket {name}{others}.")
+        session.inform(f"No constraint refers to ticket {name}{others}.")
     return _set(session, name, "granted", options)
 
 

@@ -42,7 +42,7 @@ def wait(
     *,
     stable: bool,
 ) -> int:
-    """Wait until the cluster has settled, or until NAME reaches a state.
+    """Wait until no operations are pending, or node or resource NAME reaches a state.
 
     For this command, `--timeout` is the same as `--wait`.
 

@@ -86,7 +86,7 @@ def _plan_summary(
         interrupted = _count(len(interruptions), "interruption") or "no interruptions"
         return f"Plan: {counted}; {actions}, {interrupted}."
     if plan is None:
-        return f"Plan: {counted}; the scheduler gave no preview."
+        return f"Plan: {counted}; the effect on resources could not be computed."
     affected = f"{_count(len(plan), 'resource')} affected"
     return f"Plan: {counted}; {affected if plan else 'no resources affected'}."
 

@@ -101,8 +101,8 @@ def _placement_summary(finding: InstanceFinding) -> str:
     if finding.node is None:
         return f"{here}, and will not run anywhere, because:"
     if [finding.node] == [node for node, _ in finding.now]:
-        changes = finding.role.lower() != role
-        return f"{here}{f', and will be {finding.role}' if changes else ''}, because:"
+        later = finding.role.lower()
+        return f"{here}{f', and will be {later}' if later != role else ''}, because:"
     return f"{here}, and will be {finding.role.lower()} on {finding.node}, because:"
 
 

@@ -53,7 +53,9 @@ def _headline(document: FencingDocument) -> Line:
     if not document["enabled"]:
         return line(Span("fencing is disabled", Style.WARN), " (property fencing)")
     if not document["devices"]:
-        text = "no fence device: failover relies on lease expiry alone"
+        text = (
+            "no fence device: failover relies on a lost node stopping its own resources"
+        )
         return line(Span(text, Style.WARN))
     if problems:
         return line(Span(f"cannot be fenced: {', '.join(problems)}", Style.BAD))
@@ -89,9 +91,14 @@ def _render_target(target: TargetDocument, width: int) -> Lines:
     lines += [line("  ", _format_step(each)) for each in target["links"]]
     if target["links"]:
         total, limit = target["total"], target["limit"]
-        lines.append(line(f"  at most {total:g} s; each level at most {limit:g} s"))
+        lines.append(
+            line(f"  fencing takes at most {total:g} s in total, {limit:g} s per level")
+        )
     if target["reset"]:
-        text = f"  watchdog reset: {target['reset']:g} s after its lease expires"
+        text = (
+            f"  self-fencing: the watchdog resets the node {target['reset']:g} s after"
+            " its quorum lease expires"
+        )
         lines.append(line(text))
     if target["problem"]:
         parts = wrap_text(target["problem"], width - 4)

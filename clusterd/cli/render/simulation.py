@@ -115,7 +115,7 @@ def _final_state(document: SimulationDocument) -> Lines:
     if not document["quorate"]:
         lines.append(line(Span("WARN   ", Style.BAD), f"NO QUORUM: {quorum}"))
     elif not votes["to_spare"]:
-        warning = f"quorum {quorum}: ONE MORE FAILURE LOSES QUORUM"
+        warning = f"{quorum}: ONE MORE FAILURE LOSES QUORUM"
         lines.append(line(Span("WARN   ", Style.WARN), warning))
     return tuple(lines)
 
@@ -134,7 +134,7 @@ def _footer(found: SimulationDocument) -> Line:
     text = _count(found["steps"])
     recheck = found["recheck_at"]
     later = (
-        f" A time-based recheck is due at {_format_utc(recheck)}." if recheck else ""
+        f" The scheduler would run again at {_format_utc(recheck)}." if recheck else ""
     )
     return line(text + later)
 
@@ -149,4 +149,7 @@ def _count(steps: list[StepDocument]) -> str:
         case number if number == waves:
             return f"{number} steps, in sequence."
         case number:
-            return f"{number} steps; the longest chain has {waves}."
+            return (
+                f"{number} steps in {waves} stage(s); steps with the same number run"
+                " in parallel."
+            )

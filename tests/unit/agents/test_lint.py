@@ -31,7 +31,7 @@ def test_shell_skeleton_has_no_findings() -> None:
         ('required="0"', 'required="no"', "must be 0 or 1"),
         ('<action name="stop" timeout="20s"/>', "", "`stop` is not listed"),
         ('name="stop" timeout="20s"', 'name="stop"', "has no `timeout`"),
-        ('name="validate-all"', 'name="promote"', "must be listed together"),
+        ('name="validate-all"', 'name="promote"', "must list both `promote`"),
         ('required="0"', 'reloadable="1"', "require the action `reload-agent`"),
         ("<actions>", "<actions><acton/>", "`<acton>` is not allowed"),
         ("</actions>", "", "not well-formed"),

@@ -197,7 +197,7 @@ def test_vote_is_refused_before_log_format_1() -> None:
     state = replace(backend.state(), format=0)
     request = Request(verb="vote", args={"node": "n2", "on": False})
 
-    with pytest.raises(RequestRefusedError, match="older version"):
+    with pytest.raises(RequestRefusedError, match="older clusterd"):
         METHODS["vote"].build(request, state, 0.0)
 
 

@@ -202,7 +202,7 @@ def test_confirm_off_works_without_quorum_with_two_voters(tmp_path: Path) -> Non
     response = pair.run(pair.ask("confirm-off", node="n2"))
 
     assert isinstance(response, dict)
-    assert response["summary"] == ["n2 confirmed off: n1 continues alone"]
+    assert response["summary"] == ["n2 is now treated as fenced; n1 continues alone"]
     lost = pair.backend.replicated.member(NodeName("n2"))
     assert lost is not None
     assert lost.proof is Proof.CONFIRMED

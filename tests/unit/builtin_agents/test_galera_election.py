@@ -89,7 +89,7 @@ def test_no_node_is_chosen_when_in_doubt(reports: dict[str, str], why: str) -> N
 
 def test_reason_explains_the_effect_of_removing_a_missing_member() -> None:
     verdict = choose_bootstrap_node(MEMBERS, {"n1": f"{OURS}:7", "n2": f"{OURS}:9"})
-    assert "remove it from parameter `members`: then n2 bootstraps" in verdict.why
+    assert "from parameter `members`; n2 then bootstraps" in verdict.why
     assert "at seqno 9" in verdict.why
 
     verdict = choose_bootstrap_node(

@@ -37,4 +37,6 @@ def test_only_new_log_lines_count(tmp_path: Path) -> None:
             file.write(text)
         said.append(awaited.missing())
 
-    assert said == ["no output line matches `^up at [0-9]+$`"] * 2 + [""]
+    assert said == [
+        "the process has printed no line that matches `^up at [0-9]+$`"
+    ] * 2 + [""]

@@ -80,7 +80,7 @@ def test_move_and_standby_previews_list_interruptions(
 
     assert "vip is interrupted (at least 0.2 s)" in moved.stdout
     assert "haproxy-clone: 2 of 3 instances keep running" in emptied.stdout
-    assert f"{home} is drained: safe to work on" in done.stderr
+    assert f"{home} is drained and ready for maintenance work" in done.stderr
 
 
 def test_move_exits_1_when_start_fails_on_target(
@@ -107,7 +107,7 @@ def test_leave_without_quorum_requires_override(
     )
 
     assert (refused.code, left.code) == (7, 0)
-    assert "one of them: clusterctl node remove n1" in left.stderr
+    assert "run on one: clusterctl node remove n1" in left.stderr
 
 
 def test_cluster_stop_start_and_rename(server: ApiServerThread, tmp_path: Path) -> None:
@@ -137,7 +137,10 @@ def test_cluster_recover_requires_confirmation(
     )
 
     assert (asked.code, done.code) == (64, 0)
-    assert "pass --yes to confirm that n2, n3 are permanently off" in asked.stderr
+    assert (
+        "pass --yes to confirm that the other nodes (n2, n3) are permanently off"
+        in asked.stderr
+    )
     assert "n1 continues alone; removed: n2, n3" in done.stdout
 
 
@@ -208,7 +211,7 @@ def test_new_pin_replaces_old_and_safe_stop_is_idempotent(
     )
 
     assert (first.code, stop.code, again.code) == (0, 0, 0)
-    assert "vip is pinned to n2, no longer to n3" in second.stdout
+    assert "vip is pinned to n2, and no longer pinned to n3" in second.stdout
     assert "vip started on n2" in second.stderr
     assert "is unchanged" in again.stdout
 

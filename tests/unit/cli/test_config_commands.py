@@ -58,7 +58,7 @@ def test_safe_stop_is_rejected_when_dependents_are_interrupted(
 
     assert "vip is interrupted (at least 0.2 s)" in planned.stdout
     assert refused.code == 7
-    assert "this would also interrupt vip" in refused.stderr
+    assert "the stop would also interrupt vip" in refused.stderr
     assert (stopped.code, started.code) == (0, 0)
     assert _text(server) == CONFIGURATION
 
@@ -78,7 +78,10 @@ def test_concurrent_edits_merge_unless_they_conflict(
     )
 
     assert (first.code, second.code, third.code) == (0, 0, 6)
-    assert "merged concurrent change v2 by alice: resources.db" in second.stderr
+    assert (
+        "configuration v2 by alice, keeping its changes to resources.db"
+        in second.stderr
+    )
     assert _text(server).startswith("# Ours.\n")
     assert "interval: 11s" in _text(server)
     assert "db:" in _text(server)
@@ -105,7 +108,7 @@ def test_draft_commit_merges_concurrent_changes(
     assert "Only draft spring was changed" in created.stderr
     assert (difference.code, back.code, other.code) == (10, 0, 0)
     assert committed.code == 0, committed.stderr
-    assert "merged concurrent change v2 by alice: resources.cache" in committed.stderr
+    assert "v2 by alice, keeping its changes to resources.cache" in committed.stderr
     assert {"db:", "cache:"} <= set(_text(server).split())
     assert none.stdout == ""
 

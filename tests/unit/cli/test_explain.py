@@ -111,7 +111,7 @@ def test_saved_input_accepts_events_and_explain(saved: str) -> None:
     down = _call("simulate", *again, "--node-down", "n2")
     why = _call("explain", "vip", *again)
 
-    assert "n2 is confirmed off" in down.output
+    assert "n2 is powered off" in down.output
     assert "and will be started on n2" in why.output
 
 

@@ -89,7 +89,7 @@ def test_help_explains_commands_error_codes_and_exit_codes(tmp_path: Path) -> No
     )
 
     assert "clusterctl resource pin [OPTIONS] NAME NODE" in command.stdout
-    assert "would move back immediately" in error.stdout
+    assert "would move the resource back" in error.stdout
     assert "--override" in code.stdout
     assert (other.code, noun.code) == (64, 64)
     assert noun.stderr.startswith("Usage: clusterctl resource")

@@ -89,7 +89,7 @@ def test_node_down_prints_steps_and_final_placement(cib: Path) -> None:
     assert result.output.replace(str(cib), "site.xml") == (
         "site.xml   at 2014-05-13 16:53:20 UTC   quorum\n"
         "\n"
-        "EVENT  n1 is confirmed off\n"
+        "EVENT  n1 is powered off\n"
         "\n"
         "NODE  STATE\n"
         "n1    offline\n"
@@ -223,7 +223,7 @@ def test_partition_is_simulated_from_majority_side(
     )
 
     assert "n1 is lost" in parted.stdout
-    assert "quorum 2 of 3 votes: ONE MORE FAILURE LOSES QUORUM" in parted.stdout
+    assert "WARN   2 of 3 votes: ONE MORE FAILURE LOSES QUORUM" in parted.stdout
     assert "quorum is lost" in halved.stdout
 
 

@@ -72,7 +72,7 @@ def test_readiness_returns_503_without_a_cluster(tmp_path: Path) -> None:
     status, _, body = _answer(tmp_path, b"GET /lb/db HTTP/1.1\r\n\r\n")
 
     assert status == "HTTP/1.1 503 Service Unavailable"
-    assert body == "this node belongs to no cluster\n"
+    assert body == "this node is not a member of any cluster\n"
 
 
 def test_agent_checks_and_http_share_the_port() -> None:

@@ -561,7 +561,7 @@ def test_result_of_an_unknown_operation_is_left_with_the_runner() -> None:
             AgentExited(run="1", too_late=True, signal=9),
             Outcome.LOST,
             ExitCode.GENERIC_ERROR,
-            "killed at startup",
+            "agent killed right after launch",
             id="the lease ended just then",
         ),
         pytest.param(
@@ -639,7 +639,10 @@ def test_failed_stop_is_retried_after_killing_the_resource() -> None:
     ]
     (result,) = bench.results
     assert not result.is_failure
-    assert result.reason == "killed because its stop failed: exit code 1"
+    assert (
+        result.reason
+        == "the resource's processes were killed because its stop failed: exit code 1"
+    )
 
 
 def test_both_runs_of_a_forced_stop_are_kept_until_recorded() -> None:

@@ -17,5 +17,5 @@ def test_node_failure_with_a_witness_keeps_quorum(tmp_path: Path) -> None:
     with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
         (result,) = console(server.path, tmp_path, "simulate --node-fail n1")
 
-    assert "quorum 2 of 3 votes" in result.stdout
+    assert "WARN   2 of 3 votes" in result.stdout
     assert "NO QUORUM" not in result.stdout

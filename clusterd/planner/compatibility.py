@@ -15,7 +15,7 @@ import io
 import pickle
 import re
 from collections.abc import Mapping
-from dataclasses import MISSING, Field, fields, is_dataclass
+from dataclasses import MISSING, Field, fields, is_dataclass, replace
 from enum import Enum
 from typing import Any, TypeAlias
 
@@ -34,6 +34,7 @@ from clusterd.host.planner_frames import (
 from clusterd.model.agent import AgentName
 from clusterd.model.transition import Transition
 from clusterd.planner.first_release import FIRST_RELEASE_LAYOUT
+from clusterd.state.formats import FORMAT_1, readable
 
 Layout: TypeAlias = Mapping[str, list[str]]
 """Field names of each dataclass and member names of each enum, by class path."""
@@ -74,6 +75,12 @@ def response_frame(
     """Return a frame that a daemon with this layout can load."""
     if layout is None:
         return frame(response)
+    loaded = response.result
+    is_first_release = layout is parse_layout(FIRST_RELEASE_LAYOUT)
+    if is_first_release and isinstance(loaded, Loaded) and loaded.configuration:
+        # That daemon commits what it gets, so convert it as a current daemon would.
+        stored = readable(loaded.configuration, FORMAT_1)
+        response = replace(response, result=replace(loaded, configuration=stored))
     # A plan without its new fields is what the daemon's own planner would have made.
     # A configuration without them would silently ignore part of the user's text.
     is_load = isinstance(request, LoadRequest)

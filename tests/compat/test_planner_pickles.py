@@ -134,6 +134,24 @@ def test_released_daemon_gets_no_agent_name_that_it_cannot_parse():
     assert b"the daemon does not support `systemd:x@a:b:c`" in data
 
 
+def test_released_daemon_gets_a_configuration_in_log_format_1():
+    text = """
+    cluster: {properties: {start-failure-is-fatal: true}}
+    operation-defaults: {meta: {timeout: 120s}}
+    resources: {a: {agent: test:Echo, operations: {monitor: {interval: 5s}}}}
+    """
+    answer = PlanAnswer(number=1, result=load(text, file="f", metadata=None))
+
+    data = response_frame(LOAD, answer, parse_layout(FIRST_RELEASE_LAYOUT))
+
+    command = [sys.executable, "-c", READ_ANSWER]
+    read = subprocess.check_output(
+        command, input=data[LENGTH.size :], cwd=released_tree()
+    )
+    (resource,) = json.loads(read)["configuration"]["resources"]
+    assert [each["timeout"] for each in resource["operations"]] == [120]
+
+
 def test_request_of_the_same_version_needs_no_conversion():
     assert read_request(frame(LOAD, LAYOUT_TRAILER)[LENGTH.size :]) == (LOAD, None)
 

@@ -1,4 +1,4 @@
-"""Time the pauses and streaks of failed resources on the monotonic clock."""
+"""Run the timers for the restart delays of failed resources."""
 
 from clusterd.model.backoff import STABLE_AFTER, remaining_pause
 from clusterd.model.names import history_name

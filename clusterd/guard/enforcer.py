@@ -334,11 +334,8 @@ class LeaseEnforcer:
     def _hold(self, wanted: Hold | Expect) -> JsonObject:
         if wanted.session is not None and wanted.session != self._lease.session:
             # The agent hung since an earlier session; the address may have moved.
-            reason = (
-                "the operation is outdated: it began in this node's membership session"
-                f" {wanted.session}"
-            )
-            return {"ok": False, "reason": f"{reason}, which has ended"}
+            reason = "the start is stale: it began before this node last rejoined"
+            return {"ok": False, "reason": reason}
         try:
             if isinstance(wanted, Expect):
                 self._addresses.expect(wanted, self._until)

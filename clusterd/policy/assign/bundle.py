@@ -74,9 +74,9 @@ def _confine(w: World, instance: Resource, own: Node) -> None:
     scores = instance.table.scores
     for node in scores:
         if node is not own:
-            set_score(w, instance, node, -INFINITY, "not the node of its replica")
+            set_score(w, instance, node, -INFINITY, "not its container's node")
         elif not threshold_reached(w, instance, node):
-            set_score(w, instance, node, INFINITY, "the node of its replica")
+            set_score(w, instance, node, INFINITY, "its container's node")
 
 
 def _assign_bundled_clone(

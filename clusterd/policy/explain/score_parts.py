@@ -30,7 +30,7 @@ _KINDS = (
     (r"surplus instance|.* is not allowed here", Subject.COPIES, "PLC-92"),
     (r"the node is not available", Subject.NODE, "PLC-92"),
     (r"ticket .* is .*", Subject.TICKET, "PLC-151"),
-    (r"(not )?the node of its replica", Subject.LOCATION, "PLC-132"),
+    (r"(not )?its container's node", Subject.LOCATION, "PLC-132"),
     (r"bundle node is reserved for its replica", Subject.LOCATION, "INP-73"),
     (r"must run on node .*", Subject.LOCATION, "PLC-165"),
     (r"cannot run on remote or guest nodes", Subject.LOCATION, "PLC-164"),

@@ -114,7 +114,7 @@ def _connect(
     replica.child.replica = replica
     _confine(replica.child, node)
     if w.trail:
-        what = "the node of its replica"
+        what = "its container's node"
         replica.child.score_parts = [(node, what, _OWN_NODE_SCORE, bundle.id)]
     clone.table.scores[node] = -INFINITY
 

@@ -47,12 +47,12 @@ def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:
     """Yield a warning for each resource that keeps failing after it has started."""
     for count in filter(is_restart_loop, state.status.fail_counts):
         name = history_name(count.instance)
-        paused = f"; restarts are delayed by {count.pause:g} s" if count.pause else ""
+        paused = f"restarts wait {count.pause:g} s, because " if count.pause else ""
         yield {
             "severity": "warning",
             "what": name,
             "text": f"{name} is in a restart loop on {count.node}",
-            "cause": f"it failed {count.restarts} times soon after starting{paused}",
+            "cause": f"{paused}it failed {count.restarts} times soon after starting",
             "since_wall": count.last_wall,
             "next": f"clusterctl history {name}",
         }

@@ -180,9 +180,7 @@ def test_hold_from_an_earlier_session_is_refused() -> None:
 
     assert late is not None
     assert (
-        late["reason"]
-        == "the operation is outdated: it began in this node's membership session 1,"
-        " which has ended"
+        late["reason"] == "the start is stale: it began before this node last rejoined"
     )
     assert prompt == {"ok": True}
 

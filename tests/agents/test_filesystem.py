@@ -146,7 +146,8 @@ def test_foreign_mount_fails_monitor_and_survives_stop(mounted: Resource) -> Non
     monitored, stopped = other.run("monitor", interval=10), other.run("stop")
 
     assert (monitored.code, stopped.code) == (1, 0)
-    assert "tmpfs, not /dev/sdz" in monitored.reason
+    assert monitored.reason.startswith("tmpfs is mounted on")
+    assert monitored.reason.endswith("instead of /dev/sdz")
     assert mounted.run("monitor").code == 0
 
 

@@ -201,6 +201,12 @@ class Cluster:
                 for message in arriving:
                     self.machines[message.to].step(message)
                 self.observe()
+            # Raft waits until the transport reports a lost snapshot, as `RaftDriver`
+            # does after a timeout.
+            for machine in self.machines.values():
+                for peer, progress in machine.status().progress.items():
+                    if progress.pending_snapshot:
+                        machine.report_snapshot(peer, ok=False)
 
     def assert_agreement(self) -> None:
         """Assert that a leader exists and its members applied the same entries."""

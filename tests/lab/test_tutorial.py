@@ -57,7 +57,9 @@ class Reader:
         typed = f"{self.cluster.programs}/{command}"
         output = run_in_terminal(self.lab.node(name), typed, tuple(page), TIMEOUT)
         if "cluster token" in command:
-            self.tokens = [each for each in output if len(each) > 40]
+            self.tokens = [
+                each for each in output if len(each) > 40 and " " not in each
+            ]
             assert len(self.tokens) == len(page), output
         else:
             assert missing_lines(tuple(page), output) == [], "\n".join(output)

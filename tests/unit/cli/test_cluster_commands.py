@@ -123,7 +123,7 @@ def test_cluster_stop_start_and_rename(server: ApiServerThread, tmp_path: Path) 
     assert (stopped.code, started.code) == (0, 0), stopped.stderr + started.stderr
     assert "power cut" in server.backend.replicated.versions[1].message
     assert (renamed.code, server.backend.replicated.cluster) == (0, "spare")
-    assert "clusterctl cluster start" in status.stdout
+    assert "clusterctl cluster start" in " ".join(status.stdout.split())
     assert server.backend.running
 
 

@@ -64,7 +64,7 @@ def test_why_not_names_blocking_check(cib: str) -> None:
     found = json.loads(_call(*words, "-o", "json").output)
 
     assert found["why_not"][0]["blocking"] == "score"
-    assert "← blocking" in _call(*words).output
+    assert "← blocking" in " ".join(_call(*words).output.split())
 
 
 @pytest.mark.parametrize(

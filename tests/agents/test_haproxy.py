@@ -447,3 +447,15 @@ def is_open(port: int) -> bool:
     except OSError:
         return False
     return True
+
+
+@pytest.mark.parametrize("text", ["", "defaults\n    mode http\n"])
+def test_reload_without_a_listener_keeps_the_old_configuration(balancer, port, text):
+    balancer.run("start")
+    write(balancer, text)
+
+    outcome = balancer.run("reload-agent")
+
+    assert outcome.code == 190
+    assert "no listener" in outcome.reason
+    assert get(port) == "one"

@@ -45,16 +45,16 @@ class FaultSequences:
         self._network.cut(links)
         is_cut = [True]
 
-        def mend() -> None:
+        def heal_fault() -> None:
             if is_cut[0]:
                 is_cut[0] = False
                 self._network.reconnect(links)
 
         def heal() -> None:
             disk.slowness = 1.0
-            mend()
+            heal_fault()
 
-        self._loop.after(rng.between(1.2, 1.8) * loss, mend)
+        self._loop.after(rng.between(1.2, 1.8) * loss, heal_fault)
         return Fault(
             text=f"disk of {one} hangs, and it is cut off for a moment",
             heal=heal,

@@ -6,7 +6,6 @@ directory survives.
 """
 
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -222,10 +221,6 @@ class Host:
             raise LabError(f"no process matches `{pattern}` on {self.name}")
         words = ["kill", f"-{number.name}", *map(str, pids)]
         self.run(words, check=False)
-
-    def erase_disk(self) -> None:
-        """Delete the host's disk."""
-        shutil.rmtree(self.disk, ignore_errors=True)
 
     def _on_switch(self, verb: str, port: str, *rest: str) -> None:
         _inside_net(self.switch_pid, "ip", "link", verb, port, *rest)

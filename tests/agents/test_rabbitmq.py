@@ -20,7 +20,7 @@ from tests.agents.test_conformance import judged
 
 PROGRAMS = Path(os.environ.get("RABBITMQ_PROGRAMS", "/usr/lib/rabbitmq/bin"))
 """The directory of the RabbitMQ version under test."""
-PATIENCE = 360
+TIMEOUT = 360
 """Seconds for a start, as the agent advises: it begins several Erlangs in a row."""
 pytestmark = [
     pytest.mark.long,
@@ -113,9 +113,7 @@ def rabbitmqctl(node: Resource, *words: str) -> Outcome:
 def start_all(nodes: Sequence[Resource]) -> None:
     """Start them at once, as a cluster does: each may wait for the other."""
     with ThreadPoolExecutor() as pool:
-        started = list(
-            pool.map(lambda each: each.run("start", timeout=PATIENCE), nodes)
-        )
+        started = list(pool.map(lambda each: each.run("start", timeout=TIMEOUT), nodes))
     assert [(each.code, each.reason) for each in started] == [(0, "")] * len(nodes)
 
 
@@ -162,7 +160,7 @@ def test_minority_partition_fails_and_rejoins(
     assert examine(first).code == 190
 
     assert second.run("stop", timeout=60).code == 0
-    assert second.run("start", timeout=PATIENCE).code == 0
+    assert second.run("start", timeout=TIMEOUT).code == 0
     assert [examine(each).code for each in nodes] == [0, 0]
 
 
@@ -182,7 +180,7 @@ def test_start_without_the_last_stopped_node_needs_force_boot(
     assert first.run("stop", timeout=60).code == 0
     assert first.run("force-boot", timeout=60).code == 0
 
-    assert first.run("start", timeout=PATIENCE).code == 0
+    assert first.run("start", timeout=TIMEOUT).code == 0
 
 
 def test_khepri_without_a_majority_is_reported(nodes: list[Resource]) -> None:
@@ -190,7 +188,7 @@ def test_khepri_without_a_majority_is_reported(nodes: list[Resource]) -> None:
     start_all(nodes)
     flag = "rabbit_feature_flags:is_enabled(khepri_db)."
     if rabbitmqctl(leader, "eval", flag).stdout.strip() != "true":
-        pytest.skip("this RabbitMQ does not use Khepri")
+        pytest.skip("needs RabbitMQ 4 with the khepri_db feature flag")
     assert examine(follower).code == 0
 
     crash(leader)
@@ -225,7 +223,7 @@ def test_replacement_node_takes_over_the_replicas(
     assert replicas() == "3"
     crash(third)
     shutil.rmtree(third.parameters["datadir"])
-    assert third.run("start", timeout=PATIENCE).code == 0
+    assert third.run("start", timeout=TIMEOUT).code == 0
     assert replicas() == "3"
 
     crash(third)

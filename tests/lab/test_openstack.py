@@ -24,7 +24,7 @@ PROGRAMS = ("haproxy", "curl", "rabbitmq-server", "uwsgi_python3", "keystone-man
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.long,
-    pytest.mark.skipif(bool(skip_reason()), reason=skip_reason() or "Galera is there"),
+    pytest.mark.skipif(bool(skip_reason()), reason=skip_reason()),
     pytest.mark.skipif(
         not all(map(shutil.which, PROGRAMS)), reason="keystone is not installed"
     ),

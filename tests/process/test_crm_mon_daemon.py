@@ -42,11 +42,11 @@ def test_status_file_is_written_at_once_and_refreshed(
     words: tuple[str, ...], tmp_path: Path
 ) -> None:
     page = tmp_path / "page.html"
-    door = ApiServerThread(
+    server = ApiServerThread(
         FakeBackend.with_nodes("n1", "n2"), str(tmp_path / "api.sock")
     )
     arguments = [each.replace("PAGE", str(page)) for each in words]
-    with door.serving(), monitor(tmp_path, "-i", "50ms", *arguments) as started:
+    with server.serving(), monitor(tmp_path, "-i", "50ms", *arguments) as started:
         assert started.returncode == 0, started.stderr
         assert "Online: [ n1 n2 ]" in page.read_text()
         page.unlink()

@@ -109,9 +109,9 @@ def test_traceback_has_no_frames_of_the_runner(runner: RunnerProcess) -> None:
 
     warm, cold = both(runner, text)
 
-    mend = str(runner.directory)
+    directory = str(runner.directory)
     assert warm.status == cold.status == 1
-    assert warm.stderr.replace("/warm/", "/cold/").count(mend) == 2
+    assert warm.stderr.replace("/warm/", "/cold/").count(directory) == 2
     assert warm.stderr.splitlines()[-1] == "ZeroDivisionError: division by zero"
     assert "clusterd/runner" not in warm.stderr
 

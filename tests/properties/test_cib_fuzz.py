@@ -82,9 +82,9 @@ def test_sample_cib_is_valid() -> None:
 
 @given(st.randoms(use_true_random=False))
 def test_mutated_cib_is_read_or_rejected_with_a_line(
-    dice: random.Random,
+    rng: random.Random,
 ) -> None:
-    text = mutated(FULL, dice)
+    text = mutated(FULL, rng)
 
     found = answer(text)
 
@@ -104,9 +104,9 @@ def test_truncated_cib_is_rejected(place: int) -> None:
 
 
 @given(st.randoms(use_true_random=False))
-def test_reading_is_deterministic(dice: random.Random) -> None:
+def test_reading_is_deterministic(rng: random.Random) -> None:
     """Covers OVR-1."""
-    text = mutated(FULL, dice)
+    text = mutated(FULL, rng)
 
     first, second = answer(text), answer(text)
 

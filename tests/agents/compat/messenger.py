@@ -11,12 +11,12 @@ import time
 
 FOLDER = "/run/clusterd"
 DOOR = f"{FOLDER}/compat.sock"
-PATIENCE = 10.0
+TIMEOUT = 10.0
 
 
 def connected() -> socket.socket:
     """Return a connection; the adapter is started if it does not run yet."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     has_begun = False
     while True:
         door = socket.socket(socket.AF_UNIX)

@@ -22,25 +22,28 @@ EVENT = {
 
 def _configure(server: ApiServerThread) -> None:
     """Commit a new configuration version, which produces an event."""
-    door = server.backend
-    change = Configure(text="t", configuration=door.replicated.configuration)
-    server.on_loop(lambda: door.commit(change))
+    backend = server.backend
+    change = Configure(text="t", configuration=backend.replicated.configuration)
+    server.on_loop(lambda: backend.commit(change))
 
 
 def test_event_is_not_repeated_when_position_cannot_be_saved(tmp_path: Path) -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
     path = str(tmp_path / "api.sock")
-    with ApiServerThread(door, path).serving() as server, ThreadPoolExecutor() as pool:
+    with (
+        ApiServerThread(backend, path).serving() as server,
+        ThreadPoolExecutor() as pool,
+    ):
         events = EventFollower(LocalClient(path, "agent a"), "alerts-a").events(KINDS)
         first = pool.submit(next, events)
         wait_until(
             "the follower's position",
-            lambda: server.on_loop(lambda: door.replicated.status.attributes),
+            lambda: server.on_loop(lambda: backend.replicated.status.attributes),
         )
         assert not first.done(), "earlier events must not be delivered"
         _configure(server)
         text = first.result(20)["text"]
-        server.on_loop(lambda: setattr(door, "has_quorum", False))
+        server.on_loop(lambda: setattr(backend, "has_quorum", False))
         second = pool.submit(next, events)
         _configure(server)
 

@@ -18,11 +18,11 @@ NAMED = 'name="x" host="n2" value="5"\n'
 AGENT = {"OCF_RESOURCE_INSTANCE": "db:1", "OCF_RESKEY_CRM_meta_on_node": "n2"}
 
 
-def call(folder: Path, *lines: str, door: FakeBackend | None = None) -> Ended:
+def call(folder: Path, *lines: str, backend: FakeBackend | None = None) -> Ended:
     """Run tools in sequence as an agent on n2; return the last one's result."""
     path = str(folder / "api.sock")
     service = LocalServer(
-        door or FakeBackend.with_nodes("n1", "n2", "n3"), uids=[os.geteuid()]
+        backend or FakeBackend.with_nodes("n1", "n2", "n3"), uids=[os.geteuid()]
     )
 
     async def serving() -> Ended:
@@ -158,15 +158,15 @@ def test_output_and_exit_code_match_pacemaker(
 
 
 def test_standby_attribute_creates_a_hold(tmp_path: Path) -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
 
-    call(tmp_path, "crm_attribute -N n1 -l reboot -n standby -v true", door=door)
-    (hold,) = door.replicated.status.holds
-    call(tmp_path, "crm_attribute -N n1 -l reboot -n standby -D", door=door)
+    call(tmp_path, "crm_attribute -N n1 -l reboot -n standby -v true", backend=backend)
+    (hold,) = backend.replicated.status.holds
+    call(tmp_path, "crm_attribute -N n1 -l reboot -n standby -D", backend=backend)
 
     assert (hold.kind, hold.node, hold.until_reboot) == (HoldKind.STANDBY, "n1", True)
     assert hold.author == "agent db"
-    assert door.replicated.status.holds == ()
+    assert backend.replicated.status.holds == ()
 
 
 REVOKED = '<ticket_state id="web" granted="false" owner="0" term="3"/>'
@@ -218,11 +218,11 @@ def test_unset_value_exits_with_0(tmp_path: Path) -> None:
 
 
 def test_crm_simulate_lists_pending_actions(tmp_path: Path) -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    _, settled, _ = call(tmp_path, "crm_simulate -Ls", door=door)
-    door.is_working = False
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    _, settled, _ = call(tmp_path, "crm_simulate -Ls", backend=backend)
+    backend.is_working = False
     ban = "crm_resource -r vip -B -N n1"
-    _, moving, _ = call(tmp_path, ban, "crm_simulate -Ls", door=door)
+    _, moving, _ = call(tmp_path, ban, "crm_simulate -Ls", backend=backend)
 
     assert settled.endswith("\nTransition Summary:\n")
     assert "  * move vip n1 → " in moving.partition("Transition Summary:\n")[2]
@@ -236,11 +236,11 @@ def test_agents_cannot_change_cluster_properties(tmp_path: Path) -> None:
 
 
 def test_setting_attribute_without_quorum_fails(tmp_path: Path) -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    door.has_quorum = False
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.has_quorum = False
 
-    assert call(tmp_path, "crm_attribute -p -v 7", door=door)[0] == 106
-    assert call(tmp_path, "crm_node -q", door=door)[1] == "0\n"
+    assert call(tmp_path, "crm_attribute -p -v 7", backend=backend)[0] == 106
+    assert call(tmp_path, "crm_node -q", backend=backend)[1] == "0\n"
 
 
 def test_missing_daemon_exits_with_102(tmp_path: Path) -> None:

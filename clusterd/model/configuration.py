@@ -7,6 +7,7 @@ from functools import cached_property
 
 from clusterd.model.constraint import Constraint
 from clusterd.model.fencing import FenceAction
+from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
     Meta,
@@ -172,6 +173,8 @@ class Configuration:
     constraints: tuple[Constraint, ...] = ()
     tags: tuple[Tag, ...] = ()
     fencing_levels: tuple[FencingLevel, ...] = ()
+    load_balancers: tuple[LoadBalancer, ...] = ()
+    """Their addresses, proxies and constraints are among the above (log format 2)."""
 
     @property
     def has_fencing(self) -> bool:

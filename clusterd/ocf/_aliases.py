@@ -63,7 +63,10 @@ ALIASES: dict[str, tuple[str, dict[str, str]]] = {
         {"ErlangFault": "ErlangError", "NAME_SERVER": "EPMD_PORT"},
     ),
     "erlang_terms": ("clusterd.builtin_agents.rabbitmq.erlang_terms", {}),
-    "exchange": ("clusterd.builtin_agents.haproxy", {"ask_unix": "query_socket"}),
+    "exchange": (
+        "clusterd.builtin_agents.haproxy.client",
+        {"ask_unix": "query_socket"},
+    ),
     "galera": (
         "clusterd.builtin_agents.galera.election",
         {
@@ -105,7 +108,7 @@ ALIASES: dict[str, tuple[str, dict[str, str]]] = {
         },
     ),
     "haproxy": (
-        "clusterd.builtin_agents.haproxy",
+        "clusterd.builtin_agents.haproxy.client",
         {
             "Balancer": "HAProxyClient",
             "complaint": "summarize_alerts",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.builtin_agents.haproxy import (
+from clusterd.builtin_agents.haproxy.client import (
     HAProxyClient,
     parse_workers,
     summarize_alerts,

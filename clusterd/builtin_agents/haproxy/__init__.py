@@ -1,0 +1,1 @@
+"""Internals of the HAProxy agent: its sockets, and declared load balancers."""

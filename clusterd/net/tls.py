@@ -67,7 +67,7 @@ def create_key() -> bytes:
 def signing_request(key: bytes, node: NodeName) -> bytes:
     """Return a PEM certificate signing request for `key` and the name `node`."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(_x509_name(node))
-    return builder.sign(_load_key(key), hashes.SHA256()).public_bytes(
+    return builder.sign(load_key(key), hashes.SHA256()).public_bytes(
         serialization.Encoding.PEM
     )
 
@@ -165,7 +165,7 @@ def load_certificates(pem: bytes) -> list[x509.Certificate]:
 
 def find_ca_for_key(trusted: bytes, key: bytes) -> CertificateAuthority:
     """Return the trusted CA that `key` belongs to. Raises CertificateError."""
-    public = _load_key(key).public_key()
+    public = load_key(key).public_key()
     for each in load_certificates(trusted):
         if each.public_key() == public:
             return CertificateAuthority(certificate=_pem(each), key=key)
@@ -211,7 +211,7 @@ def _sign(
     usages: list[x509.ObjectIdentifier],
 ) -> bytes:
     builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
-    return _pem(builder.sign(_load_key(ca.key), hashes.SHA256()))
+    return _pem(builder.sign(load_key(ca.key), hashes.SHA256()))
 
 
 def _builder(
@@ -288,7 +288,8 @@ def _key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
     )
 
 
-def _load_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
+def load_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
+    """Return the private key in this PEM. Raises CertificateError."""
     try:
         key = serialization.load_pem_private_key(pem, password=None)
     except (ValueError, TypeError) as error:

@@ -42,9 +42,11 @@ def kill_pass(
     remaining = owned_objects.remove_all(names)
     remaining |= _kill_processes(names, owned_objects)
     for name, group in groups.items():
-        with contextlib.suppress(OSError):
+        try:
             if is_populated(group):
                 remaining.add(name)
+        except OSError:  # Unreadable, so not known to be empty.
+            remaining.add(name)
     return tuple(name for name in names if name in remaining)
 
 

@@ -43,6 +43,13 @@ def test_instance_without_processes_or_cgroup_is_done(tmp_path: Path) -> None:
     assert kill_pass(["nobody-has-this"], tmp_path, OwnedObjects(tmp_path)) == ()
 
 
+def test_instance_with_an_unreadable_cgroup_is_not_done(tmp_path: Path) -> None:
+    name, cgroups = f"unreadable-{os.getpid()}", tmp_path / "cgroups"
+    (cgroups / name / "cgroup.events").mkdir(parents=True)  # Root cannot read it.
+
+    assert kill_pass([name], cgroups, OwnedObjects(tmp_path)) == (name,)
+
+
 def test_process_with_a_cleared_environment_is_found_by_timer_slack(
     tmp_path: Path,
 ) -> None:

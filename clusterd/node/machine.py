@@ -617,7 +617,7 @@ class NodeMachine:
 
     def _recover_alone(self, request: RecoveryRequested) -> list[Effect]:
         """Become a single-node cluster, based on this node's whole log."""
-        if self._driver.leader:
+        if self._live_leader(self._now) is not None:
             return [Respond(correlation_id=request.correlation_id, reply=HAS_QUORUM)]
         newest, name = self._driver.preview_log(), self.settings.name
         state = without_others(newest, name, request.author, self._wall)

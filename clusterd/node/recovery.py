@@ -22,9 +22,13 @@ HAS_QUORUM = Refused(
 def without_others(
     state: Replicated, node: NodeName, author: str, wall: float
 ) -> Replicated:
-    """Return the state with all other members confirmed off and removed."""
+    """Return the state with `node` as a voter and the others off and removed."""
+    members = tuple(
+        replace(each, has_vote=True) if each.name == node else each
+        for each in state.members
+    )
     # The log may end with a `Destroy` that was never committed. Recovery overrides it.
-    state = replace(state, destroyed_by="")
+    state = replace(state, members=members, destroyed_by="")
     for member in state.members:
         if member.name == node:
             continue

@@ -167,9 +167,7 @@ def _quorum_hint(state: Replicated, local: LocalView, unseen: list[NodeName]) ->
     if len(state.members) == len(state.hosts) == len(local.voters) == 2:
         command = f"clusterctl node confirm-off {unseen[0]}"
         return f"{back}; if you are certain that {unseen[0]} is off: {command}"
-    can_recover = any(e.name == local.node and e.has_vote for e in state.hosts)
-    where = "" if can_recover else ", on a voter"
-    return f"{back}; if permanently lost{where}: clusterctl cluster recover"
+    return f"{back}; if permanently lost: clusterctl cluster recover"
 
 
 def _member(member: Member, state: Replicated) -> Iterator[ProblemDocument]:

@@ -3,6 +3,7 @@
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Release
 from clusterd.node.inputs import LeadershipRequested, RecoveryRequested
+from clusterd.state.command import SetVote
 from clusterd.state.reply import Accepted, Refused
 from tests.unit.node.harness import N1, N2, N3, WALL, World, one_vip, three_with_vip
 from tests.unit.node.test_two_node import TOKEN
@@ -84,6 +85,26 @@ def test_recovery_is_refused_with_quorum() -> None:
 
     assert isinstance(world.answers[TICKET], Refused)
     assert len(world.state(N2).members) == 3
+
+
+def test_non_voter_recovers_only_once_the_leader_is_gone_and_then_votes() -> None:
+    world, n4 = three_with_vip(), NodeName("n4")
+    world.join(n4, through=N1)
+    world.run(2.0)
+    assert isinstance(world.request(N1, SetVote(node=n4, has_vote=False)), Accepted)
+    world.run(3.0)
+    _ask_alone(world, n4)
+    assert isinstance(world.answers.pop(TICKET), Refused)
+
+    for name in (N1, N2, N3):
+        world.kill(name)
+        world.computers[name].active.clear()
+    world.run(10.0)
+    _ask_alone(world, n4)
+
+    assert isinstance(world.answers[TICKET], Accepted)
+    world.until(lambda: world.holders() == [n4], within=15.0)
+    assert [(e.name, e.has_vote) for e in world.state(n4).members] == [(n4, True)]
 
 
 def test_requested_leadership_transfer_moves_no_resource() -> None:

@@ -31,14 +31,14 @@ def _with_fourth(kind: str) -> World:
 
 
 @pytest.mark.parametrize(
-    ("kind", "votes", "way_out"),
+    ("kind", "votes"),
     [
-        ("voter", "1 of 4 votes (n4)", "lost: clusterctl cluster recover"),
-        ("non-voter", "0 of 3 votes", "on a voter: clusterctl cluster recover"),
-        ("witness", "1 of 4 votes (n4)", "on a voter: clusterctl cluster recover"),
+        ("voter", "1 of 4 votes (n4)"),
+        ("non-voter", "0 of 3 votes"),
+        ("witness", "1 of 4 votes (n4)"),
     ],
 )
-def test_lost_quorum_is_the_first_problem(kind: str, votes: str, way_out: str) -> None:
+def test_lost_quorum_is_the_first_problem(kind: str, votes: str) -> None:
     world = _with_fourth(kind)
     before = _status(world, N4)
 
@@ -53,7 +53,7 @@ def test_lost_quorum_is_the_first_problem(kind: str, votes: str, way_out: str) -
     first, *others = status["problems"]
     assert first["text"] == f"no quorum: this node sees {votes}"
     assert first["next"].startswith("start or reconnect 2 of n1, n2, n3;")
-    assert first["next"].endswith(way_out)
+    assert first["next"].endswith("lost: clusterctl cluster recover")
     assert [each["what"] for each in others] == ["node n4"] * (kind != "witness")
     assert [each["reachable"] for each in status["nodes"]] == [False] * 3 + [True]
 

@@ -7,7 +7,7 @@ from difflib import get_close_matches
 
 from clusterd.config.diagnostic import Code
 from clusterd.config.report import Report, list_choices
-from clusterd.config.vip_addresses import VIP, bare_address, expected_address
+from clusterd.config.vip_addresses import bare_address
 from clusterd.model.agent import LINUX_HA_BRIDGE, AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params, possible_params
@@ -115,8 +115,6 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
         parameter = agent.parameter(name)
         if parameter is not None:
             problem = _expected_type(parameter, value)
-            if (primitive.agent, name) == (VIP, "ip"):
-                problem = expected_address(value, primitive.params.get("prefix", ""))
             if problem:
                 shown = "this value" if parameter.private else f"`{value[:60]}`"
                 message = f"`{name}`: {shown} is not {problem}"
@@ -151,8 +149,6 @@ def _check_inherited(
         if parameter is None or primitive.params.get(name) == value:
             continue
         problem = _expected_type(parameter, value)
-        if (primitive.agent, name) == (VIP, "ip"):
-            problem = expected_address(value, "")
         if problem:
             report.warn(
                 Code.BAD_PARAMETER,

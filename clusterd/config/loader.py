@@ -21,6 +21,7 @@ from clusterd.config.schema_resources import OPERATION_DEFAULTS
 from clusterd.config.schema_rules import NODE_RULE, OPERATION_RULE, PROPERTY_RULE
 from clusterd.config.symbols import SECTIONS, SymbolTable
 from clusterd.config.text_checks import check_utilization
+from clusterd.config.vip_addresses import check_vip_addresses
 from clusterd.config.yaml_tree import decode, read
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.configuration import (
@@ -90,6 +91,7 @@ def load(
     configuration, agents = _configuration(root, metadata or {})
     check_constraints(configuration, report)
     check_utilization(configuration, report)
+    check_vip_addresses(configuration, report)
     if metadata is not None:
         check_agents(configuration, metadata, installed, unusable, report)
     return Loaded(

@@ -2,9 +2,37 @@
 
 from ipaddress import ip_address
 
+from clusterd.config.diagnostic import Code
+from clusterd.config.report import Report
 from clusterd.model.agent import AgentName
+from clusterd.model.configuration import Configuration
+from clusterd.model.inheritance import possible_params
 
 VIP = AgentName("ocf", "clusterd", "VIP")
+
+
+def check_vip_addresses(configuration: Configuration, report: Report) -> None:
+    """Refuse a VIP's own invalid address, and warn of one that it inherits."""
+    for vip in configuration.primitives():
+        if vip.agent != VIP:
+            continue
+        own = vip.params.get("ip")
+        prefix = vip.params.get("prefix", "")
+        if own is not None and (expected := expected_address(own, prefix)):
+            report.refuse_if_new(
+                Code.BAD_PARAMETER,
+                f"`ip`: `{own[:60]}` is not {expected}",
+                report.span_of("resources", vip.name, "params", "ip"),
+            )
+        possible = possible_params(configuration, vip)
+        for value in dict.fromkeys(each["ip"] for each in possible if "ip" in each):
+            if value != own and (expected := expected_address(value, "")):
+                report.warn(
+                    Code.BAD_PARAMETER,
+                    f"parameter `ip` of `{vip.name}` is not {expected}; its value"
+                    " comes from a rule, group or clone",
+                    report.span_of("resources", vip.name),
+                )
 
 
 def bare_address(value: str) -> str:

@@ -44,6 +44,16 @@ def test_invalid_address_is_reported(params: str, says: str) -> None:
     assert says in message
 
 
+def test_invalid_address_is_refused_without_agent_metadata() -> None:
+    text = "resources: {vip: {agent: clusterd:VIP, params: {ip: 192.0.2.300}}}"
+
+    loaded = load(text, file="c.yaml", metadata=None)
+
+    assert loaded.configuration is None
+    assert "is not an IPv4 or IPv6 address" in loaded.diagnostics[0].message
+    assert load(text, file="c.yaml", metadata=None, stored=text).configuration
+
+
 def test_prefix_length_does_not_hide_a_duplicate() -> None:
     (message,) = _messages("ip: 192.0.2.9/24", "ip: 192.0.2.9")
 

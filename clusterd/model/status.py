@@ -117,6 +117,8 @@ class Operation:
 
 RESTART_ASKED = "restart-asked"
 """A placeholder digest that matches no parameters and so forces a restart."""
+RELOAD_ASKED = f"{RESTART_ASKED}/"
+"""The start of a digest that keeps its non-reloadable half and so forces a reload."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

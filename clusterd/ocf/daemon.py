@@ -73,7 +73,8 @@ class Daemon(Agent):
     reload_signal = Text(
         "HUP",
         reloadable=True,
-        help="Signal that makes the process reload its configuration.",
+        help="Signal that `clusterctl resource reload` sends to the process. A process"
+        " that does not handle it exits and is restarted.",
     )
 
     def complaint(self) -> str:
@@ -152,9 +153,11 @@ class Daemon(Agent):
         Service(self.call).signal(self.reload_signal)
 
     def reload_agent(self) -> None:
-        """Validate changed parameters; the next monitor uses them."""
+        """Validate changed parameters; for `resource reload`, also call `reload`."""
         self.check_parameters()
         Service(self.call).require()
+        if self.call.meta("reload_requested") == "true":
+            self.reload()
 
     def validate_all(self) -> None:
         """Check the parameters; at level 10 also the program, user and directory."""

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from clusterd.model.names import history_name
 from clusterd.model.result import OperationResult
-from clusterd.model.status import RESTART_ASKED, NodeHistory
+from clusterd.model.status import RELOAD_ASKED, RESTART_ASKED, NodeHistory
 from clusterd.state.activity import is_active
 from clusterd.state.command import Restart
 from clusterd.state.history import accept, entry
@@ -73,5 +73,5 @@ def _with_restart_digest(
     if result is None:
         return None
     kept = result.digest.partition("/")[2]
-    digest = f"{RESTART_ASKED}/{kept}" if is_reload else RESTART_ASKED
+    digest = RELOAD_ASKED + kept if is_reload else RESTART_ASKED
     return replace(result, digest=digest)

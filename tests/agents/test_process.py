@@ -73,8 +73,9 @@ def test_check_command_runs_only_at_level_10(daemon: Resource) -> None:
     assert "exited 3: full" in thorough.reason
 
 
-def test_reload_sends_the_signal_without_a_restart(
-    daemon: Resource, tmp_path: Path
+@pytest.mark.parametrize("action", ["reload", "reload-agent"])
+def test_requested_reload_sends_the_signal_without_a_restart(
+    daemon: Resource, tmp_path: Path, action: str
 ) -> None:
     heard = tmp_path / "heard"
     script = f"sh -c 'trap \"touch {heard}\" USR1; while :; do sleep 0.05; done'"
@@ -82,12 +83,19 @@ def test_reload_sends_the_signal_without_a_restart(
     named.run("start")
     pid = named.pid()
 
-    code = named.run("reload").code
-    while not heard.exists():
-        assert Path(f"/proc/{pid}").exists()
+    code = named.having(CRM_meta_reload_requested="true").run(action).code
+    wait_until("the reload signal", heard.exists)
 
-    assert code == 0
+    assert (code, named.pid()) == (0, pid)
     assert named.run("monitor", interval=10).code == 0
+
+
+def test_parameter_change_sends_no_reload_signal(daemon: Resource) -> None:
+    fatal = daemon.having(reload_signal="KILL")
+    fatal.run("start")
+
+    assert fatal.run("reload-agent").code == 0
+    assert fatal.run("monitor", interval=10).code == 0
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root becomes somebody else")

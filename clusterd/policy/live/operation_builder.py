@@ -12,7 +12,7 @@ from clusterd.model.exclusive import ORPHAN_POLICY
 from clusterd.model.names import NodeName
 from clusterd.model.replicas import numbered_name
 from clusterd.model.resource import Clone
-from clusterd.model.status import NodeHistory, Operation, monitor_key
+from clusterd.model.status import RELOAD_ASKED, NodeHistory, Operation, monitor_key
 from clusterd.policy.digest import digest_of, resolve_operation
 from clusterd.policy.live.cib_history import recorded_operation
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
@@ -114,6 +114,12 @@ class _OperationBuilder:
         if clone is not None and self.resource.in_clone:
             yield from self._clone_meta(clone)
         yield from _notify_meta(self.context, self.action)
+        if self.action.task == RELOAD and self._is_reload_requested():
+            yield "reload_requested", "true"
+
+    def _is_reload_requested(self) -> bool:
+        start = self.history.last_start if self.history else None
+        return start is not None and start.digest.startswith(RELOAD_ASKED)
 
     def _clone_meta(self, clone: Clone) -> Iterator[Pair]:
         top = self.resource.top

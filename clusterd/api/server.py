@@ -81,11 +81,6 @@ class ApiServer(ABC):
     async def stop_listening(self) -> None:
         """Accept no more connections; open requests are still answered."""
 
-    @property
-    def open_requests(self) -> int:
-        """The number of connections being served."""
-        return len(self._open)
-
     async def close(self) -> None:
         """Stop listening and close all connections."""
         await self.stop_listening()

@@ -64,25 +64,16 @@ def run_standalone(
             stderr=place / "stderr",
             standalone=True,
         )
-        run = _StandaloneRun(operation, own, extra or {})
+        run = StandaloneRun(operation, own, extra or {})
         return asyncio.run(run.run(is_last=True))
 
 
-def run_with_runner(
-    operation: Operation,
-    settings: RunnerSettings,
-    extra: Mapping[str, str] | None = None,
-) -> StandaloneResult:
-    """Run `operation` in the runner at `settings.socket`, which stays running.
+class StandaloneRun:
+    """Connects an executor to a runner for a single operation.
 
-    The runner is started if needed. Do not use a daemon's runner: it accepts only one
-    connection and would disconnect the daemon.
+    The runner at `settings.socket` is started if needed. Do not use a daemon's runner:
+    it accepts only one connection and would disconnect the daemon.
     """
-    return asyncio.run(_StandaloneRun(operation, settings, extra or {}).run())
-
-
-class _StandaloneRun:
-    """Connects an executor to a runner for a single operation."""
 
     def __init__(
         self, operation: Operation, settings: RunnerSettings, extra: Mapping[str, str]

@@ -135,7 +135,7 @@ MUTANTS: Final = {
     "decides-by-itself": Product(build=raft.DecidesByItself),
     "reads-others-mail": _in_log(node.IgnoresRecipientId),
     "never-admits": Product(build=node.NeverAdmits),
-    "loses-patience": Product(build=node.EvictsTooEarly),
+    "evicts-too-early": Product(build=node.EvictsTooEarly),
     "fences-the-wrong-node": Product(
         build=node.FencesTheWrongNode, theme=Theme.LEASES, nodes=5
     ),

@@ -13,6 +13,7 @@ import resource
 import select
 import signal
 import sys
+import time
 import traceback
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -21,10 +22,10 @@ from random import Random
 
 from clusterd.config.cib.convert import import_cib
 from clusterd.config.cib.errors import CibError
-from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
 from tests.bench.cib_mutations import mutated
 from tests.bench.differential.shrink import shrink
+from tests.cibs import read_cib
 
 SECONDS_MAX = 10.0
 MEMORY_MAX = 3 << 30
@@ -45,7 +46,9 @@ def main(arguments: Sequence[str]) -> int:
     if options.convert:
         attempt = _convert
     found: Counter[str] = Counter()
-    for seed in range(options.first, options.first + options.seeds):
+    deadline, seeds = time.perf_counter() + options.seconds, 0
+    while seeds < options.seeds and time.perf_counter() < deadline:
+        seed, seeds = options.first + seeds, seeds + 1
         random = Random(seed)  # noqa: S311  # Must be reproducible.
         file = random.choice(files)
         text = mutated(file.read_bytes(), random)
@@ -55,7 +58,7 @@ def main(arguments: Sequence[str]) -> int:
             found[kind] += 1
             if found[kind] == 1:
                 _report(seed, file, failure, _smallest(attempt, text, kind))
-    _print_summary(options.seeds, found)
+    _print_summary(seeds, found)
     return 1 if found else 0
 
 
@@ -131,6 +134,7 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--dir", type=Path, required=True, help="directory of CIBs")
     parser.add_argument("--seeds", type=int, default=1000, help="number of seeds")
+    parser.add_argument("--seconds", type=float, default=3600, help="time limit")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument(
         "--read-only", action="store_true", help="parse only; do not run the scheduler"

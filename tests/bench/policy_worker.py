@@ -11,12 +11,12 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.model.cib import Cib, CibPrimitive
 from clusterd.policy.decide import decide
 from clusterd.policy.incremental.cache import DecisionCache
 from clusterd.policy.incremental.decide import decide_incrementally
 from tests.bench.loads import Scenario, load
+from tests.cibs import read_cib
 
 NOW = 1_700_000_100.0
 ROUNDS = 3

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field, replace
 
 from clusterd.api.config_checks import check_fencing
 from clusterd.config.cib.convert import import_cib
-from clusterd.config.cib.reader import read_cib
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.live_clones import expand_clones
 from clusterd.config.loader import load
@@ -32,6 +31,7 @@ from clusterd.policy.world.resource import Resource
 from clusterd.state.activity import is_active
 from clusterd.state.command import SetAttributes
 from clusterd.state.reply import Accepted
+from tests.cibs import read_cib
 from tests.unit.node.harness import WALL, Computer, World
 
 _ONLINE = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}

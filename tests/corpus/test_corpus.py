@@ -15,10 +15,10 @@ from types import ModuleType
 
 import pytest
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
+from tests.cibs import read_cib
 from tests.corpus.cases import case_time, unpacked
 
 Verdict = Mapping[str, object]

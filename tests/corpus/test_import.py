@@ -12,8 +12,6 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.config.cib.convert import to_configuration
-from clusterd.config.cib.reader import read_cib
 from clusterd.config.loader import load
 from clusterd.config.writer import write
 from clusterd.model.cib import Cib
@@ -21,6 +19,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.policy.decide import Decision, decide
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
+from tests.cibs import read_cib, to_configuration
 from tests.corpus.cases import case_time, unpacked
 from tests.unit.policy.configuration_cib import configuration_to_cib
 
@@ -56,7 +55,7 @@ def _outcome(cases: Path, name: str) -> Outcome:
     args = json.loads((cases / "expected" / f"{name}.json").read_text())["args"]
     cib = read_cib(text, file=name)
     now = case_time(args, cib.get("execution-date"))
-    imported = to_configuration(cib).configuration
+    imported = to_configuration(cib)
     again = load(write(imported), file=name, metadata=None).configuration
     return Outcome(
         imported=imported,

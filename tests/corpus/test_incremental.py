@@ -7,10 +7,10 @@ import json
 
 import pytest
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
 from clusterd.policy.incremental.cache import DecisionCache
 from clusterd.policy.incremental.decide import decide_incrementally
+from tests.cibs import read_cib
 from tests.corpus.cases import case_time, unpacked
 from tests.properties.outcomes import outcome
 

@@ -11,7 +11,7 @@ import tarfile
 
 import pytest
 
-from clusterd.config.cib.reader import read_cib
+from tests.cibs import read_cib
 from tests.corpus.live_import import Verdict, check, has_remote_nodes
 
 SAMPLE = ("bug-5059", "novell-239087", "promoted-10")

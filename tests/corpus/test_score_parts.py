@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.model.score import add_scores
 from clusterd.policy.decide import decide, execution_date
 from clusterd.policy.explain.score_parts import parts_of
+from tests.cibs import read_cib
 
 LONG_AFTER = 2_000_000_000.0
 

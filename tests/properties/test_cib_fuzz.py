@@ -6,9 +6,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clusterd.config.cib.errors import CibError
-from clusterd.config.cib.reader import read, read_cib
+from clusterd.config.cib.reader import read
 from clusterd.model.cib import Cib
 from tests.bench.cib_mutations import mutated
+from tests.cibs import read_cib
 
 FULL = b"""\
 <cib crm_feature_set="3.19.0" validate-with="pacemaker-2.10" have-quorum="true">

@@ -8,7 +8,6 @@ from xml.etree.ElementTree import Element, SubElement
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.model.cib import Cib
 from clusterd.policy.decide import Decision, decide
 from clusterd.policy.events import OperationEvent
@@ -18,6 +17,7 @@ from clusterd.policy.output.result_events import result_events
 from clusterd.policy.output.simulation import execute
 from clusterd.policy.output.summary_line import texts
 from tests.bench.differential.random_config import configuration, text
+from tests.cibs import read_cib
 
 NOW = 1_800_000_000.0
 SEEDS = st.integers(min_value=0, max_value=1_000_000)

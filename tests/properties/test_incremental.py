@@ -9,7 +9,6 @@ from xml.etree.ElementTree import Element, SubElement
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.model.cib import (
     Block,
     Cib,
@@ -37,6 +36,7 @@ from clusterd.policy.inject import inject
 from clusterd.policy.output.result_events import result_events
 from clusterd.policy.output.simulation import execute
 from tests.bench.differential.random_config import configuration
+from tests.cibs import read_cib
 from tests.properties.outcomes import outcome
 
 NOW = 1_800_000_000.0

@@ -60,17 +60,6 @@ def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
     return _validated(configuration, (*_summary(configuration), *report.notes()))
 
 
-def to_configuration(cib: Cib) -> ImportResult:
-    """Convert only the scheduler's input; nothing is adapted to a live cluster.
-
-    Values whose clusterd default differs are set explicitly, so the result is scheduled
-    like the CIB.
-    """
-    report = ImportReport()
-    configuration = _convert(cib, report)
-    return _validated(configuration, report.notes())
-
-
 def _convert(cib: Cib, report: ImportReport) -> Configuration:
     name, properties = convert_properties(cib, report)
     resources = convert_resources(

@@ -30,11 +30,6 @@ class CibRead:
     warnings: tuple[Diagnostic, ...] = ()
 
 
-def read_cib(text: bytes, *, file: str = "cib.xml") -> Cib:
-    """Return the CIB in `text`. Raises CibError."""
-    return read(text, file=file).cib
-
-
 def read(text: bytes, *, file: str = "cib.xml") -> CibRead:
     """Return the CIB in `text` with the warnings on it. Raises CibError.
 

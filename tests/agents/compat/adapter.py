@@ -4,6 +4,7 @@ There is one process per sandbox node, started by `messenger.py`. Requests and r
 are lines of JSON. The directory with the fake helper commands is first in PATH.
 """
 
+import asyncio
 import json
 import os
 import socket
@@ -14,7 +15,7 @@ from typing import NotRequired, TypedDict
 from clusterd.agents.fence import TARGET
 from clusterd.host.clock import boot_time
 from clusterd.host.runner_client import RunnerSettings
-from clusterd.host.standalone_run import StandaloneResult, run_with_runner
+from clusterd.host.standalone_run import StandaloneResult, StandaloneRun
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
@@ -109,7 +110,7 @@ def _status(outcome: Outcome, code: ExitCode) -> str:
 
 def carry_out(order: Order, standard: str) -> dict[str, str | int]:
     """Run the operation through the executor and the runner."""
-    done = run_with_runner(
+    run = StandaloneRun(
         operation(order, standard, os.environ.get("AGC_NODE") or socket.gethostname()),
         RunnerSettings(
             socket=_FOLDER / "runner.sock",
@@ -118,7 +119,7 @@ def carry_out(order: Order, standard: str) -> dict[str, str | int]:
         ),
         insisted(order),
     )
-    return answer(done, standard)
+    return answer(asyncio.run(run.run()), standard)
 
 
 def serve() -> None:

@@ -1,11 +1,11 @@
 """Run clusterd's scheduler on a CIB, with output comparable to `crm_simulate`'s."""
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
 from clusterd.policy.output.dot import dot_lines as our_dot
 from clusterd.policy.output.summary_line import texts
 from tests.bench.differential.oracle import dot_lines, score_lines, summary_lines
 from tests.bench.differential.verdict import Verdict
+from tests.cibs import read_cib
 
 
 def decided(cib: bytes) -> Verdict:

@@ -250,11 +250,11 @@ def test_event_stream_ends_when_the_client_disconnects(served: Served) -> None:
         _, writer = await asyncio.open_unix_connection(served.path)
         writer.write(b'{"verb":"events","args":{"follow":true,"since_index":99999}}\n')
         await writer.drain()
-        while not served.service.open_requests:  # noqa: ASYNC110
+        while not served.service._open:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
         writer.close()
         await writer.wait_closed()
-        while served.service.open_requests:  # noqa: ASYNC110
+        while served.service._open:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
         return "ended"
 

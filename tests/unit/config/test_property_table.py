@@ -4,12 +4,12 @@ from dataclasses import fields, replace
 
 import pytest
 
-from clusterd.config.cib.convert import to_configuration
 from clusterd.config.loader import load
 from clusterd.config.writer import write
 from clusterd.model.cib import Block, Cib
 from clusterd.model.configuration import Configuration, Properties
 from clusterd.model.property_table import PROPERTY_TABLE, PropertySpec, PropertyType
+from tests.cibs import to_configuration
 from tests.unit.policy.configuration_cib import options
 
 
@@ -28,7 +28,7 @@ def changed(spec: PropertySpec) -> Properties:
 
 
 def imported(*blocks: Block) -> Properties:
-    return to_configuration(Cib(options=blocks)).configuration.properties
+    return to_configuration(Cib(options=blocks)).properties
 
 
 def test_every_attribute_has_one_row() -> None:

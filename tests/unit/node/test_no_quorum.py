@@ -28,7 +28,7 @@ def _cut_off(policy: NoQuorumPolicy, *, has_switch: bool = False) -> World:
     return world
 
 
-def _mend(world: World) -> None:
+def _reconnect(world: World) -> None:
     world.cut.clear()
     world.run(5.0)
     world.settle()
@@ -52,7 +52,7 @@ def test_freeze_keeps_the_resource_in_place() -> None:
     meanwhile = world.holders()
     starts = len(world.computers[lost].runs_of("start"))
 
-    _mend(world)
+    _reconnect(world)
 
     assert meanwhile == world.holders() == [lost]
     assert len(world.computers[lost].runs_of("start")) == starts, "never interrupted"
@@ -73,7 +73,7 @@ def test_ignore_allows_two_instances_until_the_partition_heals() -> None:
     world = _cut_off(NoQuorumPolicy.IGNORE)
     both = world.holders()
 
-    _mend(world)
+    _reconnect(world)
 
     assert len(both) == 2
     assert len(world.holders()) == 1
@@ -91,7 +91,7 @@ def test_fence_policy_blocks_recovery_without_watchdog_or_device() -> None:
 
 def test_policy_change_restarts_running_resources() -> None:
     world = _cut_off(NoQuorumPolicy.FREEZE)
-    _mend(world)
+    _reconnect(world)
     (holder,) = world.holders()
     starts = _starts(world)
 

@@ -4,8 +4,8 @@ import pytest
 
 from clusterd.config.cib.document import COPIED_MAX, SIZE_MAX, TAGS_MAX
 from clusterd.config.cib.errors import CibError
-from clusterd.config.cib.reader import read_cib
 from clusterd.config.diagnostic import Code
+from tests.cibs import read_cib
 from tests.unit.config.cib.texts import DUMMY, cib, primitive, refused, warned
 
 

@@ -3,9 +3,10 @@
 import pytest
 
 from clusterd.config.cib.errors import MESSAGE_MAX, SHOWN_MAX, CibError
-from clusterd.config.cib.reader import read, read_cib
+from clusterd.config.cib.reader import read
 from clusterd.config.diagnostic import Code, Severity
 from clusterd.model.cib import Cib
+from tests.cibs import read_cib
 from tests.unit.config.cib.texts import cib, refused, text_of, warned
 
 

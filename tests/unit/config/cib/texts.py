@@ -1,7 +1,7 @@
 """Helpers that build small CIBs and read parts of them."""
 
 from clusterd.config.cib.errors import CibError
-from clusterd.config.cib.reader import read, read_cib
+from clusterd.config.cib.reader import read
 from clusterd.config.diagnostic import Code
 from clusterd.model.cib import (
     Cib,
@@ -12,6 +12,7 @@ from clusterd.model.cib import (
     CibPrimitive,
     CibResource,
 )
+from tests.cibs import read_cib
 
 DUMMY = 'class="ocf" provider="pacemaker" type="Dummy"'
 

@@ -2,12 +2,12 @@
 
 from dataclasses import replace
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.model.cib import Block, Cib, CibConstraint
 from clusterd.policy.events import NodeChange, NodeEvent
 from clusterd.policy.incremental.decide import IncrementalDecision, decide_incrementally
 from clusterd.policy.inject import inject
 from tests.bench.loads import Scenario, load
+from tests.cibs import read_cib
 
 NOW = 1_800_000_000.0
 

@@ -2,7 +2,6 @@
 
 from datetime import datetime
 
-from clusterd.config.cib.reader import read_cib
 from clusterd.policy.unpack.configuration import (
     unpack_configuration,
     unpack_constraints,
@@ -10,6 +9,7 @@ from clusterd.policy.unpack.configuration import (
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
+from tests.cibs import read_cib
 
 NOW = datetime.fromisoformat("2024-02-29T12:00:00+00:00").timestamp()
 TWO_NODES = '<node id="1" uname="n1"/><node id="2" uname="n2"/>'

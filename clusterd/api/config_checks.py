@@ -153,6 +153,25 @@ def check_agent_names(loaded: Loaded, text: str, file: str, log_format: int) -> 
     return _reject(loaded, errors)
 
 
+def check_load_balancers(
+    loaded: Loaded, text: str, file: str, log_format: int
+) -> Loaded:
+    """Reject load balancers while a member may be unable to read them."""
+    if loaded.configuration is None or log_format >= FORMAT_2:
+        return loaded
+    errors = [
+        replace(
+            locate_diagnostic(
+                f"`load-balancers`: `{each.name}` needs a finalized upgrade", text, file
+            ),
+            code=Code.BAD_VALUE,
+            hint="upgrade all nodes, then run: clusterctl cluster upgrade finalize",
+        )
+        for each in loaded.configuration.load_balancers
+    ]
+    return _reject(loaded, errors)
+
+
 def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) -> Loaded:
     """Name the instances of globally unique clones, and warn where that must wait.
 

@@ -4,12 +4,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clusterd.config.bundles import read_bundle
-from clusterd.config.diagnostic import Code
+from clusterd.config.diagnostic import Code, Span
 from clusterd.config.mapping_reader import MappingReader, kind_of
 from clusterd.config.report import Path
 from clusterd.config.resources import read_meta
 from clusterd.config.rules import read_rules
 from clusterd.config.schema_bundles import BUNDLE
+from clusterd.config.schema_load_balancers import SECTION as LOAD_BALANCERS
 from clusterd.config.schema_resources import CLONE, GROUP
 from clusterd.config.schema_rules import COLLECTIVE_RULE
 from clusterd.config.symbols import SymbolTable
@@ -101,6 +102,8 @@ class CollectiveReader:
                 known=[k for k, v in self.symbols.sections.items() if v == "resources"],
             )
             return None
+        if self._refuse_generated(name, item.span):
+            return None
         if section != "resources":
             report.error(
                 Code.WRONG_KIND,
@@ -180,6 +183,8 @@ class CollectiveReader:
         section = self.symbols.sections.get(name)
         if section is None:
             self.symbols.unknown_resource(name, entry, "resource")
+        elif self._refuse_generated(name, entry.value_span("resource")):
+            return None
         elif section not in allowed:
             text = f"`{name}` is a {section[:-1]}{problem}"
             entry.report.error(
@@ -188,6 +193,19 @@ class CollectiveReader:
         elif self._claim(name, owner, (*entry.path, "resource")):
             return name
         return None
+
+    def _refuse_generated(self, name: ResourceName, at: Span) -> bool:
+        if self.symbols.sections[name] != LOAD_BALANCERS:
+            return False
+        self.root.report.error(
+            Code.CLAIMED_TWICE,
+            f"`{name}` belongs to a load balancer and cannot be in a group, clone or"
+            " bundle",
+            at,
+            "use constraints, or define the address under `resources` and name it in"
+            " the load balancer's `address`",
+        )
+        return True
 
     def _claim(self, name: ResourceName, owner: ResourceName, path: Path) -> bool:
         other = self._owner.get(name)

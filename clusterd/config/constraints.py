@@ -1,6 +1,6 @@
 """Read the `constraints` section: location, colocation, order and ticket."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
@@ -49,8 +49,13 @@ class ConstraintReader:
         self._report = root.report
         self._taken: dict[str, int] = {}
 
-    def read(self) -> tuple[Constraint, ...]:
-        """Return the valid constraints, grouped by type and in file order."""
+    def read(self, generated: Sequence[Constraint]) -> tuple[Constraint, ...]:
+        """Return the valid constraints, grouped by type and in file order.
+
+        Those `generated` by load balancers come last.
+        """
+        for each in generated:
+            self._taken[each.name] = self._report.span_of("constraint", each.name).line
         found: list[Constraint] = []
         for entry in self._section.mappings("location", LOCATION):
             found += self._location(entry)
@@ -62,7 +67,7 @@ class ConstraintReader:
                 made = read_with_sets(entry) if entry.has("sets") else read_pair(entry)
                 if made is not None:
                     found.append(self._named(entry, made))
-        return (*found, *self._tickets())
+        return (*found, *self._tickets(), *generated)
 
     def _location(self, entry: MappingReader) -> Iterator[Location | RuledLocation]:
         subject = _subject_key(entry)

@@ -25,6 +25,9 @@ class Kind(Enum):
     TABLES = "mapping of names to mappings"
     OPERATIONS = "mapping of operation names to their options (one mapping or a list)"
     LIST = "list of mappings"
+    TEXT_LIST = "text, or a list of texts"
+    SHORT_TABLE = "text or mapping"
+    SHORT_TABLES = "text or mapping, or a list of them"
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,9 +25,18 @@ from clusterd.model.constraint import (
     SetOrder,
     Ticket,
 )
+from clusterd.model.load_balancer import (
+    HealthCheck,
+    Listener,
+    LoadBalancer,
+    Pool,
+    PoolMember,
+)
 from clusterd.model.resource import Bundle, Clone, Group, Meta, OperationSpec
 
-Described = Properties | NodeSettings | Meta | OperationSpec | Clone | Group | Bundle
+Described = (
+    Properties | NodeSettings | Meta | OperationSpec | Clone | Group | Bundle
+) | (LoadBalancer | Listener | Pool | PoolMember | HealthCheck)
 
 _SCALARS = frozenset(
     {Kind.FLAG, Kind.INTEGER, Kind.DURATION, Kind.SCORE, Kind.WORD}

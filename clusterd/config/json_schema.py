@@ -65,6 +65,10 @@ def _shape(shape: Shape) -> dict[str, Json]:
         schema["oneOf"] = _one_of("prefers", "avoids", "requires", "node", "when")
     if shape.name == "colocation":
         schema["oneOf"] = _one_of("with", "apart-from", "sets")
+    if shape.name == "member":
+        schema["oneOf"] = _one_of("address", "resource")
+    if shape.name == "route":
+        schema["oneOf"] = _one_of("pool", "redirect", "reject")
     if shape.name == "condition":
         schema["oneOf"] = _one_of(*ONE_OF)
     return schema
@@ -109,14 +113,22 @@ def _integer(field: Field) -> dict[str, Json]:
 
 
 def _operations(field: Field) -> dict[str, Json]:
-    one = _ref(field.shape)
-    either: Json = {"anyOf": [one, {"type": "array", "items": one}]}
+    either: Json = _one_or_more(_ref(field.shape))
     return {
         "type": ["object", "null"],
         # Agents may support operations that OCF does not define.
         "properties": dict.fromkeys(CLUSTER_OPERATIONS, either),
         "additionalProperties": either,
     }
+
+
+def _one_or_more(one: dict[str, Json]) -> dict[str, Json]:
+    return {"anyOf": [one, {"type": "array", "items": one}]}
+
+
+def _short_table(field: Field) -> dict[str, Json]:
+    table = _ref(field.shape) if field.shape else _SIMPLE[Kind.TEXTS]
+    return {"anyOf": [_SIMPLE[Kind.TEXT], table]}
 
 
 def _mapping(pattern: str, values: Json) -> dict[str, Json]:
@@ -134,6 +146,9 @@ def _ref(name: str) -> dict[str, Json]:
 _BUILDERS: dict[Kind, Callable[[Field], dict[str, Json]]] = {
     Kind.INTEGER: _integer,
     Kind.OPERATIONS: _operations,
+    Kind.TEXT_LIST: lambda _: _one_or_more(_SIMPLE[Kind.TEXT]),
+    Kind.SHORT_TABLE: _short_table,
+    Kind.SHORT_TABLES: lambda field: _one_or_more(_short_table(field)),
     Kind.WORD: lambda field: {"enum": list(field.choices)},
     Kind.TABLE: lambda field: _ref(field.shape),
     Kind.TABLES: lambda field: _mapping(NAME_PATTERN, _ref(field.shape)),

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from types import MappingProxyType
 from typing import Any
 
@@ -10,6 +11,7 @@ from clusterd.config.collectives import CollectiveReader
 from clusterd.config.constraint_checks import check_constraints
 from clusterd.config.constraints import ConstraintReader
 from clusterd.config.diagnostic import Code, Diagnostic, Span
+from clusterd.config.load_balancers.reader import LoadBalancerReader, PrimitiveReader
 from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.report import Report, split_lines
 from clusterd.config.resources import read_defaults, read_primitive
@@ -141,8 +143,15 @@ def _configuration(
         meta=operations.texts("meta"), rules=read_rules(operations, OPERATION_RULE)
     )
     advice = metadata if properties.advice else None
-    primitives = _primitives(root, advice, operation_defaults)
+    read_entry = partial(
+        read_primitive, report=root.report, metadata=advice, defaults=operation_defaults
+    )
+    primitives = _primitives(root, read_entry)
     symbols.guests.update(_remote_nodes(primitives))
+    balancers = LoadBalancerReader(root, symbols, read_entry)
+    generated = balancers.generate_resources()
+    resources = (*CollectiveReader(root, symbols, primitives).read(), *generated)
+    load_balancers, implied = balancers.resolve(Configuration(resources=resources))
     defaults, default_rules = read_defaults(root)
     configuration = Configuration(
         cluster_name=name or "cluster",
@@ -151,16 +160,18 @@ def _configuration(
         resource_defaults=defaults,
         resource_default_rules=default_rules,
         operation_defaults=operation_defaults,
-        resources=CollectiveReader(root, symbols, primitives).read(),
-        constraints=ConstraintReader(root, symbols).read(),
+        resources=resources,
+        constraints=ConstraintReader(root, symbols).read(implied),
         tags=tags,
         fencing_levels=tuple(
             _fencing_level(each, symbols)
             for each in root.mappings("fencing-levels", FENCING_LEVEL)
         ),
+        load_balancers=load_balancers,
     )
+    used = [*primitives.values(), *configuration.primitives()]
     # A type with a slash is a user-chosen path; never execute it to get metadata.
-    agents = {each.agent for each in primitives.values() if "/" not in each.agent.type}
+    agents = {each.agent for each in used if "/" not in each.agent.type}
     return configuration, tuple(sorted(agents))
 
 
@@ -194,15 +205,11 @@ def _nodes(root: MappingReader) -> tuple[NodeSettings, ...]:
 
 
 def _primitives(
-    root: MappingReader,
-    metadata: Mapping[str, AgentMetadata] | None,
-    defaults: OperationDefaults,
+    root: MappingReader, read_entry: PrimitiveReader
 ) -> dict[ResourceName, Primitive]:
     found = {}
     for name, node, path in root.children("resources"):
-        primitive = read_primitive(
-            ResourceName(name.text), node, path, root.report, metadata, defaults
-        )
+        primitive = read_entry(ResourceName(name.text), node, path)
         if primitive is not None:
             found[primitive.name] = primitive
     return found

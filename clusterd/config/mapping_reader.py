@@ -1,6 +1,6 @@
 """Read a YAML mapping against its schema: check keys and convert values."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
 from typing import TypeVar
 
@@ -43,7 +43,10 @@ class MappingReader:
         self.report = report
         self.span = node.span
         self._values: dict[str, tuple[Scalar, Node]] = {}
+        errors = report.error_count
         self._read_entries(node)
+        self.is_valid = report.error_count == errors
+        """Whether it is a mapping with all required keys and no unknown ones."""
 
     def _read_entries(self, node: Node) -> None:
         if isinstance(node, Scalar) and node.is_null:
@@ -161,6 +164,30 @@ class MappingReader:
         """Return a string as written."""
         return self._read(key, self.shape.field(key).kind, str)
 
+    def parsed(self, key: str, parse: Callable[[str], T]) -> T | None:
+        """Return a scalar converted by `parse`, which raises InvalidValueError."""
+        return self._read(key, self.shape.field(key).kind, parse)
+
+    def parsed_list(self, key: str, parse: Callable[[str], T]) -> tuple[T, ...]:
+        """Return the valid ones of one scalar or a list of scalars."""
+        found = [
+            self.parsed_item(key, node, parse) for node, _ in self.one_or_more(key)
+        ]
+        return tuple(each for each in found if each is not None)
+
+    def parsed_item(self, key: str, node: Node, parse: Callable[[str], T]) -> T | None:
+        """Convert a scalar that is written under `key`; None after an error."""
+        if not isinstance(node, Scalar) or node.is_null:
+            hint = "quote the value if it contains `: `, brackets or braces"
+            self._mismatch(key, node, "a string", hint)
+            return None
+        try:
+            return parse(node.text)
+        except InvalidValueError as error:
+            message = f"`{key}`: {error.message}"
+            self.report.error(Code.BAD_VALUE, message, node.span, error.hint)
+            return None
+
     def node(self, key: str) -> Node | None:
         """Return the raw YAML node, or None."""
         return self._values[key][1] if key in self._values else None
@@ -243,6 +270,21 @@ class MappingReader:
             path = (*self.path, key, str(number))
             self.report.record_span(path, item.span)
             yield item, path
+
+    def one_or_more(self, key: str) -> Iterator[tuple[Node, Path]]:
+        """Like `items`, but a value that is not a list counts as the only item."""
+        node = self.node(key)
+        if isinstance(node, SequenceNode):
+            yield from self.items(key)
+        elif node is not None:
+            yield node, (*self.path, key)
+
+    def refuse(self, keys: Iterable[str], setting: str, hint: str) -> None:
+        """Report those of `keys` that are present: `setting` would ignore them."""
+        for key in keys:
+            if self.has(key):
+                text = f"`{key}` cannot be used with {setting}"
+                self.report.error(Code.NO_EFFECT, text, self.key_span(key), hint)
 
     def mappings(self, key: str, shape: Shape) -> Iterator["MappingReader"]:
         """Yield a reader for each mapping in a list."""

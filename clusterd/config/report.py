@@ -42,6 +42,8 @@ class Report:
         self._places: dict[Path, Span] = {}
         self._keys: dict[Path, Span] = {}
         self._worst = Severity.ERROR
+        self.error_count = 0
+        """Errors so far, including repeated ones and those that are not shown."""
         self.is_tolerant = False
         """Whether `properties.tolerant` is set; known once the properties are read."""
         self.stored_lines: Collection[str] = ()
@@ -83,6 +85,7 @@ class Report:
         self, code: Code, message: str, at: Span, hint: str | None = None
     ) -> None:
         """Record an error, which rejects the configuration."""
+        self.error_count += 1
         self._add(self._worst, code, message, at, hint)
 
     def warn(self, code: Code, message: str, at: Span, hint: str | None = None) -> None:

@@ -15,6 +15,7 @@ from clusterd.config.schema_constraints import (
     SET,
     TICKET,
 )
+from clusterd.config.schema_load_balancers import LOAD_BALANCER_SHAPES
 from clusterd.config.schema_properties import PROPERTIES
 from clusterd.config.schema_resources import (
     CLONE,
@@ -77,6 +78,12 @@ ROOT = Shape(
             Kind.TABLES,
             "Containers that run as several replicas.",
             shape="bundle",
+        ),
+        Field(
+            "load-balancers",
+            Kind.TABLES,
+            "Virtual IP addresses with an HAProxy that distributes their traffic.",
+            shape="load-balancer",
         ),
         Field(
             "constraints",
@@ -173,6 +180,7 @@ SHAPES = {
         BUNDLE,
         PORT,
         STORAGE,
+        *LOAD_BALANCER_SHAPES,
         CONSTRAINTS,
         LOCATION,
         COLOCATION,

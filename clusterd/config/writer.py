@@ -14,6 +14,8 @@ from clusterd.config.field_text import (
     fields_text,
     operation_text,
 )
+from clusterd.config.load_balancers.expansion import without_generated
+from clusterd.config.load_balancers.trees import balancer_tree
 from clusterd.config.rules import rules_tree
 from clusterd.config.schema import NODE
 from clusterd.config.schema_bundles import BUNDLE
@@ -54,6 +56,11 @@ def write(configuration: Configuration) -> str:
 
     Constraints are grouped by type. Their order within a type can matter and is kept.
     """
+    balancers: Entries = [
+        (each.name, balancer_tree(configuration, each))
+        for each in configuration.load_balancers
+    ]
+    configuration = without_generated(configuration)
     sections: Entries = [("cluster", _cluster(configuration))]
     _add(sections, "nodes", _nodes(configuration.nodes))
     sections.append(("defaults", _defaults(configuration)))
@@ -64,6 +71,7 @@ def write(configuration: Configuration) -> str:
     _add(sections, "clones", _clones(configuration.resources))
     bundles = (e for e in configuration.resources if isinstance(e, Bundle))
     _add(sections, "bundles", [(e.name, _bundle(e)) for e in bundles])
+    _add(sections, "load-balancers", balancers)
     _add(sections, "constraints", _constraints(configuration.constraints))
     _add(sections, "tags", _tags(configuration))
     if configuration.fencing_levels:

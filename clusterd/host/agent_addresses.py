@@ -8,11 +8,9 @@ from collections.abc import Mapping
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
+from clusterd.model.address_agents import address_parameter
 from clusterd.netlink.addresses import AddressManager, canonical, keep_secondaries
 
-_THIRD_PARTY_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
-"""The parameter that names the address, by agent. For any other agent, `ip` may be
-the node's own address."""
 _PARAMETER_PREFIX = "OCF_RESKEY_"
 
 
@@ -39,7 +37,7 @@ def configured_address(
 ) -> AgentAddress | None:
     """Return the address that a resource manages; None if it is no address resource."""
     is_vip = (provider, agent_type) == ("clusterd", "VIP")
-    name = "ip" if is_vip else _THIRD_PARTY_PARAMETERS.get(agent_type, "")
+    name = address_parameter(provider, agent_type)
     try:
         ip = canonical(parameters.get(name, "").partition("/")[0].strip())
     except ValueError:

@@ -79,7 +79,11 @@ def response_frame(
     is_first_release = layout is parse_layout(FIRST_RELEASE_LAYOUT)
     if is_first_release and isinstance(loaded, Loaded) and loaded.configuration:
         # That daemon commits what it gets, so convert it as a current daemon would.
-        stored = readable(loaded.configuration, FORMAT_1)
+        # Load balancers stay, so that the configuration is rejected below.
+        stored = replace(
+            readable(loaded.configuration, FORMAT_1),
+            load_balancers=loaded.configuration.load_balancers,
+        )
         response = replace(response, result=replace(loaded, configuration=stored))
     # A plan without its new fields is what the daemon's own planner would have made.
     # A configuration without them would silently ignore part of the user's text.

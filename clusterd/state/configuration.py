@@ -42,6 +42,11 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
             " finalized",
             hint="clusterctl cluster upgrade finalize",
         )
+    if state.format < FORMAT_2 and command.configuration.load_balancers:
+        return state, not_safe(
+            "load balancers are not available until the upgrade is finalized",
+            hint="clusterctl cluster upgrade finalize",
+        )
     version = ConfigVersion(
         version=state.version + 1,
         text=command.text,

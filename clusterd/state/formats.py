@@ -49,7 +49,9 @@ def readable(configuration: Configuration, number: int) -> Configuration:
 
     resources = tuple(_map_primitives(each, downgrade) for each in resources)
     properties = replace(configuration.properties, failure_retry=None)
-    return replace(configuration, resources=resources, properties=properties)
+    return replace(
+        configuration, resources=resources, properties=properties, load_balancers=()
+    )
 
 
 def with_declarations(old: Configuration, new: Configuration) -> Configuration:

@@ -8,6 +8,7 @@ from clusterd.api.config_checks import (
     check_addresses,
     check_agent_names,
     check_fencing,
+    check_load_balancers,
     warn_non_members,
     warn_unsupported,
     with_live_clones,
@@ -244,6 +245,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = check_agent_names(checked, text, file, backend.state().format)
+    checked = check_load_balancers(checked, text, file, backend.state().format)
     checked = warn_non_members(checked, text, file, nodes)
     checked = with_live_clones(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)

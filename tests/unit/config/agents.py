@@ -30,4 +30,15 @@ DUMMY = AgentMetadata(
     ),
 )
 
+HAPROXY = AgentMetadata(
+    name=AgentName("ocf", "clusterd", "HAProxy"),
+    parameters=(Parameter(name="balancer"),),
+    operations=(
+        OperationAdvice(name="start", timeout=30.0),
+        OperationAdvice(name="stop", timeout=60.0),
+        OperationAdvice(name="monitor", timeout=20.0, interval=10.0),
+    ),
+)
+
 METADATA = {str(each.name): each for each in (VIP, DUMMY)}
+WITH_HAPROXY = {**METADATA, str(HAPROXY.name): HAPROXY}

@@ -16,6 +16,7 @@ import pytest
 from clusterd.api.config_checks import warn_unsupported
 from clusterd.config.loader import load
 from clusterd.config.schema import SHAPES
+from clusterd.config.schema_load_balancers import LOAD_BALANCER_SHAPES
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.state.command import SetAttributes
 from tests.unit.node.configured import apply, calls, given, loaded, running
@@ -330,6 +331,7 @@ ELSEWHERE = {
     "unit/node/test_failure_recovery.py::test_final_start_failure": """
         properties.failure-retry
     """,
+    "unit/node/test_load_balancer_placement.py::test_address_runs": "root.load-balancers",
     "unit/node/test_no_quorum.py::test_freeze_keeps": "properties.no-quorum-policy",
     "unit/node/test_two_node.py::test_priority_delay_decides": """
         properties.priority-fencing-delay
@@ -358,6 +360,8 @@ UNTESTED = """
 """
 """Keys without a test on a running cluster, in addition to those of bundles."""
 BUNDLE_SHAPES = ("bundle", "port", "storage")
+HAPROXY_SHAPES = tuple(each.name for each in LOAD_BALANCER_SHAPES)
+"""Their keys take effect inside HAProxy; the renderer and lab tests cover them."""
 
 
 def variants(text):
@@ -377,7 +381,7 @@ def test_every_key_of_the_schema_is_accounted_for():
         f"{name}.{field.key}"
         for name, shape in SHAPES.items()
         for field in shape.fields
-        if name not in BUNDLE_SHAPES
+        if name not in (*BUNDLE_SHAPES, *HAPROXY_SHAPES)
     }
 
     assert covered | untested == keys

@@ -1,0 +1,1 @@
+"""The `load-balancers` section: reading, expansion into resources, and writing."""

@@ -1,0 +1,121 @@
+"""Read the listeners of a load balancer and connect them to their pools."""
+
+from collections.abc import Callable, Collection
+
+from clusterd.config.diagnostic import Code
+from clusterd.config.field import Shape
+from clusterd.config.load_balancers.pools import PoolReader
+from clusterd.config.load_balancers.raw_lines import (
+    LISTENER_KEYS,
+    POOL_KEYS,
+    read_raw_lines,
+)
+from clusterd.config.load_balancers.routes import read_pool_name, read_routes
+from clusterd.config.load_balancers.values import read_network, read_secret
+from clusterd.config.mapping_reader import MappingReader
+from clusterd.config.schema_load_balancers import LISTENER, POOL, POOL_FIELDS
+from clusterd.config.symbols import SymbolTable
+from clusterd.model.configuration import Configuration
+from clusterd.model.load_balancer import Listener, ListenerProtocol, Pool
+
+NAME_MAX = 64
+"""Characters in the name of a listener or pool."""
+
+_POOL_KEYS = tuple(each.key for each in POOL_FIELDS)
+
+
+def read_listeners(
+    balancer: MappingReader, symbols: SymbolTable, configuration: Configuration
+) -> tuple[tuple[Listener, ...], tuple[Pool, ...]]:
+    """Return the listeners and the pools; first the pools named after a listener."""
+    report = balancer.report
+    errors = report.error_count
+    entries = _entries(balancer, "listeners", LISTENER)
+    pools = {name: each for name, each in entries.items() if _has_own_pool(each)}
+    for name, entry in _entries(balancer, "pools", POOL).items():
+        if pools.setdefault(name, entry) is not entry:
+            report.error(
+                Code.DUPLICATE_NAME,
+                f"listener `{name}` has members, which form a pool of that name",
+                report.span_of(*entry.path),
+                "rename this pool",
+            )
+    listeners = tuple(_listener(name, each, pools) for name, each in entries.items())
+    users: dict[str, list[Listener]] = {}
+    for each in listeners:
+        for name in {each.pool, *(route.pool for route in each.routes)}:
+            users.setdefault(name, []).append(each)
+    # After an error, a pool may be unused only because of a typo.
+    for name in pools if report.error_count == errors else ():
+        if name not in users:
+            report.warn(
+                Code.NO_EFFECT,
+                f"no listener or route uses pool `{name}`",
+                report.span_of(*pools[name].path),
+                f"set `pool: {name}` on a listener or route, or remove the pool",
+            )
+    order = [each.name for each in listeners if each.pool == each.name]
+    return listeners, tuple(
+        PoolReader(pools[name], users.get(name, ()), symbols, configuration).read(name)
+        for name in dict.fromkeys([*order, *pools])
+    )
+
+
+def _entries(
+    balancer: MappingReader, key: str, shape: Shape
+) -> dict[str, MappingReader]:
+    found = {}
+    for name, node, path in balancer.children(key):
+        found[name.text] = MappingReader(node, shape, path, balancer.report)
+        if len(name.text) > NAME_MAX:
+            message = (
+                f"the name of a {shape.name} can have at most {NAME_MAX} characters"
+            )
+            balancer.report.error(Code.BAD_NAME, message, name.span, "shorten it")
+    return found
+
+
+def _has_own_pool(listener: MappingReader) -> bool:
+    return not listener.has("pool") and any(listener.has(key) for key in _POOL_KEYS)
+
+
+def _listener(name: str, entry: MappingReader, pools: Collection[str]) -> Listener:
+    protocol = entry.word("protocol", ListenerProtocol)
+    if protocol is ListenerProtocol.TCP:
+        hint = "remove `routes`, or use `protocol: http`"
+        entry.refuse(("routes",), "`protocol: tcp`", hint)
+    routes = read_routes(entry, pools) if protocol is ListenerProtocol.HTTP else ()
+    has_own_pool = _has_own_pool(entry)
+    if entry.has("pool"):
+        entry.refuse(_POOL_KEYS, "`pool`", "move it to the pool, or remove `pool`")
+    elif entry.is_valid and not entry.has("members") and (has_own_pool or not routes):
+        entry.report.error(
+            Code.MISSING_KEY,
+            f"listener `{name}` has neither `members` nor `pool`",
+            entry.report.span_of(*entry.path),
+            "add `members: [IP:PORT]`, or name a pool with `pool`",
+        )
+    return Listener(
+        name=name,
+        port=entry.maybe_integer("port") or 0,
+        protocol=protocol,
+        pool=name if has_own_pool else read_pool_name(entry, pools),
+        routes=routes,
+        tls=_non_empty(entry, "tls", read_secret, "serve without TLS"),
+        allow=_non_empty(entry, "allow", read_network, "allow all clients"),
+        max_connections=entry.maybe_integer("max-connections") or 0,
+        timeout=entry.duration("timeout"),
+        raw=read_raw_lines(entry, LISTENER_KEYS, POOL_KEYS if has_own_pool else ()),
+    )
+
+
+def _non_empty(
+    entry: MappingReader, key: str, read: Callable[[str], str], effect: str
+) -> tuple[str, ...]:
+    """Read a list that would switch a protection off if it were empty."""
+    if entry.has(key) and next(entry.one_or_more(key), None) is None:
+        hint = f"add an item, or remove `{key}` to {effect}"
+        entry.report.error(
+            Code.BAD_VALUE, f"`{key}` is empty", entry.key_span(key), hint
+        )
+    return tuple(dict.fromkeys(entry.parsed_list(key, read)))

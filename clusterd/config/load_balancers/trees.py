@@ -1,0 +1,178 @@
+"""Convert a load balancer to the YAML tree that the writer and `diff` show."""
+
+from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
+from clusterd.config.field import Shape
+from clusterd.config.field_text import Described, fields_text
+from clusterd.config.load_balancers.expansion import (
+    default_address_params,
+    is_own_address,
+)
+from clusterd.config.load_balancers.reader import default_peers_port
+from clusterd.config.load_balancers.routes import default_test
+from clusterd.config.load_balancers.values import SECRET_PREFIX, endpoint_text
+from clusterd.config.schema_load_balancers import (
+    CHECK,
+    LISTENER,
+    LOAD_BALANCER,
+    MEMBER,
+    POOL,
+    RAW_LINES,
+)
+from clusterd.config.schema_resources import META
+from clusterd.model.configuration import Configuration
+from clusterd.model.load_balancer import (
+    HealthCheck,
+    Listener,
+    LoadBalancer,
+    MatchField,
+    Persistence,
+    Pool,
+    PoolMember,
+    RawLines,
+    Route,
+    RouteMatch,
+)
+from clusterd.model.resource import Group, primitives_of
+
+Entries = list[tuple[str, Tree]]
+
+
+def balancer_tree(configuration: Configuration, balancer: LoadBalancer) -> Block:
+    """Return an entry of `load-balancers`, without values that equal their defaults."""
+    pools = {each.name: each for each in balancer.pools}
+    listeners: Entries = []
+    for each in balancer.listeners:
+        own = pools.pop(each.name) if each.pool == each.name else None
+        listeners.append((each.name, _listener(each, own)))
+    entries: Entries = [("address", _addresses(configuration, balancer))]
+    entries += _nested("listeners", listeners)
+    entries += _nested(
+        "pools",
+        [(name, Block((*_pool(e), *_raw(e.raw)))) for name, e in pools.items()],
+    )
+    entries += _nested("meta", _meta(configuration, balancer))
+    default_port = ("peers-port", str(default_peers_port(balancer.name)))
+    entries += [e for e in _scalars(LOAD_BALANCER, balancer) if e != default_port]
+    return Block((*entries, *_raw(balancer.raw)))
+
+
+def _nested(key: str, entries: Entries) -> Entries:
+    return [(key, Block(tuple(entries)))] if entries else []
+
+
+def _listed(key: str, texts: tuple[str, ...], prefix: str = "") -> Entries:
+    items = tuple(quoted(prefix + each) for each in texts)
+    return [(key, Items(items))] if items else []
+
+
+def _scalars(shape: Shape, model: Described) -> list[tuple[str, str]]:
+    """Return the scalar fields; the model stores an unset port or limit as 0."""
+    return [
+        (key, text)
+        for key, text in fields_text(shape, model)
+        if text != "0" or shape.field(key).minimum != 1
+    ]
+
+
+def _addresses(configuration: Configuration, balancer: LoadBalancer) -> Tree:
+    top = configuration.resource(balancer.name)
+    params = {each.name: each.params for each in (primitives_of(top) if top else ())}
+    items: list[Tree] = []
+    for each in balancer.addresses:
+        if not is_own_address(configuration, balancer, each.resource):
+            items.append(quoted(each.resource))
+            continue
+        defaults = default_address_params(each.ip)
+        pairs = tuple(
+            (key, quoted(value))
+            for key, value in params[each.resource].items()
+            if defaults.get(key) != value
+        )
+        items.append(pairs[0][1] if len(pairs) == 1 else Flow(pairs))
+    is_list = isinstance(top, Group) or len(items) != 1
+    return Items(tuple(items)) if is_list else items[0]
+
+
+def _meta(configuration: Configuration, balancer: LoadBalancer) -> Entries:
+    top = configuration.resource(balancer.name) or configuration.resource(
+        balancer.proxy_clone
+    )
+    if top is None:
+        return []
+    extra: Entries = [(key, quoted(value)) for key, value in top.meta.extra.items()]
+    return [*fields_text(META, top.meta), *_nested("extra", extra)]
+
+
+def _raw(*parts: RawLines) -> Entries:
+    entries: Entries = []
+    for field in RAW_LINES.fields:
+        lines = tuple(line for each in parts for line in getattr(each, field.name))
+        entries += _listed(field.key, lines)
+    return _nested("haproxy", entries)
+
+
+def _listener(listener: Listener, own: Pool | None) -> Block:
+    entries: Entries = [*_scalars(LISTENER, listener)]
+    entries += _listed("tls", listener.tls, SECRET_PREFIX)
+    entries += _listed("allow", listener.allow)
+    if listener.routes:
+        entries.append(("routes", Items(tuple(map(_route, listener.routes)))))
+    if own is not None:
+        return Block((*entries, *_pool(own), *_raw(listener.raw, own.raw)))
+    if listener.pool:
+        entries.append(("pool", quoted(listener.pool)))
+    return Block((*entries, *_raw(listener.raw)))
+
+
+def _route(route: Route) -> Tree:
+    entries: Entries = []
+    for field in MatchField:
+        trees = tuple(_match(each) for each in route.matches if each.field is field)
+        if trees:
+            entries.append((field.value, trees[0] if len(trees) == 1 else Items(trees)))
+    if route.pool:
+        entries.append(("pool", quoted(route.pool)))
+    elif route.redirect:
+        entries.append(("redirect", quoted(route.redirect)))
+    else:
+        entries.append(("reject", str(route.reject)))
+    texts = tuple((key, tree) for key, tree in entries if isinstance(tree, str))
+    return Flow(texts) if len(texts) == len(entries) else Block(tuple(entries))
+
+
+def _match(match: RouteMatch) -> Tree:
+    pairs = [("name", quoted(match.name))] if match.name else []
+    if match.test is not default_test(match.field):
+        pairs.append(("test", match.test.value))
+    pairs.append(("value", quoted(match.value)))
+    if match.invert:
+        pairs.append(("invert", "true"))
+    return pairs[0][1] if len(pairs) == 1 else Flow(tuple(pairs))
+
+
+def _pool(pool: Pool) -> Entries:
+    entries: Entries = [("members", Items(tuple(map(_member, pool.members))))]
+    entries += _scalars(POOL, pool)
+    if pool.persistence is Persistence.APP_COOKIE:
+        entries.append(
+            ("persistence", Flow((("app-cookie", quoted(pool.app_cookie)),)))
+        )
+    elif pool.persistence is not Persistence.NONE:
+        entries.append(("persistence", pool.persistence.value))
+    if pool.check is None:
+        entries.append(("check", "false"))
+    elif pool.check != HealthCheck():
+        entries.append(("check", Flow(tuple(_scalars(CHECK, pool.check)))))
+    if pool.member_ca:
+        authority = quoted(SECRET_PREFIX + pool.member_ca)
+        entries.append(("member-tls", Flow((("ca", authority),))))
+    return entries
+
+
+def _member(member: PoolMember) -> Tree:
+    pairs = _scalars(MEMBER, member)
+    if member.resource is not None:
+        return Flow((("resource", quoted(member.resource)), *pairs))
+    address = quoted(endpoint_text(member.address, member.port))
+    options = [each for each in pairs if each[0] not in ("address", "port")]
+    return Flow((("address", address), *options)) if options else address

@@ -140,7 +140,8 @@ def check_agent_names(loaded: Loaded, text: str, file: str, log_format: int) -> 
         replace(
             locate_diagnostic(
                 f"resource `{each.name}`: the unit name in `{each.agent}` has several"
-                " colons, which needs a finalized upgrade",
+                " colons, which is not supported until the rolling upgrade is"
+                " finalized",
                 text,
                 file,
             ),
@@ -194,8 +195,8 @@ def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) ->
     if kept := list(_postponed_on_doubt(expanded, state)):
         expanded = expand_clones(new, max(1, len(nodes)), postponed, kept)
         messages += (
-            f"`{name}` runs without the `on-doubt` of its group: it was started that"
-            " way; stop it and start it again to apply the setting"
+            f"`{name}` was started without its group's `on-doubt` setting (what to do"
+            " on quorum loss); stop it and start it again to apply the setting"
             for name in kept
         )
     return _warn(replace(loaded, configuration=expanded), messages, text, file)
@@ -231,7 +232,10 @@ def _postponed_on_doubt(
 
 def _postponed_reason(clone: Clone, state: Replicated) -> str:
     if state.format < FORMAT_2:
-        return "globally unique clones need a finalized upgrade"
+        return (
+            "globally unique clones are not supported until the rolling upgrade is"
+            " finalized"
+        )
     old = state.configuration.top_of(clone.name)
     if not isinstance(old, Clone) or old.copies:
         return ""
@@ -239,7 +243,7 @@ def _postponed_reason(clone: Clone, state: Replicated) -> str:
         # Anonymous instances outlive a lease, and an offline node has no history.
         is_away = each.state in (MemberState.LOST, MemberState.OFFLINE)
         if is_away and each.proof not in (Proof.FENCED, Proof.CONFIRMED):
-            return f"{each.name} is not online and may still run such an instance"
+            return f"{each.name} is not online and may still run an anonymous instance"
     if not old.lacks_named_instances:
         return ""
     histories = (state.status.of(each.name, old.child.name) for each in state.hosts)
@@ -261,7 +265,7 @@ def _warn(loaded: Loaded, messages: Iterable[str], text: str, file: str) -> Load
             locate_diagnostic(each, text, file),
             code=Code.NO_EFFECT,
             severity=Severity.WARNING,
-            hint="clusterctl simulate shows what it would do",
+            hint="to see the effect of this configuration: clusterctl simulate",
         )
         for each in messages
     )

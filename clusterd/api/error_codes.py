@@ -15,7 +15,7 @@ ERROR_CODES = {
     "E-INTERNAL": "The request hit a bug in the daemon; see its journal.",
     "E-JOIN": "The join failed: the token was refused or no member was reachable.",
     "E-KEYS": "The CA rotation did not complete on every member.",
-    "E-LAST-HOME": "A resource would be left without an eligible node.",
+    "E-LAST-HOME": "A resource would have no node left on which it may run.",
     "E-LAST-VOTER": "The remaining voters would not have quorum.",
     "E-NAME-TAKEN": "Another member already has that node name.",
     "E-NO-CLUSTER": "The node has not created or joined a cluster yet.",
@@ -25,7 +25,10 @@ ERROR_CODES = {
     "E-NO-QUORUM": "A majority of the voters is not reachable.",
     "E-NO-RELOAD": "The agent does not support reload; restart the resource instead.",
     "E-NO-TARGET": "The resource cannot run on any of the requested nodes.",
-    "E-NODE": "The node cannot run resources or be coordinator in its current state.",
+    "E-NODE": (
+        "The node cannot run resources or be the coordinator (Raft leader) in its"
+        " current state."
+    ),
     "E-NOT-MOVABLE": "The resource cannot be moved because of its type or state.",
     "E-NOT-RUNNING": "The resource or operation is not running on the requested nodes.",
     "E-NOT-SAFE": "The operation is unsafe; for example, a resource could run twice.",

@@ -41,7 +41,7 @@ class RemoteClient(Client):
                     " (credentials)"
                 )
                 command = f"clusterctl user create {self.author}"
-                hint = f"create a new access file on a node: {command}"
+                hint = f"to get new credentials, run on a cluster node: {command}"
             except OSError as error:
                 cause = describe_os_error(error)
             causes.append(f"{node} {address}: {cause}")

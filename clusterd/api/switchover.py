@@ -99,7 +99,10 @@ def require_stable_switchover(
     other = promotion_target(move.resource, later, state)
     if other in (None, node):
         return
-    text = f"{other} would immediately be promoted again, undoing the move."
+    text = (
+        f"the instance on {other} would immediately be promoted again, undoing the"
+        " move."
+    )
     hint = f"to see why: clusterctl explain {move.resource}"
     raise request_error("E-NOT-STAY", text, hint)
 

@@ -146,8 +146,8 @@ def update_draft(
     if response["ok"] and not options["dry_run"]:
         save_draft(replace(draft, text=text))
         session.inform(
-            f"Only draft {draft.name} was changed. To apply it: clusterctl config"
-            " draft commit"
+            f"The change is staged in configuration draft {draft.name}. To apply it:"
+            " clusterctl config draft commit"
         )
     return Exit.DONE if response["ok"] else Exit.USAGE
 

@@ -18,7 +18,7 @@ EXIT_MEANINGS = {
     Exit.NO: "a check failed: for example, `status --problems` found problems",
     Exit.UNKNOWN: "`status --check` could not determine the cluster's status",
     Exit.FORBIDDEN: "permission denied",
-    Exit.NOT_FOUND: "object not found (a similar name is suggested)",
+    Exit.NOT_FOUND: "the named node, resource or other object does not exist",
     Exit.CONFLICT: "conflict: the object was changed concurrently or already exists",
     Exit.NOT_SAFE: "no quorum, or the change is unsafe without `--override`",
     Exit.UNREACHABLE: "the daemon is unreachable",

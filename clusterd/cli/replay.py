@@ -129,7 +129,8 @@ def _directory(given: str | None) -> Path:
 def _hint(error: UnknownTransitionError, directory: Path) -> str:
     """Return similar transition IDs, and where else to look."""
     others = (
-        "each scheduler input is saved on the node that was coordinator at the time"
+        "each scheduler input is saved on the node that was the coordinator (Raft"
+        " leader) at the time"
     )
     if not error.suggestions:
         return f"nothing is saved in {directory}; {others}"

@@ -40,9 +40,15 @@ def _properties(properties: Properties) -> Iterator[str]:
     if properties.watchdog:
         yield "`watchdog` has no effect; start the daemons with --watchdog"
     if properties.concurrent_fencing is False:
-        yield "`concurrent-fencing` has no effect; each device gets one call at a time"
+        yield (
+            "`concurrent-fencing` has no effect; each fence device runs one action at"
+            " a time"
+        )
     if properties.startup_fencing:
-        yield "`startup-fencing` has no effect; only a member that was lost is fenced"
+        yield (
+            "`startup-fencing` has no effect; a node is fenced only if it was online"
+            " and then lost"
+        )
     if properties.fence_remote_without_quorum:
         yield "`fence-remote-without-quorum` has no effect without remote nodes"
     if properties.node_pending_timeout:
@@ -56,7 +62,7 @@ def _properties(properties: Properties) -> Iterator[str]:
 
 
 def _probes(configuration: Configuration) -> Iterator[str]:
-    always = "exclusive resources are probed on every node before they start"
+    always = "single-instance resources are probed on every node before they start"
     if configuration.properties.startup_probes is False:
         yield f"`startup-probes` has a limited effect: {always}"
     for each in configuration.constraints:
@@ -74,7 +80,10 @@ def _probes(configuration: Configuration) -> Iterator[str]:
 def _meta(owner: str, meta: Meta, rules: Iterable[Ruled]) -> Iterator[str]:
     names = {*meta.extra, *(name for each in rules for name in each.meta)}
     if meta.requires is not None or "requires" in names:
-        yield f"`{owner}`: `requires` has no effect; use on-doubt and release"
+        yield (
+            f"`{owner}`: `requires` has no effect; the meta attributes `on-doubt` and"
+            " `release` control what happens on quorum loss"
+        )
     for name in _OWN_META:
         if name in names:
             yield f"`{owner}`: `{name}` has no effect in a rule or under extra"
@@ -83,7 +92,10 @@ def _meta(owner: str, meta: Meta, rules: Iterable[Ruled]) -> Iterator[str]:
 def _primitive(configuration: Configuration, primitive: Primitive) -> Iterator[str]:
     name = primitive.name
     if any(each.on_fail is OnFail.RESTART_CONTAINER for each in primitive.operations):
-        yield f"`{name}`: `restart-container` restarts only the resource itself"
+        yield (
+            f"`{name}`: `on-fail: restart-container` restarts only the resource, not a"
+            " container"
+        )
     if primitive.agent.is_fence and any(
         rule.when is not None and rule.params
         for each in ancestry(configuration, primitive)

@@ -72,7 +72,8 @@ def _meta(table: MappingReader) -> Meta:
     if meta.on_doubt not in (None, OnDoubt.STOP) and meta.release is not None:
         table.report.warn(
             Code.NO_EFFECT,
-            f"`release` has no effect together with `on-doubt: {meta.on_doubt.value}`",
+            "meta attribute `release` has no effect together with `on-doubt:"
+            f" {meta.on_doubt.value}`",
             table.value_span("release"),
             "remove `release`: it sets how the resource is stopped when quorum is"
             " lost, but this resource keeps running",

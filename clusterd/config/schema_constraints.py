@@ -118,7 +118,7 @@ LOCATION = Shape(
             "discovery",
             Kind.WORD,
             "Whether to probe for the resource on these nodes. `exclusive`: probe on"
-            " these nodes only. Exclusive resources are probed on every node"
+            " these nodes only. Single-instance resources are probed on every node"
             " regardless.",
             choices=choices_of(Discovery),
             unset="always",

@@ -104,8 +104,8 @@ META = Shape(
             " are killed at once. `stop`: its agent stops it within the stop timeout."
             " `fence`: only fencing or a watchdog reset stops it.",
             choices=choices_of(Release),
-            unset="the value in the agent's metadata or the one detected after the"
-            " resource starts, whichever makes failover wait longer",
+            unset="taken from the agent's metadata or detected after the resource"
+            " starts; if they differ, the one with the longer failover wait",
         ),
         Field(
             "events",
@@ -120,7 +120,7 @@ META = Shape(
             "What the cluster needs before it may start the resource, such as quorum"
             " or the fencing of lost nodes.",
             choices=choices_of(Requires),
-            unset="fencing, or quorum if fencing is disabled",
+            unset="`fencing`, or `quorum` if fencing is disabled",
         ),
         Field(
             "multiple-active",
@@ -374,11 +374,10 @@ CLONE = Shape(
             "globally-unique",
             Kind.FLAG,
             "Whether each clone instance has its own identity (globally unique), for"
-            " example one shard of the data."
-            " Instance 0 of `web` is `web-0` in commands and `web:0` to its agent, and"
-            " is exclusive. Without `max`, there are as many instances as there were"
-            " nodes at the last configuration change. Needs an OCF resource, not a"
-            " group.",
+            " example one shard of the data. Instance 0 of `web` is `web-0` in"
+            " commands and `web:0` to its agent, and never runs on two nodes at once."
+            " Without `max`, there are as many instances as there were nodes at the"
+            " last configuration change. Needs an OCF resource, not a group.",
             unset="true if `max-per-node` is above 1",
         ),
         Field(

@@ -130,7 +130,10 @@ def _read_option(
     if name not in readers:
         near = [] if report.is_full else get_close_matches(name, readers, 1, 0.85)
         if near and not report.is_tolerant:
-            message = f"`{name}` is not an option of the cluster; only agents see it"
+            message = (
+                f"clusterd does not know the option `{name}` and only passes it to"
+                " agents"
+            )
             at = report.key_span_of(*path)
             report.warn(Code.NO_EFFECT, message, at, f"did you mean `{near[0]}`?")
         return text

@@ -376,7 +376,7 @@ class CoordinatorMachine:
         for move in context.state.status.moves:
             end = EndMove(
                 resource=move.resource,
-                cause="the scheduler has no further actions for it",
+                cause="the scheduler plans no further actions for the resource",
                 wall=context.wall,
             )
             effects.append(Propose(command=end))

@@ -52,6 +52,14 @@ class Stage(Enum):
     FORGET = "forget"
 
 
+_STAGE_ACTIONS = {
+    Stage.BELIEVE: "trusted the new CA",
+    Stage.SHOW: "installed a certificate from the new CA",
+    Stage.MEET: "reconnected to all peers",
+    Stage.FORGET: "stopped trusting the old CA",
+}
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Exchange:
     """The peer request for one rotation stage, with the new CA as PEM."""
@@ -112,8 +120,8 @@ class CertificateManager:
         exchange = decode(Exchange, request.removeprefix(PREFIX))
         refusal = await self._run_stage(exchange)
         if not refusal:
-            stage = exchange.stage.value
-            text = f"CA rotation: stage `{stage}` done at the request of {sender}"
+            done = _STAGE_ACTIONS[exchange.stage]
+            text = f"CA rotation: {done} at the request of {sender}"
             self._log(Note(name="audit", level=Level.NOTICE, text=text))
         return refusal.encode() or DONE
 
@@ -127,8 +135,8 @@ class CertificateManager:
                 is_same = other in ("", exchange.certificate)
                 if not is_same and boot_time() - at < ROTATION_LOCKOUT:
                     return (
-                        f"another CA rotation began in the last {ROTATION_LOCKOUT:.0f}"
-                        " s"
+                        "another CA rotation began less than"
+                        f" {ROTATION_LOCKOUT:.0f} s ago"
                     )
                 self._rotation = (exchange.certificate, boot_time())
                 self._install(add_trusted_ca(credentials, new))

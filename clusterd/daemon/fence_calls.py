@@ -122,7 +122,8 @@ class FenceCalls:
                 exited = await self._agent_calls.run(request)
         except TimeoutError:
             return Answer(
-                error=f"the agent runner on {self._node} did not respond",
+                error=f"the process that runs fence agents on {self._node} did not"
+                " respond",
                 timed_out=True,
             )
         return _redacted_result(exited, instruction.secrets())

@@ -143,8 +143,9 @@ async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> N
     elif engine is not None and not engine.identity.is_witness:
         name, cluster = engine.identity.name, engine.identity.cluster
         raise NotAWitnessError(
-            f"node {name} is a full member of cluster {cluster}, not a witness; "
-            "run `clusterctl cluster leave`, then start it as a witness"
+            f"node {name} is a full member of cluster {cluster}, not a witness"
+            " (vote-only node); run `clusterctl cluster leave`, then start it as a"
+            " witness"
         )
 
 
@@ -200,8 +201,8 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd",
         description="The cluster daemon. It replicates the cluster state, runs the"
-        " resources assigned to this node, and stops its exclusive"
-        " (single-instance) resources when it loses quorum.",
+        " resources assigned to this node, and stops its single-instance"
+        " resources when it loses quorum.",
         epilog="Manage it with clusterctl. A new node waits for `clusterctl cluster "
         "init` or `clusterctl cluster join TOKEN`.",
     )
@@ -215,16 +216,17 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument(
         "token",
         nargs="?",
-        help="join token for the first start of a witness; @FILE reads it from FILE",
+        help="join token for the first start of a witness (vote-only node); @FILE"
+        " reads it from FILE",
     )
     parser.add_argument(
-        "--name", default="", help="node name of the witness (default: the host name)"
+        "--name", default="", help="name of this node (default: the host name)"
     )
     parser.add_argument(
         "--address",
         default="",
         metavar="HOST[:PORT]",
-        help="address at which other members reach the witness",
+        help="address at which other members reach this node",
     )
     parser.add_argument(
         "--data",
@@ -259,7 +261,7 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         const=Path("/dev/watchdog"),
         metavar="DEVICE",
         help="watchdog device that resets this machine if it cannot stop its"
-        " exclusive resources in time (without DEVICE: /dev/watchdog)",
+        " single-instance resources in time (without DEVICE: /dev/watchdog)",
     )
     parser.add_argument(
         "--cgroup",

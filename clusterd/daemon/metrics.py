@@ -83,10 +83,14 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     nodes = [({"node": each["name"]}, each["state"]) for each in status["nodes"]]
     yield _states("node_state", "State of a node", NodeStateName, nodes)
     heard = [({"node": e["name"]}, e["reachable"]) for e in status["nodes"]]
-    yield _family("node_reachable", "1 if this node receives its heartbeats.", heard)
+    yield _family(
+        "node_reachable",
+        "1 if this node receives heartbeats from the labelled node.",
+        heard,
+    )
     yield _gauge(
         "status_last_known",
-        "1 if node and resource states are only last known, for lack of quorum.",
+        "1 if node and resource states may be stale because this node has no quorum.",
         status["last_known"],
     )
     yield from _resource_metrics(status)
@@ -136,14 +140,18 @@ def _resource_metrics(status: StatusDocument) -> Iterable[Metric]:
 def _node_metrics(engine: Engine) -> Iterable[Metric]:
     facts, state = engine.machine.facts(boot_time()), engine.state()
     yield _gauge(
-        "coordinator", "1 if this node is the coordinator.", facts.is_coordinator
+        "coordinator",
+        "1 if this node is the coordinator (Raft leader).",
+        facts.is_coordinator,
     )
     yield _gauge(
         "lease_valid",
         "1 if this node's lease (time-limited permission to run resources) is valid.",
         facts.lease_valid,
     )
-    yield _gauge("raft_term", "Raft term of the current coordinator.", state.term)
+    yield _gauge(
+        "raft_term", "Raft term of the current coordinator (Raft leader).", state.term
+    )
     yield _gauge(
         "raft_applied_index", "Index of the last applied Raft log entry.", state.index
     )

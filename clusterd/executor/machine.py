@@ -127,8 +127,8 @@ class ExecutorMachine:
                 self._log(
                     "runner-lost",
                     Level.WARNING,
-                    "lost the connection to the agent runner process; no resource"
-                    " agent can run until it is back",
+                    "lost the connection to the process that runs resource agents;"
+                    " none can run until it is back",
                 )
             case Wake():
                 pass  # Handled by `_process_queues`.
@@ -240,7 +240,7 @@ class ExecutorMachine:
         self._report_lost(job, now)
 
     def _report_lost(self, job: Job, now: float) -> None:
-        why = "the agent runner restarted during the operation"
+        why = "the process that runs resource agents restarted during the operation"
         result = result_without_exit(
             job.operation, self._node, Outcome.LOST, why, self._wall(now)
         )
@@ -364,7 +364,10 @@ class ExecutorMachine:
         queue.running = None
         self._abandon(job)
         outcome = Outcome.TIMEOUT if self._is_attached else Outcome.LOST
-        why = f"no result from the agent runner (timeout {job.operation.timeout:g} s)"
+        why = (
+            "no result from the process that runs resource agents (timeout"
+            f" {job.operation.timeout:g} s)"
+        )
         self._log("operation-overdue", Level.ERROR, f"`{job.run}`: {why}")
         result = result_without_exit(
             job.operation, self._node, outcome, why, self._wall(now)

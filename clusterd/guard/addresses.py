@@ -204,7 +204,8 @@ class LeasedAddresses:
         if self._clock() >= until:
             self.release(ip)
             raise AddressRefusedError(
-                "this node's quorum lease expired while the address was being added"
+                "this node's lease (permission to run resources) expired while the"
+                " address was being added"
             )
 
     def release(self, ip: str, nic: str = "") -> None:
@@ -310,10 +311,11 @@ class LeasedAddresses:
         remaining = until - self._clock()
         if remaining < MIN_REMAINING_LEASE:
             raise AddressRefusedError(
-                "this node may not add the address: its quorum lease expired"
-                f" {-remaining:.2f} s ago"
+                "this node may not add the address: its lease (permission to run"
+                f" resources) expired {-remaining:.2f} s ago"
                 if until
-                else "this node may not add the address: it has no quorum lease yet"
+                else "this node may not add the address: it has no lease (permission"
+                " to run resources) yet"
             )
 
     def _present(self) -> set[tuple[str, str]]:

@@ -334,7 +334,10 @@ class LeaseEnforcer:
     def _hold(self, wanted: Hold | Expect) -> JsonObject:
         if wanted.session is not None and wanted.session != self._lease.session:
             # The agent hung since an earlier session; the address may have moved.
-            reason = "the start is stale: it began before this node last rejoined"
+            reason = (
+                "the resource's start began before this node last rejoined the"
+                " cluster; the address may have moved since"
+            )
             return {"ok": False, "reason": reason}
         try:
             if isinstance(wanted, Expect):
@@ -354,8 +357,10 @@ class LeaseEnforcer:
         except OSError as error:
             return {
                 "ok": False,
-                "reason": "the lease guard cannot write its state file:"
-                f" {error.strerror}",
+                "reason": (
+                    "the self-fencing process cannot write its state file:"
+                    f" {error.strerror}"
+                ),
             }
         return _OK
 
@@ -452,8 +457,8 @@ class LeaseEnforcer:
             save()
         except OSError as error:
             text = (
-                "the lease guard cannot write the state file that it needs after a"
-                f" restart: {error.strerror}"
+                "the self-fencing process cannot write the state file that it needs"
+                f" after a restart: {error.strerror}"
             )
             self.events.append({"event": "trouble", "text": text})
 

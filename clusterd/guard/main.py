@@ -38,7 +38,7 @@ def main(arguments: Sequence[str]) -> int:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        _log(f"another lease guard is already running on {path}; exiting")
+        _log(f"another self-fencing process is already running on {path}; exiting")
         return EXIT_ALREADY_RUNNING
     stop = _stop_socket()
     lease_filter = None if options.without_nft else _open_filter()
@@ -124,8 +124,8 @@ def _stop_socket() -> socket.socket:
 def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd-guard",
-        description="Stop resources that must not run twice when this node's quorum"
-        " lease expires, even if the clusterd daemon hangs.",
+        description="The self-fencing process. It stops resources that must not run"
+        " twice when this node loses quorum or the clusterd daemon hangs.",
     )
     parser.add_argument(
         "--socket",
@@ -142,7 +142,7 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
         "--without-nft",
         action="store_true",
         help="do not use nftables; IP addresses may then stay active for up to 1.25 s"
-        " after the node's quorum lease expires",
+        " after the node's lease (permission to run resources) expires",
     )
     parser.add_argument(
         "--watchdog",
@@ -159,8 +159,8 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
         metavar="SECONDS",
         type=float,
         default=IDLE_TIMEOUT,
-        help="exit after this many seconds with no client connected and no quorum"
-        " lease",
+        help="exit after this many seconds with no client connected and no lease"
+        " (permission to run resources)",
     )
     return parser.parse_args(arguments)
 

@@ -196,8 +196,8 @@ class SessionRelease:
             )
         except OSError as error:
             self.teardown_error = (
-                "cannot start the process that stops resources when the node's quorum"
-                f" lease expires: {error.strerror}"
+                "cannot start the process that stops resources on quorum loss:"
+                f" {error.strerror}"
             )
             return False
         return True

@@ -153,9 +153,13 @@ class Server:
     def _refusal(self, peer: socket.socket) -> str:
         """Return why the connection is refused; empty if it is accepted."""
         if not _is_trusted(peer):
-            return "permission denied: only root may connect to the lease guard"
+            return (
+                "permission denied: only root may connect to the self-fencing process"
+            )
         if len(self._peers) >= _PEERS_MAX:
-            return f"too many connections to the lease guard (limit {_PEERS_MAX})"
+            return (
+                f"too many connections to the self-fencing process (limit {_PEERS_MAX})"
+            )
         return ""
 
     def _handle_readable(self, peer: socket.socket) -> None:

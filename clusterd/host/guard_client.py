@@ -153,8 +153,8 @@ class GuardClient:
         if silence > self._stall_timeout and not self._is_stalled:
             self._is_stalled = True
             text = (
-                "the lease guard process seems to hang: it has not acknowledged a"
-                f" lease renewal for {silence:.1f} s"
+                "the self-fencing process (clusterd.guard) seems to hang: it has not"
+                f" responded for {silence:.1f} s"
             )
             self._log("guard-stalled", text)
             self._on_stalled()
@@ -214,13 +214,13 @@ class GuardClient:
         except OSError as error:
             self._log(
                 "guard-not-started",
-                "cannot start the lease guard (the process that stops resources on"
-                f" quorum loss): {error}",
+                "cannot start the self-fencing process, which stops resources on"
+                f" quorum loss: {error}",
             )
         else:
             text = (
-                f"started the lease guard (pid {self._process}), which stops resources"
-                " on quorum loss"
+                "started the self-fencing process (clusterd.guard, pid"
+                f" {self._process}), which stops resources on quorum loss"
             )
             self._log("guard-started", text, Level.INFO)
 
@@ -236,7 +236,8 @@ class GuardClient:
             self._process = None
             code = os.waitstatus_to_exitcode(status)
             self._warn(
-                "guard-ended", f"the lease guard process exited with status {code}"
+                "guard-ended",
+                f"the self-fencing process (clusterd.guard) exited with status {code}",
             )
 
     def _flush(self) -> None:
@@ -278,7 +279,7 @@ class GuardClient:
             except (GuardProtocolError, ValueError) as error:
                 self._log(
                     "guard-misunderstood",
-                    f"invalid message from the lease guard process: {error}",
+                    f"invalid message from the self-fencing process: {error}",
                 )
 
     def _handle_event(self, event: JsonObject) -> None:
@@ -314,8 +315,9 @@ class GuardClient:
                 self.unreleased = _names(resources)
                 self._log(
                     "guard-stuck",
-                    f"the lease guard cannot stop {', '.join(self.unreleased)},"
-                    " although this node's quorum lease has ended",
+                    "the self-fencing process cannot stop"
+                    f" {', '.join(self.unreleased)}, although this node's lease"
+                    " (permission to run resources) has ended",
                 )
             case {"event": "lost", "resource": name, "address": ip}:
                 self._warn("address-lost", f"address {ip} of `{name}` vanished")
@@ -324,17 +326,21 @@ class GuardClient:
             case {"event": "superseded"}:
                 self._log(
                     "guard-taken",
-                    "another clusterd daemon on this node took over the lease guard"
+                    "another clusterd daemon on this node took over the self-fencing"
                     " process; is clusterd running twice?",
                 )
             case _:
-                self._warn("guard-answer", f"unknown guard message: {event}")
+                self._warn(
+                    "guard-answer",
+                    f"unknown message from the self-fencing process: {event}",
+                )
 
     def _on_connection_lost(self) -> None:
         """Close the connection and schedule a reconnect."""
         self._disconnect()
         self._warn(
-            "guard-lost", "lost the connection to the lease guard process; reconnecting"
+            "guard-lost",
+            "lost the connection to the self-fencing process; reconnecting",
         )
         # Not synchronously: an exiting guard still accepts, so this could recurse.
         self._retry = asyncio.get_running_loop().call_later(0.0, self._connect)

@@ -195,7 +195,9 @@ class RunnerClient:
         self._writer.write(protocol.encode(request))
         if self._writer.transport.get_write_buffer_size() > UNSENT_MAX:
             self._log(
-                "runner-deaf", "the agent runner is not reading requests; reconnecting"
+                "runner-deaf",
+                "the process that runs resource agents is not reading requests;"
+                " reconnecting",
             )
             self._writer.transport.abort()
 
@@ -232,7 +234,9 @@ class RunnerClient:
                 self._handle_message(protocol.decode(line))
             except protocol.RunnerProtocolError as error:
                 self._log(
-                    "runner-garbled", f"invalid message from the agent runner: {error}"
+                    "runner-garbled",
+                    "invalid message from the process that runs resource agents:"
+                    f" {error}",
                 )
                 return
 
@@ -260,7 +264,8 @@ class RunnerClient:
                 self._log("runner-trouble", text, Level.WARNING)
             case _:
                 raise protocol.RunnerProtocolError(
-                    f"the agent runner sent a request instead of a response: {message}"
+                    "the process that runs resource agents sent a request instead of a"
+                    f" response: {message}"
                 )
 
     def _spawn(self) -> None:
@@ -274,10 +279,16 @@ class RunnerClient:
         try:
             self._pid = _start_runner(self._settings)
         except OSError as error:
-            self._log("runner-unstarted", f"cannot start the agent runner: {error}")
+            self._log(
+                "runner-unstarted",
+                f"cannot start the process that runs resource agents: {error}",
+            )
             return
         self._log(
-            "runner-started", f"started the agent runner (pid {self._pid})", Level.INFO
+            "runner-started",
+            "started the process that runs resource agents (clusterd.runner, pid"
+            f" {self._pid})",
+            Level.INFO,
         )
 
     def _reap(self) -> None:
@@ -292,7 +303,11 @@ class RunnerClient:
         if pid:
             self._pid = None
             ended = os.waitstatus_to_exitcode(status)
-            self._log("runner-died", f"the agent runner exited with status {ended}")
+            self._log(
+                "runner-died",
+                "the process that runs resource agents (clusterd.runner) exited with"
+                f" status {ended}",
+            )
 
     def _log(self, name: str, text: str, level: Level = Level.ERROR) -> None:
         self._on_note(Note(name=name, level=level, text=text))

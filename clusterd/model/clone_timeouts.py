@@ -37,8 +37,13 @@ class DeferredRestart:
     def text(self) -> str:
         """Return why the instance is not restarted."""
         if self.is_last:
-            return "it is kept running because no other instance is healthy"
-        return "it is restarted after the other instances, one at a time"
+            return (
+                "it is kept running because no other instance of the clone is healthy"
+            )
+        return (
+            "its restart is waiting, because the clone's instances restart one at a"
+            " time"
+        )
 
 
 class _Condition(Enum):

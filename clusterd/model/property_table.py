@@ -130,9 +130,10 @@ PROPERTY_TABLE = (
         maximum=100_000,
         description="Maximum number of concurrent actions per node, not counting"
         " recurring monitors. With 0, a node starts at most twice as many"
-        " non-exclusive resources (such as clone instances) at once as it has CPU"
-        " cores. Probes, starts of exclusive resources and other actions do not wait"
-        " for those, and run up to 32 at once; stops are not counted.",
+        " multi-instance resources (such as clone instances) at once as it"
+        " has CPU cores. Probes, starts of single-instance resources and"
+        " other actions do not wait for those, and run up to 32 at once;"
+        " stops are not counted.",
     ),
     PropertySpec(
         key="recheck-interval",
@@ -301,8 +302,8 @@ PROPERTY_TABLE = (
         type=PropertyType.BOOLEAN,
         unset="true",
         forwarded=True,
-        description="Probe for running resources when a node joins. Exclusive resources"
-        " are always probed.",
+        description="Probe for running resources when a node joins. Single-instance"
+        " resources are always probed.",
     ),
     PropertySpec(
         key="advice",

@@ -59,7 +59,7 @@ class BulkSender:
             quality.last_error = describe_rpc_error(error, address, self._local)
         except (TimeoutError, asyncio.InvalidStateError):
             self._counters.dropped += 1
-            quality.last_error = f"{address}: bulk transfer of a Raft message stalled"
+            quality.last_error = f"{address}: sending a large Raft message timed out"
 
     async def _transfer(self, message: Message) -> None:
         address, peer = self._target.address, self._target.peer

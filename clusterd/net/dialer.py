@@ -166,7 +166,7 @@ class Dialer:
         self._reset.clear()
         await self._reset.wait()
         raise StreamLostError(
-            f"{self._address}: connection reset because the heartbeat stream was lost"
+            f"{self._address}: reconnecting because the heartbeat connection was lost"
         )
 
     async def _abort_on_peer_contact(self) -> None:
@@ -249,4 +249,4 @@ async def _read_bytes(call: Call) -> bytes:
     data = await call.read()
     if isinstance(data, bytes):
         return data
-    raise StreamLostError("the peer closed the stream")
+    raise StreamLostError("the peer closed the gRPC stream")

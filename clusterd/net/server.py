@@ -161,7 +161,8 @@ class PeerServer:
         hello = frame_from_bytes(data) if isinstance(data, bytes) else None
         if not isinstance(hello, Hello):
             await self._refuse(
-                context, "protocol error: the first frame from a peer must be Hello"
+                context,
+                "protocol error: the peer did not begin with a handshake message",
             )
         caller = await self._authorize(context, hello, is_replication=True)
         protocol = common_protocol(hello)

@@ -225,7 +225,7 @@ class FencingDriver:
         if member is None or member.state is MemberState.OFFLINE:
             reason = "the node's resources are known to be stopped"
         elif member.evicted_at < fencing.number and _is_back(member, context):
-            reason = "the node has rejoined, and its resources are intact"
+            reason = "the node has rejoined the cluster and no longer needs fencing"
         else:
             return
         yield from self._feed_fencer(

@@ -249,7 +249,9 @@ class Proposer:
         correlation_id, request = client_request.correlation_id, client_request.request
         if self._pending.is_pending(request):
             return _refuse(
-                correlation_id, f"request {request} is still in progress", Refusal.BUSY
+                correlation_id,
+                f"an earlier request with the same ID ({request}) is still in progress",
+                Refusal.BUSY,
             )
         if error := _dry_run(self._state_machine, client_request.command):
             text = (

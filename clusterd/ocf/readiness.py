@@ -57,7 +57,8 @@ def await_daemon(program: Process, pidfile: str, call: Call) -> Process:
     try:
         if not has_exited(watch, call.remaining(reserve=reserve)):
             raise Failed(
-                "the program stays in the foreground; remove parameter `pidfile`"
+                "the program did not daemonize; remove parameter `pidfile` if it runs"
+                " in the foreground"
             )
     finally:
         os.close(watch)

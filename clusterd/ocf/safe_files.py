@@ -85,7 +85,7 @@ class _Resolver:
             if accounts != {owner}:
                 cause = f"uid {min(accounts)} can change symlink `{name}`"
                 raise UnsafePathError(
-                    self._path, f"{cause} but does not own its target"
+                    self._path, f"{cause} but does not own the file it points to"
                 )
         return found
 

@@ -24,7 +24,8 @@ def main(arguments: Sequence[str]) -> int:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         sys.stderr.write(
-            f"another agent runner is already running on {settings.socket}\n"
+            "another process that runs resource agents is already listening on"
+            f" {settings.socket}\n"
         )
         return _EXIT_ALREADY_RUNNING
     reset_process_attributes()
@@ -49,8 +50,7 @@ def _parse(arguments: Sequence[str]) -> Settings:
     for option, text in (
         (
             "--guard",
-            "socket of the lease guard, the process that stops resources on quorum"
-            " loss",
+            "socket of the self-fencing process, which stops resources on quorum loss",
         ),
         ("--cgroup", "parent cgroup (v2) of the resources"),
         ("--scratch", "directory passed to agents as HA_RSCTMP"),

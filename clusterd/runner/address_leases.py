@@ -223,7 +223,7 @@ class AddressLeases:
         reason = response.get("reason", "no response")
         return (
             f"cannot arrange for {claim.address.ip} to be removed on quorum loss;"
-            f" lease guard: {reason}"
+            f" self-fencing process: {reason}"
         )
 
 

@@ -104,8 +104,8 @@ class RunnerServer:
         if len(peer.unread) > LINE_MAX:
             self.send(
                 Trouble(
-                    text=f"a request to the agent runner exceeds {LINE_MAX} bytes;"
-                    " disconnecting"
+                    text="a request to the process that runs resource agents exceeds"
+                    f" {LINE_MAX} bytes; disconnecting"
                 )
             )
             self._disconnect()

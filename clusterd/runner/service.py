@@ -120,8 +120,8 @@ class RunnerService:
         self._send_backlog()
         for pid in self._orphans:
             self._warn(
-                f"killed agent process {pid}, which was still running after the"
-                " previous agent runner died"
+                f"killed agent process {pid}, which kept running after the clusterd"
+                " process that started it died"
             )
         self._orphans.clear()
 

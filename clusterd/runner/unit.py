@@ -166,7 +166,7 @@ class _Resource:
         is_hollow = self._unit.does_nothing and not family.workers
         if _is_exclusive() and is_hollow and family.shared:
             raise EnforcementError(
-                "the unit runs nothing itself and only starts"
+                "the systemd unit has no process of its own and only starts"
                 f" {', '.join(family.shared)}, which other units also start; add"
                 f" `PartOf={self._unit.name}` to the started unit, or make that unit"
                 " the resource"

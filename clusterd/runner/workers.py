@@ -49,7 +49,7 @@ class Worker:
         """Send a request; return the process with new pipes. Raises OSError."""
         words = json.dumps([argv, dict(environment)]).encode()
         if len(words) > REQUEST_MAX:
-            raise OSError("the request is too large for an agent worker process")
+            raise OSError("the agent's arguments and environment are too large")
         stdout, their_stdout = os.pipe()
         stderr, their_stderr = os.pipe()
         try:

@@ -38,7 +38,8 @@ class Timing:
         if self.lease <= self.loss:
             # Otherwise a slow renewal would stop the resources of a healthy node.
             raise ValueError(
-                "the quorum lease duration must be longer than the node loss timeout"
+                "a node's lease (permission to run resources) must last longer than"
+                " the timeout for declaring it lost"
             )
 
     @property

@@ -32,14 +32,14 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
     if command.base is not None and command.base != state.version:
         return state, Refused(
             why=Refusal.CONFLICT,
-            text=f"configuration is now v{state.version},"
-            f" you based your change on v{command.base}",
+            text=f"the configuration is now v{state.version}, but your change is based"
+            f" on v{command.base}",
             hint=f"clusterctl config diff --version {command.base}",
         )
     if state.format < FORMAT_2 and uses_release_stop(command.configuration):
         return state, not_safe(
-            "the meta attribute `release: stop` is not available until the upgrade is"
-            " finalized",
+            "the meta attribute `release: stop` is not available until the rolling"
+            " upgrade is finalized",
             hint="clusterctl cluster upgrade finalize",
         )
     if state.format < FORMAT_2 and command.configuration.load_balancers:

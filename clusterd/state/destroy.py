@@ -23,7 +23,7 @@ def destroy_refusal(state: Replicated) -> Refused | None:
     if not running:
         return None
     return not_safe(
-        f"{', '.join(sorted(running))} would be left running unmanaged",
+        f"{', '.join(sorted(running))} would be left running outside cluster control",
         hint="clusterctl cluster stop --wait",
     )
 

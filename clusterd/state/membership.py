@@ -250,7 +250,7 @@ def _readmit_online(
     changed = drop_node_attributes(changed, member.name)
     event = entry(
         "runner-anew",
-        f"the runner on {member.name} restarted",
+        f"the process that runs resource agents on {member.name} restarted",
         command.wall,
         node=member.name,
     )
@@ -272,7 +272,8 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
     member = _in_session(state, command, MemberState.ONLINE)
     if member is None:
         return state, not_safe(
-            f"membership session {command.session} of {command.node} is not open"
+            f"{command.node} is not online, or has rejoined since (session"
+            f" {command.session})"
         )
     lost = replace(
         member,
@@ -303,7 +304,8 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
     cleared = replace(member, cleared=(*member.cleared, command.release))
     event = entry(
         "node-cleared",
-        f"{member.name} has released its resources of class {command.release.value}",
+        f"resources with `release: {command.release.value}` are now known to be"
+        f" stopped on {member.name}",
         command.wall,
         node=member.name,
         cause="its lease ran out",
@@ -356,7 +358,7 @@ def take_over(state: Replicated, command: TakeOver) -> tuple[Replicated, Reply]:
     changed = replace(state, coordinator=command.node, term=command.term)
     event = entry(
         "coordinator",
-        f"{command.node} is now the coordinator (term {command.term})",
+        f"{command.node} is now the coordinator (Raft leader, term {command.term})",
         command.wall,
         node=command.node,
     )

@@ -59,11 +59,14 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
     if member is None or member.state is not MemberState.ONLINE:
         return f"{operation.node} is not online"
     if member.session != operation.session:
-        return f"membership session {operation.session} of {operation.node} has ended"
+        return (
+            f"{operation.node} has rejoined the cluster since the operation was"
+            f" scheduled (in session {operation.session})"
+        )
     name = history_name(operation.instance)
     history = state.status.of(operation.node, name)
     if history is not None and _is_already_pending(history, operation):
-        return "this or a conflicting operation is already pending"
+        return "the same or a conflicting operation is already pending for the resource"
     if operation.operation not in (*_STARTS, "promote"):
         return None
     return _check_exclusive(state, operation)

@@ -107,7 +107,9 @@ def fail_unleased_address(
         for each in history.pending
     ):
         return result
-    reason = "the guard did not put the address under the lease after maintenance"
+    reason = (
+        "after maintenance, the IP address could not be set to expire on quorum loss"
+    )
     return replace(result, code=ExitCode.GENERIC_ERROR, reason=reason)
 
 

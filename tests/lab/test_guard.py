@@ -109,7 +109,10 @@ def test_hold_without_a_lease_is_refused_with_a_reason(
 
     assert refused == {
         "ok": False,
-        "reason": "this node may not add the address: it has no quorum lease yet",
+        "reason": (
+            "this node may not add the address: it has no lease (permission to run"
+            " resources) yet"
+        ),
     }
     assert not hosts.has(VIP)
 

@@ -258,8 +258,9 @@ def test_apply_with_wrong_base_version_is_conflict(
     done = _run(server.path, "config", "apply", str(file), "--if-version", "7")
 
     assert done.returncode == 6
-    assert "[E-CONFLICT]: configuration is now v1, you based your change on v7" in (
-        done.stderr
+    assert (
+        "[E-CONFLICT]: the configuration is now v1, but your change is based on v7"
+        in (done.stderr)
     )
 
 

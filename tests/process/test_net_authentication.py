@@ -237,7 +237,7 @@ def test_stream_without_hello_is_rejected() -> None:
 
         assert (
             error.details()
-            == "protocol error: the first frame from a peer must be Hello"
+            == "protocol error: the peer did not begin with a handshake message"
         )
 
     run(scenario)

@@ -429,7 +429,7 @@ def test_second_runner_on_the_same_socket_exits(runner: RunnerProcess) -> None:
     second = subprocess.run([*command, *paths], check=False, capture_output=True)
 
     assert second.returncode == 75
-    assert b"another agent runner is already running" in second.stderr
+    assert b"runs resource agents is already listening" in second.stderr
     assert runner.connect().hello.boot
 
 

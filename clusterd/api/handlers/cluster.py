@@ -214,7 +214,7 @@ async def hand_over(context: RequestContext) -> Json:
     await context.retry_until(
         lambda: context.backend.transfer_leadership(node),
         lambda state: state.coordinator == node,
-        f"{node} did not become the coordinator",
+        f"{node} did not become the coordinator (Raft leader)",
     )
     return {
         "index": context.state().index,
@@ -233,14 +233,20 @@ def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
         if not others:
             raise request_error(
                 "E-NODE",
-                "cannot transfer the coordinator role: no other node is online",
+                "cannot transfer the coordinator (Raft leader) role: no other node is"
+                " online",
                 "clusterctl node list",
             )
         return min(others, key=lambda node: in_standby(node, state))
     if wanted not in eligible:
         member = known_member(wanted, state)
         is_off = member.state is not MemberState.ONLINE
-        why = member.state.value if is_off else "a witness and cannot be coordinator"
+        why = (
+            member.state.value
+            if is_off
+            else "a witness (vote-only node) and cannot be the coordinator (Raft"
+            " leader)"
+        )
         raise request_error(
             "E-NODE", f"{wanted} is {why}", f"clusterctl node show {wanted}"
         )
@@ -284,7 +290,8 @@ async def _member_versions(context: RequestContext) -> dict[str, str]:
     """Return each member's version, or "" if it does not respond."""
     context.state()
     found = await context.await_read(
-        context.backend.collect_vitals(), "the nodes did not respond"
+        context.backend.collect_vitals(),
+        "the nodes did not report their clusterd versions",
     )
     return {str(e.node): e.vitals.version if e.vitals else "" for e in found}
 

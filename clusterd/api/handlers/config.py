@@ -196,7 +196,7 @@ async def reload_agent_metadata(context: RequestContext) -> None:
             configuration=new,
             base=state.version,
             author=context.request.author,
-            message="upgrade finalized: agent metadata read again",
+            message="agent metadata reloaded after the rolling upgrade was finalized",
             wall=context.backend.now_wall(),
         )
     )

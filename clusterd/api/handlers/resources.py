@@ -49,7 +49,8 @@ async def get_settings(context: RequestContext) -> Json:
 async def list_agents(context: RequestContext) -> Json:
     """Return the metadata of the agents installed on this node."""
     found = await context.await_read(
-        context.backend.agents(), "the agent metadata was not loaded"
+        context.backend.agents(),
+        "reading the metadata of the installed agents did not finish",
     )
     ordered = sorted(found, key=lambda each: str(each.name))
     return {"agents": [_agent_document(each) for each in ordered]}
@@ -298,7 +299,7 @@ def _clear_holds(
         return Change(summary=(f"{resource} is not {_HOLD_PHRASES[kind]} {where}",))
     commands = _clear_commands(held, request, now_wall)
     summary = (
-        f"{resource} no longer waits for node {each.node} to return"
+        f"{resource} is no longer kept stopped until node {each.node} returns"
         if each.kind is HoldKind.WAIT
         else f"{resource} is no longer {_HOLD_PHRASES[kind]} {each.node}"
         for each in held

@@ -110,7 +110,7 @@ async def check_health(context: RequestContext) -> Json:
 async def get_metrics(context: RequestContext) -> Json:
     """Return the Prometheus metrics, even if `--metrics` is not set."""
     found = await context.await_read(
-        context.backend.metrics(), "the metrics were not collected"
+        context.backend.metrics(), "collecting the metrics did not finish"
     )
     return {"text": found.decode()}
 
@@ -120,7 +120,8 @@ async def get_usage(context: RequestContext) -> Json:
     """Return the CPU, memory and processes of resources on all reachable nodes."""
     context.state()
     found = await context.await_read(
-        context.backend.usage(), "resource usage was not measured"
+        context.backend.usage(),
+        "the nodes did not report the resources' CPU and memory usage",
     )
     return {"usage": [asdict(each) for each in found]}
 
@@ -133,6 +134,6 @@ async def collect_facts(context: RequestContext) -> Json:
     """
     context.state()
     found = await context.await_read(
-        context.backend.facts(), "the nodes did not respond"
+        context.backend.facts(), "the nodes did not send their diagnostic data"
     )
     return {"machines": cast("Json", found)}

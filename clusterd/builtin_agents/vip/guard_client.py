@@ -65,8 +65,7 @@ def _request(
     if response.get("ok") is not True:
         reason = response.get("reason") or "no reason given"
         raise Failed(
-            f"the lease guard (clusterd's self-fencing process) refused to {verb}"
-            f" {address}: {reason}"
+            f"clusterd's self-fencing process refused to {verb} {address}: {reason}"
         )
 
 
@@ -84,13 +83,11 @@ def _exchange(
     except OSError as error:
         reason = str(error) or type(error).__name__
         raise Failed(
-            f"the lease guard (clusterd's self-fencing process) at {path} does not"
-            f" respond: {reason}"
+            f"clusterd's self-fencing process at {path} does not respond: {reason}"
         ) from None
     except ValueError:
         raise Failed(
-            f"the lease guard (clusterd's self-fencing process) at {path} sent an"
-            " invalid response"
+            f"clusterd's self-fencing process at {path} sent an invalid response"
         ) from None
     finally:
         connection.close()

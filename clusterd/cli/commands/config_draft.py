@@ -54,8 +54,8 @@ def _select_draft(name: str | None) -> Draft:
     chosen = name or active_draft()
     if chosen is None:
         raise CommandLineError(
-            "no draft is in use; name a draft, or create one: clusterctl config draft"
-            " new NAME"
+            "no configuration draft is in use; name a draft, or create one: clusterctl"
+            " config draft new NAME"
         )
     return load_draft(chosen)
 
@@ -79,7 +79,7 @@ def new(session: Session, name: str) -> None:
     current = fetch_config(session)
     drafts.save_draft(Draft(name, current["version"], current["text"]))
     drafts.activate(name)
-    session.inform(f"Commands now change draft {name}, not the cluster.")
+    session.inform(f"Commands now change configuration draft {name}, not the cluster.")
 
 
 @draft.command()
@@ -93,7 +93,7 @@ def use(session: Session, name: str | None) -> None:
       clusterctl config draft use
     """
     drafts.activate(name)
-    target = f"draft {name}, not the cluster" if name else "the cluster"
+    target = f"configuration draft {name}, not the cluster" if name else "the cluster"
     session.inform(f"Commands now change {target}.")
 
 

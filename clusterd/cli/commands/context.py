@@ -59,12 +59,9 @@ def add(session: Session, file: str, name: str | None) -> None:
     try:
         access = parse_access_file(text)
     except AccessFileError as error:
-        hint = (
-            "to create an access file, run on a cluster node: clusterctl user create"
-            " NAME"
-        )
+        hint = "to get credentials, run on a cluster node: clusterctl user create NAME"
         raise CommandLineError(
-            f"{file} is not a valid access file: {error}; {hint}"
+            f"{file} is not a valid access file (credentials): {error}; {hint}"
         ) from None
     name = name or access.cluster
     if not name.replace("-", "").replace("_", "").replace(".", "").isalnum():

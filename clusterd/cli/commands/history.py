@@ -152,7 +152,7 @@ def _has_id(incident: IncidentDocument, name: str) -> bool:
 def diff(session: Session, old: str, new: str, saved: str | None) -> int:
     """Compare the scheduler inputs of two transitions; exit 10 if they differ.
 
-    Run this on the node that was coordinator at the time, which saved the inputs.
+    Run this on the node that was the coordinator (Raft leader) at the time.
     `clusterctl history show` prints transition IDs.
 
     Examples:

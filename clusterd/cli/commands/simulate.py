@@ -85,7 +85,8 @@ FORMATS = ("view", "corpus", "dot", "scores")
 @click.option(
     "--transition", metavar="ID",
     help="Rerun the scheduler on the saved input of a past transition, and report"
-    " whether the result is the same. Inputs are saved on the coordinator.",
+    " whether the result is the same. Inputs are saved on the coordinator (Raft"
+    " leader).",
 )  # fmt: skip
 @click.option(
     "--transitions",

@@ -71,7 +71,7 @@ def user() -> None:
 )
 @session_options("table", "json", "yaml")
 def create(session: Session, name: str, role: str, valid_for: float | None) -> None:
-    """Create user NAME and print their access file.
+    """Create user NAME and print their access file (credentials).
 
     For an existing user, the role and the access file are replaced.
 

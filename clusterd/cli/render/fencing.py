@@ -97,7 +97,7 @@ def _render_target(target: TargetDocument, width: int) -> Lines:
     if target["reset"]:
         text = (
             f"  self-fencing: the watchdog resets the node {target['reset']:g} s after"
-            " its quorum lease expires"
+            " its lease (permission to run resources) expires"
         )
         lines.append(line(text))
     if target["problem"]:

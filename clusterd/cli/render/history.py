@@ -98,7 +98,7 @@ def render_incident(
     ]
     footer = (
         BLANK_LINE,
-        line("To replay the decision, run on the coordinator:"),
+        line("To replay the decision, run on the coordinator (Raft leader):"),
         *hints,
     )
     return (

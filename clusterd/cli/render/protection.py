@@ -9,7 +9,7 @@ from clusterd.state.views.protection_text import summaries
 _BASES = {
     "explicit": "`release:` setting",
     "declared": "declared by the agent",
-    "pending": "not inspected yet",
+    "pending": "not detected yet",
     "assumed": "assumed",
     "maintenance": "in maintenance",
     "unleased": "runs without a lease",

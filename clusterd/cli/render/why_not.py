@@ -54,7 +54,7 @@ def _summary(result: WhyNot) -> str:
         case (False, True):
             return f"cannot start on {name} now." if blocked else f"starts on {name}."
         case (True, False):
-            return f"is on {name}, but will leave it."
+            return f"is active on {name}, but will not stay there."
         case _:
             return f"will not run on {name} now."
 

@@ -85,7 +85,10 @@ def _resource(
     events = " ".join(_events(alert, report))
     # `env` would take a path with `=` for a variable.
     if not is_name(name) or not path.startswith("/") or "=" in path or not events:
-        text = f"alert `{name}`: it needs a valid id, an absolute path and events"
+        text = (
+            f"alert `{name}`: it needs a valid id, an absolute script path and at"
+            " least one supported event type"
+        )
         report.left_behind(line, text)
         return None
     variables = _values(document, owners, "instance_attributes", report)
@@ -100,7 +103,9 @@ def _resource(
         text = f"`{each}` of alert `{name}`: `{_AGENT}` has no such setting"
         report.left_behind(line, text)
     text = f"alert `{name}` is now a `{_AGENT}` resource; `{path}` runs as root"
-    report.review(line, f"{text}, on one node, not as hacluster on each")
+    report.review(
+        line, f"{text} on one node (Pacemaker runs it as hacluster on every node)"
+    )
     words = ["env", *(f"{key}={value}" for key, value in variables.items()), path]
     return Primitive(
         name=ResourceName(name),

@@ -117,8 +117,8 @@ def _report_acls(section: Element, report: ImportReport) -> None:
 def _report_status(status: Element, report: ImportReport) -> None:
     if status.find("node_state") is not None:
         text = (
-            "the status section is replaced by probes; fail counts and transient node"
-            " attributes start empty"
+            "the status section is not imported: probes detect running resources, and"
+            " fail counts and transient node attributes start empty"
         )
         report.changed(line_of(status), text)
     for each in status.iterfind("tickets/ticket_state"):
@@ -200,7 +200,7 @@ def _unused_reason(parent: Element, child: Element, seen: set[object]) -> str | 
     if child.tag == "lifetime" and parent.tag != "rsc_location":
         return "only a location constraint can have a lifetime"
     if child.tag == "rule" and parent.tag == "rsc_location" and _names_node(parent):
-        return "the constraint's node and score override it"
+        return "the constraint's `node` and `score` override the rule"
     for tags in _ONE_OF.get(parent.tag, ()):
         if child.tag in tags:
             if tags in seen:
@@ -216,7 +216,7 @@ def _unused_pair_reason(block: Element, pair: Element, seen: set[object]) -> str
     if pair.get("value") is None and not _is_reference(pair):
         return f"`{name}` has no value"
     if name in seen:
-        return f"`{name}` is already set in this block"
+        return f"`{name}` is already set in the same attribute set"
     seen.add(name)
     is_obsolete = block.tag == "meta_attributes" and name in _OBSOLETE
     return f"`{name}` is obsolete" if is_obsolete else None

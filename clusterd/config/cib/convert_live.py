@@ -177,14 +177,14 @@ class _Adapter:
             self.report.changed(line, f"{subject} is now `pcmk_reboot_action=off`")
         elif action is not None:
             # Mapping `status` or `on` would report a running node as fenced.
-            text = "if it isolates the node, set it as `pcmk_reboot_action` and"
+            text = "if this action fences the node, set it as `pcmk_reboot_action` and"
             self.report.left_behind(line, f"{subject}; {text} `pcmk_off_action`")
         for name in ("stonith-timeout", "fencing-timeout"):
             if params.pop(name, None) is not None:
                 self.report.ignored(line, f"parameter `{name}` of `{device.name}`")
         if (provides := params.pop("provides", None)) is not None:
             meta = replace(meta, extra={"provides": provides, **meta.extra})
-            text = f"`provides` of `{device.name}` is now a meta attribute"
+            text = f"parameter `provides` of `{device.name}` is now a meta attribute"
             self.report.changed(line, text)
         return replace(device, params=params, meta=meta)
 
@@ -220,8 +220,9 @@ class _Adapter:
         has_device = any(each.agent.is_fence for each in configuration.primitives())
         if properties.fencing is not False and not (has_device or properties.watchdog):
             text = (
-                "fencing is enabled without a fence device: Pacemaker starts no"
-                " resources then; clusterd starts them and relies on leases"
+                "fencing is enabled without a fence device: Pacemaker would start no"
+                " resources; clusterd starts them and relies on a lost node stopping"
+                " its own resources"
             )
             self.report.review(self._line("stonith-enabled"), text)
         if effect := _WITHOUT_QUORUM.get(policy := properties.no_quorum_policy):

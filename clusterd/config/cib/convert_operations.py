@@ -54,7 +54,7 @@ def _with_migrations(primitive: CibPrimitive, report: ImportReport) -> Iterator[
         if op.get("name") != "migrate":
             yield op
             continue
-        text = "is the default of `migrate_to` and `migrate_from`"
+        text = "now provides the default settings of `migrate_to` and `migrate_from`"
         report.changed(op.line, f"operation `migrate` of `{primitive.id}` {text}")
         for name in ("migrate_to", "migrate_from"):
             if name not in names:
@@ -64,12 +64,16 @@ def _with_migrations(primitive: CibPrimitive, report: ImportReport) -> Iterator[
 def _unsupported_reason(name: str, interval: float | None) -> str | None:
     """Return why an operation cannot be imported, or None."""
     if name not in CLUSTER_OPERATIONS:
-        return "clusterd never runs an operation of this name"
+        return "clusterd does not support this operation"
     if interval is None:
         return "invalid interval"
     if interval and name != "monitor":
         return "only `monitor` can have an interval"
-    return "the interval is too short" if 0 < interval < INTERVAL_MIN else None
+    return (
+        f"the interval is shorter than {INTERVAL_MIN:g} s"
+        if 0 < interval < INTERVAL_MIN
+        else None
+    )
 
 
 def _operation(

@@ -88,5 +88,5 @@ def _ban_undiscovered(w: World, resource: Resource, node: Node) -> None:
     if node in table.scores and table.mode(node) is not ProbeMode.EXCLUSIVE:
         table.scores[node] = -INFINITY
         if w.trail:
-            text = "resource-discovery is exclusive to other nodes"
+            text = "resource-discovery=exclusive limits it to other nodes"
             resource.score_parts.append((node, text, -INFINITY, ""))

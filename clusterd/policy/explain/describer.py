@@ -152,7 +152,8 @@ def _implied(action: Action, resource: Resource) -> Reason:
             return _leaving(action.task, resource)
         case "monitor" if action.interval:
             return Reason(
-                text="a recurring monitor is configured for its role", rule="ACT-55"
+                text="a recurring monitor is configured for the resource's role",
+                rule="ACT-55",
             )
         case "monitor":
             return Reason(text="its state on this node is unknown", rule="ACT-42")

@@ -21,7 +21,7 @@ _KINDS = (
     (r"promotion score", Subject.SCORE, "PLC-112"),
     (r".* failed too often", Subject.FAILURES, "PLC-24"),
     (r"locked to .*", Subject.LOCATION, "PLC-21"),
-    (r"resource-discovery is exclusive .*", Subject.LOCATION, "PLC-27"),
+    (r"resource-discovery=exclusive .*", Subject.LOCATION, "PLC-27"),
     (r"not enough free capacity", Subject.CAPACITY, "PLC-145"),
     (r"must be stopped", Subject.ENABLED, "PLC-31"),
     (r"no longer configured", Subject.ENABLED, "HIS-14"),

@@ -50,7 +50,13 @@ def _add_priority(node: Node, priority: int) -> None:
 
 def _keep_unmanaged(w: World, resource: Resource, node: Node) -> None:
     """Pin an unmanaged resource to the node it is active on (HIS-76)."""
-    add_node_score(w, resource, node, INFINITY, "active here and not managed (HIS-76)")
+    add_node_score(
+        w,
+        resource,
+        node,
+        INFINITY,
+        "unmanaged and already active on this node (HIS-76)",
+    )
     ancestor = resource.parent
     while ancestor is not None:
         if node not in ancestor.active:
@@ -69,7 +75,11 @@ def _handle_multiply_active(w: World, resource: Resource) -> None:
     """HIS-77. The policies that restart are handled in ACT-20."""
     match resource.multiple_active:
         case MultipleActive.STOP_ONLY:
-            reset_to_banned(w, resource, "multiply active, stop_only (HIS-77)")
+            reset_to_banned(
+                w,
+                resource,
+                "active on several nodes, with multiple-active=stop_only (HIS-77)",
+            )
         case MultipleActive.BLOCK:
             _block(resource)
             _block_siblings(resource)

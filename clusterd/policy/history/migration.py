@@ -135,7 +135,9 @@ def _note_dangling(replay: Replay) -> None:
     """Record that it migrated but was not stopped on the source (ACT-15)."""
     replay.resource.role = Role.STOPPED
     replay.resource.dangling.append(replay.node)
-    replay.note("migrated away, but not stopped here", "HIS-117")
+    replay.note(
+        "live-migrated to another node, but not yet stopped on this one", "HIS-117"
+    )
 
 
 def _apply_failed_migrate_from(replay: Replay, active: Node | None) -> None:

@@ -33,7 +33,12 @@ def _apply_masked_probe(replay: Replay, record: Record) -> None:
     _apply_success(replay, record, record.expected)
     replay.note(f"probe returned {record.rc}", "HIS-53")
     banned = ban_target(replay.resource)
-    ban(replay.w, banned, replay.node, "probe: not installed or invalid (HIS-53)")
+    ban(
+        replay.w,
+        banned,
+        replay.node,
+        "probe reported missing software or an invalid parameter (HIS-53)",
+    )
 
 
 def _apply_success(replay: Replay, record: Record, rc: int) -> None:

@@ -114,7 +114,7 @@ class ActionReasons:
         key = f"{action.task}-{action.interval}"
         if history is not None and key in history.monitors:
             text = (
-                "its recurring monitor restarts after a configuration change, an"
+                "its recurring monitor is rescheduled after a configuration change, an"
                 " expired failure or a start"
             )
             return Reason(text=text, rule="HIS-103")

@@ -85,7 +85,10 @@ def changes_since(before: Snapshot) -> Iterator[Change]:
         if unit != entry and unit.endswith(".service"):
             stem = unit.removesuffix(".service")
             names = frozenset({unit, stem, stem.partition("@")[0]})
-            detail = f"the resource started {unit}, so the agent must stop it"
+            detail = (
+                f"the resource started {unit}, which only the agent's stop action can"
+                " stop"
+            )
             yield Change(Evidence(STOP, detail), names, needs_claim=True)
 
 
@@ -113,8 +116,8 @@ def _network_changes(before: Snapshot, now: Snapshot) -> Iterator[Change]:
     for index in sorted(new_links):
         if (link := visible.get(index)) and link.kind not in _PROCESS_LINKS:
             detail = (
-                f"network interface {link.name} appeared during the start, so the"
-                " agent must remove it"
+                f"network interface {link.name} appeared during the resource's start;"
+                " only the agent's stop action removes it"
             )
             yield Change(Evidence(STOP, detail), frozenset({link.name}))
 

@@ -190,8 +190,8 @@ class Inspector:
             or self._held_address(request)
             or Evidence(
                 STOP,
-                "no process to kill and no expiring IP address, so the agent must stop"
-                " the resource",
+                "the resource has no process to kill and no IP address that expires on"
+                " quorum loss, so its agent must stop it",
             )
         )
 

@@ -24,7 +24,10 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.state.views.bans import is_banned
 
-NEEDS_FENCING = "it must be fenced first, and there is no fence device or watchdog"
+NEEDS_FENCING = (
+    "a lost node must be fenced before the resource can fail over, but there is no"
+    " fence device or watchdog"
+)
 
 _WAITS = {
     Release.STOP: "its stop timeout has passed",
@@ -55,7 +58,9 @@ def failover_condition(state: Replicated, name: ResourceName, node: NodeName) ->
     if member is None or release is None or release in member.cleared:
         return ""
     if release_bound(state, member, release) is not None:
-        until = _WAITS.get(release, "the lease has expired")
+        until = _WAITS.get(
+            release, "the lost node's lease (permission to run resources) has expired"
+        )
         how = f"it fails over automatically after {until}"
     elif state.configuration.has_fencing:
         how = f"it fails over when {node} is fenced"
@@ -106,7 +111,10 @@ def failover_obstacles(
             hint = f"clusterctl explain {name}"
             yield Obstacle(resource=name, cause=cause, hint=hint)
         elif targets and needs_fencing:
-            hint = "add a fence device, or accept manual failover with `release: fence`"
+            hint = (
+                "add a fence device, or set the meta attribute `release: fence` to"
+                " accept manual failover"
+            )
             yield Obstacle(resource=name, cause=NEEDS_FENCING, hint=hint)
 
 

@@ -269,7 +269,8 @@ def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield "warning", text, hint
         if not each.has_filter:
             text = (
-                f"{each.node} has no nftables: its IP addresses fail over more slowly"
+                f"{each.node} cannot use nftables: virtual IPs take longer to fail"
+                " over from it"
             )
             yield "warning", text, f"on {each.node}: apt-get install nftables"
 
@@ -281,7 +282,11 @@ _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("votes", "quorum survives the loss of a node", _votes),
     ("agents", "every configured agent is installed on every node", _agents),
     ("units", "systemd starts no single-instance resource at boot", _units),
-    ("fencing", "no resource needs a fence device that is missing", _fencing),
+    (
+        "fencing",
+        "every resource that needs fencing to fail over has a fence device",
+        _fencing,
+    ),
     ("versions", "every node runs the same clusterd version", _versions),
     ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
     ("disk", "enough free space for the Raft log", _disk),

@@ -101,7 +101,10 @@ def _problem(
 def _unreleased(local: LocalView) -> Iterator[ProblemDocument]:
     for name in local.unreleased:
         text = f"{name} may still be running on {local.node}"
-        cause = "it could not be stopped when the node's quorum lease ended"
+        cause = (
+            "it could not be stopped when the node's lease (permission to run"
+            " resources) ended"
+        )
         hint = f"on {local.node}: journalctl -u clusterd"
         yield _problem("error", name, text, cause, hint)
 
@@ -110,7 +113,7 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
     policy = state.configuration.properties.no_quorum_policy
     if local.has_quorum:
         if local.freshness is None or local.freshness > STALE_AFTER:
-            text = "this status may be stale: no recent contact with the leader"
+            text = "this status may be stale: no recent contact with the Raft leader"
             yield _problem("warning", "freshness", text)
         return
     yield _no_quorum(state, local)
@@ -129,16 +132,19 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
 
 def _lease_ended(state: Replicated, local: LocalView) -> str:
     if local.is_releasing:
-        done = "the node is stopping its exclusive resources"
+        done = "the node is stopping its single-instance resources"
     elif local.unreleased:
-        done = "the node could not stop all of its exclusive resources"
+        done = "the node could not stop all of its single-instance resources"
     else:
-        done = "the node has stopped its exclusive resources"
+        done = "the node has stopped its single-instance resources"
     kept = ", ".join(sorted(unleased_resources(state, local.node)))
     if kept and not leased_resources(state, local.node):
-        return f"{local.node} lost its quorum lease; still running there: {kept}"
+        return (
+            f"{local.node} lost its lease (permission to run resources); still running"
+            f" there: {kept}"
+        )
     rest = f"; still running there: {kept}" if kept else ""
-    return f"{local.node} lost its quorum lease: {done}{rest}"
+    return f"{local.node} lost its lease (permission to run resources): {done}{rest}"
 
 
 def _no_quorum(state: Replicated, local: LocalView) -> ProblemDocument:
@@ -177,14 +183,18 @@ def _member(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
         f"clusterctl node show {member.name}",
     )
     if member.state is MemberState.PENDING:
-        yield _problem("warning", name, f"{name} has joined, but never came online")
+        yield _problem(
+            "warning",
+            name,
+            f"{name} was added to the cluster, but has not come online yet",
+        )
     elif member.state is MemberState.OFFLINE and member.proof is Proof.RELEASED:
         yield _problem("warning", name, text, "it shut down cleanly", hint, since)
     elif member.state is MemberState.OFFLINE and is_drained_for_reboot(
         state.status, member.name
     ):
         yield _problem(
-            "warning", name, text, "it was drained for a reboot", hint, since
+            "warning", name, text, "it was put in standby for a reboot", hint, since
         )
     elif member.state is not MemberState.ONLINE:
         yield _problem("error", name, text, member.reason, hint, since)

@@ -112,9 +112,10 @@ class _View:
             document["waits_for"] = name if longest > protection.stop_wait else ""
         if found is not None and most_cautious(release, found) is not release:
             document["advice"] = (
-                "the resource may run twice during a failover: it has `release:"
-                f" {release.value}`, but seems to need `release: {found.value}`;"
-                " remove that meta attribute unless running twice is harmless"
+                "the resource may run twice during a failover: its meta attribute"
+                f" `release` (how it is stopped on quorum loss) is `{release.value}`,"
+                f" but it seems to need `{found.value}`; remove the attribute unless"
+                " running twice is harmless"
             )
 
     def _find_longest_stop(self, member: Member) -> tuple[float, str]:
@@ -250,8 +251,8 @@ def _mechanism(release: Release, basis: ProtectionBasis) -> str:
             return "it keeps running if its node loses quorum; only fencing stops it"
         case "pending":
             return (
-                "not inspected yet, so on quorum loss its processes are killed and its"
-                " agent's stop action runs"
+                "clusterd has not yet detected how to stop it, so on quorum loss its"
+                " processes are killed and its agent's stop action runs"
             )
         case "assumed":
             return "its processes, if it has any, are killed if its node loses quorum"

@@ -105,7 +105,7 @@ def test_draft_commit_merges_concurrent_changes(
     )
 
     assert begun.code == 0
-    assert "Only draft spring was changed" in created.stderr
+    assert "staged in configuration draft spring" in created.stderr
     assert (difference.code, back.code, other.code) == (10, 0, 0)
     assert committed.code == 0, committed.stderr
     assert "v2 by alice, keeping its changes to resources.cache" in committed.stderr

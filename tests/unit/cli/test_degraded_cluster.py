@@ -129,7 +129,7 @@ def test_node_drained_for_a_reboot_is_no_error() -> None:
     assert plan(view).summary == ()
     status = status_document(backend.state(), backend.live(), backend.wall)
     assert [(each["severity"], each["cause"]) for each in status["problems"]] == [
-        ("warning", "it was drained for a reboot")
+        ("warning", "it was put in standby for a reboot")
     ]
 
 

@@ -132,7 +132,7 @@ def test_unknown_transition_suggests_similar_ids(
     said = capsys.readouterr().err
     assert code == Exit.NOT_FOUND
     assert "available: 4-17" in said
-    assert "was coordinator" in said
+    assert "was the coordinator" in said
 
 
 def test_corrupt_saved_input_exits_1(tmp_path: Path) -> None:

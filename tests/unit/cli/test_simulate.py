@@ -101,7 +101,7 @@ def test_node_down_prints_steps_and_final_placement(cib: Path) -> None:
         " #  STEP                   ON  REASON\n"
         " 1  start db               n2  it is stopped but should be running\n"
         " 2  monitor db every 10 s  n2  "
-        "a recurring monitor is configured for its role\n"
+        "a recurring monitor is configured for the resource's role\n"
         "\n"
         "RESOURCE  NOW      AFTER\n"
         "db        Stopped  Started n2\n"

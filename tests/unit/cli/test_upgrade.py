@@ -130,7 +130,7 @@ def test_unit_name_with_several_colons_is_refused_before_finalize(server, tmp_pa
         f"config validate {file}",
     )
 
-    assert "needs a finalized upgrade" in refused.stderr
+    assert "until the rolling upgrade is finalized" in refused.stderr
     assert (refused.code, accepted.code) == (64, 0)
 
 

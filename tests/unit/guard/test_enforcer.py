@@ -41,8 +41,12 @@ def test_address_is_saved_before_it_is_added() -> None:
 @pytest.mark.parametrize(
     ("until", "reason"),
     [
-        (None, "this node may not add the address: it has no quorum lease yet"),
-        (100.04, "this node may not add the address: its quorum lease expired"),
+        (
+            None,
+            "this node may not add the address: it has no lease (permission to run"
+            " resources) yet",
+        ),
+        (100.04, "its lease (permission to run resources) expired"),
     ],
 )
 def test_hold_is_refused_without_enough_lease(until: float | None, reason: str) -> None:
@@ -297,8 +301,10 @@ def test_hold_is_refused_if_the_state_cannot_be_saved() -> None:
 
     assert response == {
         "ok": False,
-        "reason": "the lease guard cannot write its state file: No space left on"
-        " device",
+        "reason": (
+            "the self-fencing process cannot write its state file: No space left on"
+            " device"
+        ),
     }
     assert kernel.valid == {}
 

@@ -180,7 +180,9 @@ def test_hold_from_an_earlier_session_is_refused() -> None:
 
     assert late is not None
     assert (
-        late["reason"] == "the start is stale: it began before this node last rejoined"
+        late["reason"]
+        == "the resource's start began before this node last rejoined the cluster; the"
+        " address may have moved since"
     )
     assert prompt == {"ok": True}
 

@@ -330,7 +330,10 @@ def test_last_instance_is_kept_until_another_is_healthy() -> None:
 
     world.run(2.0)
     assert _runs(world, N1, "stop") == 0
-    assert "kept running because no other instance is healthy" in _reported(world)
+    assert (
+        "kept running because no other instance of the clone is healthy"
+        in _reported(world)
+    )
 
     _repair(world, N2)
     world.until(lambda: _runs(world, N1, "stop") > 0)

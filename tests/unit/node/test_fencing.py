@@ -315,7 +315,7 @@ def test_fencing_is_withdrawn_when_the_node_returns_during_backoff() -> None:
     last = world.state(world.leader()).fencings[-1]
     assert (last.state, last.detail) == (
         FencingState.WITHDRAWN,
-        "the node has rejoined, and its resources are intact",
+        "the node has rejoined the cluster and no longer needs fencing",
     )
 
 

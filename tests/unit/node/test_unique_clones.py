@@ -112,14 +112,18 @@ def test_clone_stays_anonymous_while_an_unreachable_node_may_run_an_instance():
     world.cut.add(N3)
     world.run(5.0)
 
-    why = "n3 is not online and may still run such an instance"
+    why = "n3 is not online and may still run an anonymous instance"
     assert prepared(UNIQUE, world.state(N1)) == (0, [why])
 
 
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        (UNIQUE, "globally unique clones need a finalized upgrade"),
+        (
+            UNIQUE,
+            "globally unique clones are not supported until the rolling upgrade is"
+            " finalized",
+        ),
         (UNIQUE.replace("test:Echo", "systemd:web"), "its agent is not an OCF agent"),
         (
             UNIQUE.replace("{web:", "{web-1: {agent: test:Echo}, web:"),

@@ -17,7 +17,9 @@ def test_loss_of_two_heartbeats_is_rejected() -> None:
 
 
 def test_lease_not_longer_than_loss_is_rejected() -> None:
-    with pytest.raises(ValueError, match="longer than the node loss timeout"):
+    with pytest.raises(
+        ValueError, match="longer than the timeout for declaring it lost"
+    ):
         Timing(name="x", heartbeat=0.1, loss=1.0, lease=1.0)
 
 

@@ -16,7 +16,7 @@ def configure(base: int | None) -> Configure:
 
 def conflict(version: int) -> Refused:
     """Return the refusal of a change that came too late."""
-    text = f"configuration is now v{version}, you based your change on v1"
+    text = f"configuration is now v{version}, but your change is based on v1"
     return Refused(why=Refusal.CONFLICT, text=text)
 
 

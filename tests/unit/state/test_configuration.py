@@ -49,7 +49,7 @@ def test_second_change_of_the_same_version_is_refused(log: Log) -> None:
 
     assert first.detail == 2
     assert reply.why is Refusal.CONFLICT
-    assert reply.text == "configuration is now v2, you based your change on v1"
+    assert reply.text == "the configuration is now v2, but your change is based on v1"
 
 
 def test_only_the_newest_versions_are_kept(log: Log) -> None:

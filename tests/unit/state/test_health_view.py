@@ -63,7 +63,7 @@ def test_healthy_cluster_has_one_line_per_check() -> None:
         ),
         ({"disk_free": 2**20}, "disk", "1 MiB free"),
         ({"is_punctual": False}, "timing", "no real-time priority"),
-        ({"has_filter": False}, "timing", "no nftables"),
+        ({"has_filter": False}, "timing", "cannot use nftables"),
     ],
 )
 def test_each_problem_has_one_finding_with_a_fix(

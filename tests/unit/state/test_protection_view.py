@@ -104,10 +104,10 @@ def problems(log, **live):
         (
             {"is_releasing": True},
             "started",
-            "the node is stopping its exclusive resources",
+            "the node is stopping its single-instance resources",
         ),
         ({"unreleased": ("db",)}, "started", "db may still be running on n2"),
-        ({}, "stopped", "the node has stopped its exclusive resources"),
+        ({}, "stopped", "the node has stopped its single-instance resources"),
     ],
 )
 def test_cut_off_node_reports_a_stop_only_when_it_succeeded(live, state, text):
@@ -121,7 +121,10 @@ def test_cut_off_node_says_that_maintenance_keeps_resources_running():
     log = running(Release.PROCESS)
     log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
 
-    assert "lost its quorum lease; still running there: db" in problems(log)[1]
+    assert (
+        "lost its lease (permission to run resources); still running there: db"
+        in problems(log)[1]
+    )
 
 
 @pytest.mark.parametrize(

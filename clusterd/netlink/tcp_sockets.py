@@ -1,0 +1,102 @@
+"""List and abort the TCP sockets of a local address, as `ss` and `ss --kill` do.
+
+Sources: sock_diag(7), linux/inet_diag.h, `struct tcp_info` in linux/tcp.h.
+"""
+
+import _socket
+import errno
+import struct
+
+from clusterd.netlink.messages import NetlinkSocket, parse_attributes
+from clusterd.netlink.route import family_of
+
+SYN_SENT, SYN_RECV = 2, 3
+_ESTABLISHED, _FIN_WAIT1 = 1, 4
+_CLOSE_WAIT, _LAST_ACK, _CLOSING = 8, 9, 11
+_SENDING = (
+    _ESTABLISHED,
+    SYN_SENT,
+    SYN_RECV,
+    _FIN_WAIT1,
+    _CLOSE_WAIT,
+    _LAST_ACK,
+    _CLOSING,
+)
+"""The states in which a socket may still have something to deliver."""
+
+_NETLINK_SOCK_DIAG = 4
+_SOCK_DIAG_BY_FAMILY, _SOCK_DESTROY = 20, 21
+_INET_DIAG_INFO = 2
+_REQUEST = struct.Struct("=BBBxI")
+_ID_BYTES = 48
+_MESSAGE = struct.Struct(f"=BBxx{_ID_BYTES}s4xII8x")
+_LAST_DATA = struct.Struct("=44xI4xI")
+_IPV4_MAPPED = bytes(10) + b"\xff\xff"
+
+
+class TcpSocket:
+    """One TCP socket; addresses are packed, and IPv4-mapped ones have four bytes.
+
+    `queued` counts the bytes that are unread or unacknowledged. `silent_for` is the
+    number of seconds since data was last sent or received.
+    """
+
+    def __init__(self, body: bytes) -> None:
+        self.family, self.state, self.id, unread, unacknowledged = _MESSAGE.unpack_from(
+            body
+        )
+        self.port, self.peer_port = struct.unpack_from(">HH", self.id)
+        size = 4 if self.family == _socket.AF_INET else 16
+        self.ip: bytes = self.id[4 : 4 + size].removeprefix(_IPV4_MAPPED)
+        self.peer_ip: bytes = self.id[20 : 20 + size].removeprefix(_IPV4_MAPPED)
+        self.queued: int = unread + unacknowledged
+        info = parse_attributes(body[_MESSAGE.size :]).get(_INET_DIAG_INFO)
+        self.silent_for: float = min(_LAST_DATA.unpack_from(info)) / 1000 if info else 0
+
+
+class TcpSockets:
+    """The TCP sockets of this network namespace. Methods raise OSError."""
+
+    def __init__(self) -> None:
+        self._netlink = NetlinkSocket(_NETLINK_SOCK_DIAG)
+
+    def close(self) -> None:
+        """Close the netlink socket."""
+        self._netlink.close()
+
+    def connected_from(self, ip: bytes, *, family: int = 0) -> list[TcpSocket]:
+        """Return the connections with this local address that have not ended.
+
+        With `family` AF_INET6 and an IPv4 address: those of dual-stack sockets.
+        """
+        request = _request(family or family_of(ip), bytes(_ID_BYTES))
+        bodies = self._netlink.dump(_SOCK_DIAG_BY_FAMILY, request, containing=ip)
+        return [each for each in map(TcpSocket, bodies) if each.ip == ip]
+
+    def refresh(self, known: TcpSocket) -> TcpSocket | None:
+        """Return the present state of a socket; None if it has ended."""
+        request = _request(known.family, known.id)
+        try:
+            found = TcpSocket(self._netlink.query(_SOCK_DIAG_BY_FAMILY, request))
+        except OSError as error:
+            if error.errno in (errno.ENOENT, errno.ESTALE):
+                return None
+            raise
+        return found if found.state in _SENDING else None
+
+    def abort(self, known: TcpSocket) -> None:
+        """Reset a connection, unless it has ended; its owner gets ECONNABORTED.
+
+        The error is EOPNOTSUPP if the kernel lacks CONFIG_INET_DIAG_DESTROY.
+        """
+        try:
+            self._netlink.request(_SOCK_DESTROY, 0, _request(known.family, known.id))
+        except OSError as error:
+            if error.errno not in (errno.ENOENT, errno.ESTALE):
+                raise
+
+
+def _request(family: int, socket_id: bytes) -> bytes:
+    states = sum(1 << state for state in _SENDING)
+    wanted = 1 << (_INET_DIAG_INFO - 1)
+    return _REQUEST.pack(family, _socket.IPPROTO_TCP, wanted, states) + socket_id

@@ -1,6 +1,8 @@
 """The VIP agent, on two hosts connected by a veth pair."""
 
 import json
+import subprocess
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -577,3 +579,39 @@ def test_missing_guard_fails_start_but_not_stop_of_an_absent_address(
 
     assert (started.code, stopped.code) == (1, 0)
     assert "does not respond" in started.reason
+
+
+SELF_CONNECTION = """
+import socket, sys
+server = socket.create_server(("::", 80), family=socket.AF_INET6, dualstack_ipv6=True)
+clients = [socket.create_connection((ip, 80), timeout=20) for ip in sys.argv[1:]]
+print(clients[0].getsockname()[0], flush=True)
+try:
+    clients[0].recv(1)
+except ConnectionError:
+    clients[1].send(b"the node's own connection is not affected")
+    print("aborted")
+"""
+
+
+@pytest.mark.parametrize("ip", [f"{IPV4}/32", f"{IPV6}/64"])
+@pytest.mark.parametrize("has_expired", [False, True])
+def test_local_client_does_not_hang_after_the_address_has_gone(
+    machines: tuple[Machine, Machine], tmp_path: Path, ip: str, *, has_expired: bool
+) -> None:
+    left, _ = machines
+    resource = vip(left, tmp_path, ip=ip, nodad="yes", announce_count="0")
+    bare = ip.partition("/")[0]
+    assert resource.run("start").code == 0
+    command = [*left.inside, sys.executable, "-c", SELF_CONNECTION, bare, "192.0.2.1"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as client:
+        assert client.stdout is not None
+        assert client.stdout.readline() == f"{bare}\n"
+
+        if has_expired:
+            left.run("ip", "address", "del", ip, "dev", "eth0")
+            assert resource.run("monitor").code == 7
+        else:
+            assert resource.run("stop").code == 0
+
+        assert client.stdout.readline() == "aborted\n"

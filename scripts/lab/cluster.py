@@ -40,6 +40,8 @@ class Cluster:
         self._log_level = log_level
         self.prefix: Sequence[str] = ()
         """Command prefix for daemons started from now on."""
+        self.options: Sequence[str] = ()
+        """Further options for daemons started from now on."""
         self._agents = lab.directory / "agents"
         self._agents.mkdir()
         (self._agents / "example").symlink_to(ROOT / "examples/agents")
@@ -67,7 +69,8 @@ class Cluster:
     def launch(self, node: Host) -> subprocess.Popen[bytes]:
         """Start the daemon of a node; do not wait for anything."""
         command = [*self.prefix, str(BIN / "clusterd"), "--agents", str(self._agents)]
-        return node.spawn([*command, "--log-level", self._log_level], self.log_of(node))
+        command += ["--log-level", self._log_level, *self.options]
+        return node.spawn(command, self.log_of(node))
 
     def start(self, node: Host) -> subprocess.Popen[bytes]:
         """Start a node's daemon and wait until it responds."""

@@ -1,12 +1,14 @@
-"""Collect the HTTP probe's results and compute the outage that a client saw."""
+"""Run HTTP clients in lab hosts, collect their results, and compute outages."""
 
 import subprocess
 import sys
 import threading
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from scripts.lab.host import Host
+from scripts.lab.host import Host, LabError
+from scripts.lab.post_client import KINDS
 from scripts.lab.probe import REQUEST_TIMEOUT
 
 
@@ -83,6 +85,62 @@ class Traffic:
             seen = RequestResult(float(words[0]), float(words[1]), words[2] == "ok")
             with self._lock:
                 self._seen.append(seen)
+
+
+@dataclass(frozen=True, slots=True)
+class PostResult:
+    """One request of `post_client.py`; `error` is empty if it succeeded.
+
+    `delay` is its duration without the time that the backend was asked to take.
+    """
+
+    host: str
+    kind: str
+    start: float
+    delay: float
+    error: str
+
+
+class PostTraffic:
+    """Runs `post_client.py` in one host. `inside` is the prefix that enters it."""
+
+    def __init__(
+        self, name: str, inside: Sequence[str], url: str, *, rate: float, slow: float
+    ) -> None:
+        """Start sending about `rate` requests a second; slow ones take `slow` s."""
+        self._name = name
+        self.results: list[PostResult] = []
+        program = str(Path(__file__).with_name("post_client.py"))
+        self._process = subprocess.Popen(
+            [*inside, sys.executable, "-I", program, url, str(rate), str(slow)],
+            stdout=subprocess.PIPE,
+            stdin=subprocess.PIPE,
+            text=True,
+            start_new_session=True,
+        )
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
+
+    def has_all_kinds(self, since: float) -> bool:
+        """Tell whether each kind of client has begun and ended a request since then."""
+        return {each.kind for each in self.results if each.start >= since} == set(KINDS)
+
+    def stop(self) -> None:
+        """Wait for the running requests, so that one that hangs counts as failed."""
+        assert self._process.stdin is not None
+        self._process.stdin.close()
+        self._reader.join()
+        if status := self._process.wait():
+            raise LabError(f"the client on {self._name} exited with status {status}")
+
+    def _read(self) -> None:
+        assert self._process.stdout is not None
+        with self._process.stdout as lines:
+            for line in lines:
+                kind, start, delay, error = line.rstrip("\n").split(" ", 3)
+                self.results.append(
+                    PostResult(self._name, kind, float(start), float(delay), error)
+                )
 
 
 def outage(requests: list[RequestResult]) -> Outage:

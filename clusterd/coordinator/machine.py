@@ -39,7 +39,9 @@ from clusterd.state.command import (
     IssueToken,
     Record,
     Release,
+    ReportProxy,
     SetAttributes,
+    SetDrain,
     StartFencing,
     TakeOver,
 )
@@ -253,6 +255,8 @@ class CoordinatorMachine:
             case SetAttributes(agent=agent):
                 return self._attributes.needs_plan(context.state, agent, context.now)
             case Forget() | IssueToken() | TakeOver() | AddMember() | StartFencing():
+                return False
+            case ReportProxy() | SetDrain():
                 return False
             case _:
                 return True

@@ -8,6 +8,7 @@ from typing import assert_never
 from clusterd.daemon.fence_calls import FenceCalls
 from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.planner_client import PlannerClient, PlannerError
+from clusterd.daemon.proxies import ProxyAdapter
 from clusterd.daemon.raft_storage import RaftStorage
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.host.guard_client import GuardClient
@@ -16,6 +17,7 @@ from clusterd.model.note import Note
 from clusterd.net.peer_network import PeerNetwork
 from clusterd.node.effects import (
     CallFenceAgent,
+    CallGate,
     Connect,
     DescribeFenceAgents,
     Effect,
@@ -23,11 +25,13 @@ from clusterd.node.effects import (
     KillFenceAgent,
     LogNote,
     Persist,
+    RemoveProxySpec,
     RequestPlan,
     Respond,
     SendLink,
     SendRaft,
     Stop,
+    SyncProxy,
 )
 from clusterd.node.inputs import Input, PlanFailed, Planned
 
@@ -43,6 +47,7 @@ class Adapters:
     member_addresses: MemberAddresses
     planner: PlannerClient
     fencing: FenceCalls
+    proxies: ProxyAdapter
     log: Callable[[Note], None]
     respond: Callable[[Respond], None]
     stop: Callable[[Stop], None]
@@ -76,6 +81,8 @@ class EffectDispatcher:
                 self._plan(effect)
             case CallFenceAgent() | KillFenceAgent() | DescribeFenceAgents():
                 adapters.fencing.perform(effect)
+            case SyncProxy() | CallGate() | RemoveProxySpec():
+                adapters.proxies.perform(effect)
             case Connect(peers=peers):
                 adapters.network.set_peers(peers)
                 adapters.member_addresses.update(peers)

@@ -19,6 +19,7 @@ from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.planner_client import PlannerClient
+from clusterd.daemon.proxies import ProxyAdapter
 from clusterd.daemon.raft_storage import RaftStorage, open_log
 from clusterd.daemon.runtime import Runtime
 from clusterd.executor.effects import KillAgent, RunAgent
@@ -158,6 +159,7 @@ class Engine:
             self._feed,
         )
         self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
+        self.proxies = ProxyAdapter(paths, self.call_agent, self._feed, log)
         adapters = Adapters(
             network=self.network,
             disk=self._disk,
@@ -166,6 +168,7 @@ class Engine:
             member_addresses=self.member_addresses,
             planner=self.planner,
             fencing=self.fencing,
+            proxies=self.proxies,
             log=log,
             respond=self._resolve_reply,
             stop=on_stop,
@@ -191,6 +194,7 @@ class Engine:
             await self.planner.start()
         await self.network.start()
         self.runtime.start()
+        self.proxies.start()
         if self.identity.is_witness:
             boot = f"{machine_boot_id()}.{self.machine.settings.instance}"
             self.runtime.feed(RunnerAttached(boot=boot))
@@ -200,6 +204,7 @@ class Engine:
         self.runtime.stop()
         self._dispatcher.close()
         self.fencing.close()
+        self.proxies.close()
         self.member_addresses.close()
         for waiting in self._waiting.values():
             waiting.cancel()

@@ -309,6 +309,7 @@ class Lifecycle:
         log_files = paths.log.parent.glob(paths.log.name + "*")
         self._delete([*_all_files(paths.keys), *log_files])
         shutil.rmtree(paths.boot_blocks, ignore_errors=True)
+        shutil.rmtree(paths.balancers, ignore_errors=True)
 
     def _delete(self, files: list[Path]) -> None:
         for file in files:
@@ -385,6 +386,7 @@ class Lifecycle:
             engine.network.set_credentials,
             self._join_server.set_credentials,
             lambda _: reload_context(context, self._paths.keys),
+            lambda _: engine.proxies.on_ca_changed(),
             reconnect=engine.network.reconnect_all,
         )
         self._renewal = asyncio.create_task(certificates.renew_periodically())

@@ -58,6 +58,11 @@ class Paths:
         return self.run / "runner.sock"
 
     @property
+    def balancers(self) -> Path:
+        """The specs and peer certificates of the declared load balancers."""
+        return self.run / "balancers"
+
+    @property
     def tools(self) -> Path:
         """The directory of the `crm_*` commands that agents call.
 

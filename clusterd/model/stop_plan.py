@@ -6,6 +6,7 @@ constraints alone.
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import pairwise
 from typing import TypeAlias
 
@@ -88,6 +89,34 @@ def slowest_related(
         for dependent in before.get(vertex, ()):
             raise_to(dependent, vertex)
     return {name: slowest[name][1] for name in waits}
+
+
+def prerequisites(configuration: Configuration) -> Mapping[str, Sequence[str]]:
+    """Return the graph of what each primitive needs running, for `needed_by`.
+
+    Only groups and mandatory, symmetrical start orders count.
+    """
+    mandatory = tuple(
+        each
+        for each in configuration.constraints
+        if isinstance(each, Order | SetOrder)
+        and each.kind is OrderKind.MANDATORY
+        and not (isinstance(each, Order) and each.then_action in _STOPPING)
+    )
+    needs: dict[str, list[str]] = defaultdict(list)
+    graph = _graph(replace(configuration, constraints=mandatory))
+    for vertex, dependents in graph.items():
+        for dependent in dependents:
+            needs[dependent].append(vertex)
+    return dict(needs)
+
+
+def needed_by(
+    name: ResourceName, graph: Mapping[str, Sequence[str]]
+) -> list[ResourceName]:
+    """Return the primitives that `name` needs, directly or not; see `prerequisites`."""
+    found = _depth_first([name], graph)
+    return [ResourceName(e) for e in found if e != name and not e.startswith("#")]
 
 
 def _graph(configuration: Configuration) -> dict[str, list[str]]:

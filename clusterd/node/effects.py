@@ -13,6 +13,8 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.note import Note
 from clusterd.model.protection import StopStep
+from clusterd.model.proxy import ProxySpec
+from clusterd.model.status import Operation
 from clusterd.raft.entry import Entry, HardState, Snapshot
 from clusterd.raft.message import Message
 from clusterd.state.reply import Reply
@@ -103,6 +105,29 @@ class DescribeFenceAgents:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class SyncProxy:
+    """Write a load balancer's spec, run `call` if given, then report `ProxySynced`."""
+
+    spec: ProxySpec
+    call: Operation | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CallGate:
+    """Run the proxy's `gate` or `ungate` action, then report `GateCalled`."""
+
+    balancer: ResourceName
+    call: Operation
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RemoveProxySpec:
+    """Delete the files of a load balancer that was removed."""
+
+    balancer: ResourceName
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Respond:
     """Send the reply to the `ClientRequest` with this correlation ID."""
 
@@ -139,6 +164,9 @@ Effect: TypeAlias = (
     | CallFenceAgent
     | KillFenceAgent
     | DescribeFenceAgents
+    | SyncProxy
+    | CallGate
+    | RemoveProxySpec
     | Respond
     | LogNote
     | Stop

@@ -9,7 +9,8 @@ from clusterd.fencing import inputs as fencing
 from clusterd.fencing.traits import AgentTraits
 from clusterd.membership.heartbeat import LinkMessage
 from clusterd.model.agent import AgentName
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.proxy import SyncResult
 from clusterd.model.transition import Transition
 from clusterd.raft.message import Message
 from clusterd.state.command import Command
@@ -111,6 +112,45 @@ class FenceAgentsDescribed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ProxySynced:
+    """The outcome of `SyncProxy`, which is always reported, at worst as a timeout.
+
+    `result` is None if there was no call, or if writing or calling failed (`error`).
+    `unresolved` has the host names whose servers and peers were left out.
+    """
+
+    balancer: ResourceName
+    result: SyncResult | None = None
+    error: str = ""
+    unresolved: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GateCalled:
+    """The outcome of `CallGate`, which is always reported, at worst as a failure."""
+
+    balancer: ResourceName
+    has_failed: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProxyFilesChanged:
+    """A secret or the peer certificate of a load balancer has changed on this node."""
+
+    balancer: ResourceName
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProxySpecFound:
+    """An earlier daemon has left the spec of this load balancer."""
+
+    balancer: ResourceName
+
+
+BalancerInput: TypeAlias = ProxySynced | GateCalled | ProxyFilesChanged | ProxySpecFound
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ClientRequest:
     """An API client submits a command; the reply is a `Respond` effect.
 
@@ -168,6 +208,7 @@ Input: TypeAlias = (
     | PlanFailed
     | FenceAgentAnswered
     | FenceAgentsDescribed
+    | BalancerInput
     | ClientRequest
     | RecoveryRequested
     | LeadershipRequested

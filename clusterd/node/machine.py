@@ -29,6 +29,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
 from clusterd.model.result import NOTICED, OperationResult
+from clusterd.model.status import Operation
 from clusterd.node import fencing
 from clusterd.node.address_book import AddressBook
 from clusterd.node.codec import Codec
@@ -52,6 +53,7 @@ from clusterd.node.inputs import (
     ClientRequest,
     FenceAgentAnswered,
     FenceAgentsDescribed,
+    GateCalled,
     GuardAttached,
     GuardReleased,
     GuardStalled,
@@ -62,12 +64,16 @@ from clusterd.node.inputs import (
     PersistFailed,
     PlanFailed,
     Planned,
+    ProxyFilesChanged,
+    ProxySpecFound,
+    ProxySynced,
     RaftReceived,
     RecoveryRequested,
     ReleaseRequested,
     Tick,
 )
 from clusterd.node.lease import LeaseHolder
+from clusterd.node.load_balancers.reconciler import BalancerReconciler
 from clusterd.node.operations import OperationInbox
 from clusterd.node.proposer import PendingProposals, Proposer
 from clusterd.node.quorum_check import check_quorum_after
@@ -87,7 +93,7 @@ from clusterd.node.two_node import TwoNodeTakeover
 from clusterd.raft.follower import LEADER_MESSAGE_RULES
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message
-from clusterd.state.command import EndFencing, Release, SetAttributes
+from clusterd.state.command import EndFencing, Release, ReportProxy, SetAttributes
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
@@ -148,6 +154,9 @@ class NodeMachine:
         )
         self._executor = ExecutorMachine(settings.name, cores=settings.cores)
         self._operations = OperationInbox(settings.name)
+        self._balancers = BalancerReconciler(settings.name)
+        self._is_caught_up = False
+        self._last_restored = restored.entries[-1].index if restored.entries else 0
         self._coordinator = CoordinatorMachine(settings.name, timing)
         self._fencing = FencingDriver(rng)
         self._takeover = TwoNodeTakeover(self._driver, rng)
@@ -249,6 +258,7 @@ class NodeMachine:
             self._fencing.deadline(),
             self._proposer.deadline(),
             self._dampening.deadline(),
+            self._balancers.deadline(),
         ):
             if each is not None and each < due:
                 due = each
@@ -307,13 +317,20 @@ class NodeMachine:
                 return [*last, Stop(reason=reason, restart=False)]
             case RunnerAttached(boot=boot):
                 self._membership.boot = boot
+                self._balancers.on_runner(event)
+                return [*self._feed_executor(event), *self._run_balancers()]
+            case RunnerLost():
+                self._balancers.on_runner(None)
                 return self._feed_executor(event)
             case Noticed() if self._lease.is_over(self._now):
                 return []  # The guard stopped it; this is not a resource failure.
             case AgentExited():
                 return self._feed_executor(self._operations.with_corrected_time(event))
-            case Noticed() | RunnerLost():
+            case Noticed():
                 return self._feed_executor(event)
+            case ProxySynced() | GateCalled() | ProxyFilesChanged() | ProxySpecFound():
+                self._balancers.handle(event, self._now)
+                return self._run_balancers()
             case GuardAttached():
                 self._membership.has_filter = event.has_filter
                 self._membership.watchdog = event.watchdog
@@ -366,6 +383,7 @@ class NodeMachine:
         effects.extend(self._renew_lease())
         if self._executor_at is not None and self._executor_at <= self._now:
             effects.extend(self._feed_executor(Wake()))
+        effects.extend(self._run_balancers())
         self._driver.reconcile_voters()
         self._driver.retry_snapshots(self._now)
         if self._coordinator.is_in_charge:
@@ -468,8 +486,52 @@ class NodeMachine:
     def _dispatch_operations(self) -> list[Effect]:
         """Pass this node's scheduled operations to the executor."""
         lease = self._lease.may_start(self._now)
-        ready = self._operations.take_ready(self.state, lease_valid=lease)
-        return [effect for each in ready for effect in self._feed_executor(each)]
+        has_balancers = self._balancers.is_needed(self.state)
+        ready = self._operations.take_ready(
+            self.state,
+            lease_valid=lease,
+            must_wait=self._waits_for_balancer if has_balancers else None,
+        )
+        effects = [effect for each in ready for effect in self._feed_executor(each)]
+        if has_balancers:
+            effects.extend(self._reconcile_balancers())
+        return effects
+
+    def _run_balancers(self) -> list[Effect]:
+        """Let the load balancers act on a timer or an input, and release operations."""
+        if (
+            self._balancers.is_needed(self.state)
+            and self.state.index >= self._replay_to
+        ):
+            return self._dispatch_operations()
+        return []
+
+    def _waits_for_balancer(self, operation: Operation) -> bool:
+        has_lease = not self._lease.is_over(self._now)
+        return self._balancers.must_wait(
+            self.state, operation, self._now, has_lease=has_lease
+        )
+
+    def _reconcile_balancers(self) -> list[Effect]:
+        # The saved commit index can be behind the state that an earlier daemon gave
+        # the proxies. They must not go back to that of the replay.
+        self._is_caught_up = (
+            self._is_caught_up
+            or self.state.index >= self._last_restored
+            or not self._state_machine.commands()
+        )
+        effects: list[Effect] = []
+        for each in self._balancers.reconcile(
+            self.state,
+            self._now,
+            self._wall,
+            may_sync=self._is_caught_up and not self.settings.is_witness,
+        ):
+            if isinstance(each, ReportProxy):
+                self._proposer.submit_report(each, self._now)
+            else:
+                effects.append(LogNote(note=each) if isinstance(each, Note) else each)
+        return effects
 
     def _track_leadership(self) -> list[Effect]:
         term = self._driver.term if self._driver.is_leader else 0

@@ -4,6 +4,7 @@ Operations travel through the log, so every future coordinator knows of an opera
 before it starts. See `docs/decisions/node-operations-in-the-log.md`.
 """
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from clusterd.executor.inputs import Adopt, AgentExited, Begin, Cancel, Recorded
@@ -31,13 +32,14 @@ class OperationInbox:
         self._adopted = False
         self._new: list[Operation | Cancel | Recorded] = []
         self._waiting: list[Operation] = []
+        self._needs_lease = False
         self._scheduled_wall = 0.0
         """When the latest operation was scheduled, by the coordinator's clock."""
 
     @property
     def is_waiting_for_lease(self) -> bool:
         """Whether an operation is waiting for a valid lease."""
-        return bool(self._waiting)
+        return self._needs_lease
 
     def resync(self) -> None:
         """Reload the operations from the state after a snapshot was installed.
@@ -83,37 +85,51 @@ class OperationInbox:
         return replace(exited, wall=self.correct_wall_time(exited.wall))
 
     def take_ready(
-        self, state: Replicated, *, lease_valid: bool
+        self,
+        state: Replicated,
+        *,
+        lease_valid: bool,
+        must_wait: Callable[[Operation], bool] | None = None,
     ) -> list[ExecutorCommand]:
         """Remove and return the commands that the executor can take now, in order.
 
         Operations that are no longer in the state (dropped, completed, or from an ended
-        session) are discarded. Those that need a lease wait for it. The first call
-        returns an `Adopt` with this node's operations in the state.
+        session) are discarded. Those that need a lease wait for it, and others while
+        `must_wait` says so. The first call returns an `Adopt` with this node's
+        operations in the state.
         """
         if not self._adopted:
             self._adopted = True
             self._new = []
-            return [self._adopt(state)]
+            return [self._adopt(state, must_wait)]
         found: list[ExecutorCommand] = []
         candidates = [*self._waiting, *self._new]
-        self._waiting, self._new = [], []
+        self._waiting, self._new, self._needs_lease = [], [], False
         for each in candidates:
             if not isinstance(each, Operation):
                 found.append(each)
             elif not _is_still_scheduled(state, each):
                 continue
-            elif lease_valid or not _needs_lease(state, each):
-                found.append(Begin(operation=each))
-            else:
+            elif not lease_valid and _needs_lease(state, each):
                 self._waiting.append(each)
+                self._needs_lease = True
+            elif must_wait is not None and must_wait(each):
+                self._waiting.append(each)
+            else:
+                found.append(Begin(operation=each))
         return found
 
-    def _adopt(self, state: Replicated) -> Adopt:
+    def _adopt(
+        self, state: Replicated, must_wait: Callable[[Operation], bool] | None
+    ) -> Adopt:
         own = [h for h in state.status.history.values() if h.node == self._node]
         pending = [each for h in own for each in h.pending]
         recurring = [each for h in own for each in h.recurring.values()]
         self._waiting = [each for each in pending if _needs_lease(state, each)]
+        self._needs_lease = bool(self._waiting)
+        if must_wait is not None:
+            others = [each for each in pending if each not in self._waiting]
+            self._waiting += [each for each in others if must_wait(each)]
         results = [each for h in own for each in h.monitors.values()]
         member = state.member(self._node)
         return Adopt(

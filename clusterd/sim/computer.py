@@ -11,6 +11,7 @@ from clusterd.model.note import Level
 from clusterd.model.resource import Release
 from clusterd.node.effects import (
     CallFenceAgent,
+    CallGate,
     Connect,
     DescribeFenceAgents,
     Effect,
@@ -18,11 +19,13 @@ from clusterd.node.effects import (
     KillFenceAgent,
     LogNote,
     Persist,
+    RemoveProxySpec,
     RequestPlan,
     Respond,
     SendLink,
     SendRaft,
     Stop,
+    SyncProxy,
 )
 from clusterd.node.inputs import (
     Input,
@@ -94,6 +97,9 @@ _Rare: TypeAlias = (
     | CallFenceAgent
     | KillFenceAgent
     | DescribeFenceAgents
+    | SyncProxy
+    | CallGate
+    | RemoveProxySpec
     | Connect
     | Respond
     | LogNote
@@ -405,6 +411,8 @@ class Computer:
             case Stop(reason=reason):
                 self.log(f"the daemon stops: {reason}")
                 self.kill_daemon()
+            case SyncProxy() | CallGate() | RemoveProxySpec():
+                raise NotImplementedError("the simulator has no load balancers")
             case _:
                 assert_never(effect)
 

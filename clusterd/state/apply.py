@@ -16,6 +16,8 @@ from clusterd.state.destroy import DESTROYED, audit, destroy
 from clusterd.state.fail_counts import advance_backoff
 from clusterd.state.fencing import end_fencing, start_fencing
 from clusterd.state.formats import finalize
+from clusterd.state.load_balancers.commands import report_proxy, set_drain
+from clusterd.state.load_balancers.update import update_balancers
 from clusterd.state.operations import intend
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
@@ -37,6 +39,7 @@ def apply(
     if state.destroyed_by:
         return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
+    changed = update_balancers(state, changed, proposal.command)
     if proposal.request:
         changed = cache_reply(changed, proposal.request, reply)
     return changed, reply
@@ -109,5 +112,9 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return destroy(state, command)
         case commands.Audit():
             return audit(state, command)
+        case commands.ReportProxy():
+            return report_proxy(state, command)
+        case commands.SetDrain():
+            return set_drain(state, command)
         case _:
             assert_never(command)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TypeAlias
 
 from clusterd.model.attribute import AttributeChange
+from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.membership import Proof
@@ -369,6 +370,33 @@ class Audit:
     wall: float = 0.0
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportProxy:
+    """Record what the proxy of a load balancer on `node` serves (format 2)."""
+
+    balancer: ResourceName
+    node: NodeName
+    report: ProxyReport
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetDrain:
+    """Set or clear an operator's drain in a load balancer (format 2).
+
+    `target` is a server (`n1:8080`, `192.0.2.21:8080`) or a followed resource. Without
+    `pool`, it applies to every pool that has the target.
+    """
+
+    balancer: ResourceName
+    target: str
+    pool: str = ""
+    is_drained: bool = True
+    author: str = ""
+    message: str = ""
+    wall: float = 0.0
+
+
 Command: TypeAlias = (
     Found
     | Finalize
@@ -400,6 +428,8 @@ Command: TypeAlias = (
     | Destroy
     | Audit
     | Backoff
+    | ReportProxy
+    | SetDrain
 )
 
 

@@ -1,14 +1,15 @@
 """`Replicated`, the immutable root of the replicated state."""
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 
+from clusterd.model.balancer_state import BalancerState
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import Fencing
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member, MemberState
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Status
 from clusterd.model.user import User
 from clusterd.state.reply import Answered
@@ -63,6 +64,8 @@ class Replicated:
     """The same for user-supplied request ids, which may be retried minutes later."""
     destroyed_by: str = ""
     """Who destroyed the cluster (format 2). Once set, every command is refused."""
+    balancers: Mapping[ResourceName, BalancerState] = field(default_factory=dict)
+    """The state of each declared load balancer (format 2)."""
 
     @property
     def version(self) -> int:

@@ -4,7 +4,7 @@ Messages, writes and agents complete instantly unless a test holds them back. Al
 share one clock: these tests check event order, and the simulator covers drift.
 """
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from itertools import count
@@ -23,6 +23,7 @@ from clusterd.model.random_source import RandomSource
 from clusterd.model.resource import Meta, OperationSpec, Primitive, Release
 from clusterd.node.effects import (
     CallFenceAgent,
+    CallGate,
     Connect,
     DescribeFenceAgents,
     Effect,
@@ -30,11 +31,13 @@ from clusterd.node.effects import (
     KillFenceAgent,
     LogNote,
     Persist,
+    RemoveProxySpec,
     RequestPlan,
     Respond,
     SendLink,
     SendRaft,
     Stop,
+    SyncProxy,
 )
 from clusterd.node.inputs import (
     ClientRequest,
@@ -67,6 +70,7 @@ from clusterd.state.command import (
 from clusterd.state.formats import FORMAT
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
+from tests.fakes.proxy import FakeProxy
 
 N1, N2, N3 = NodeName("n1"), NodeName("n2"), NodeName("n3")
 VIP = ResourceName("vip")
@@ -127,6 +131,7 @@ class Computer:
     disk: Disk = field(default_factory=Disk)
     active: set[str] = field(default_factory=set)
     """The instances that truly run here."""
+    promoted: set[str] = field(default_factory=set)
     executed: list[RunAgent] = field(default_factory=list)
     """Every agent run that started, once per run ID."""
     results: dict[str, AgentExited] = field(default_factory=dict)
@@ -152,6 +157,10 @@ class Computer:
     """The machine's boot count; tests increment it."""
     wall_error: float = 0.0
     """Seconds by which its wall clock is off."""
+    proxies: defaultdict[str, FakeProxy] = field(
+        default_factory=lambda: defaultdict(FakeProxy)
+    )
+    """By load balancer."""
 
     def run(self, effect: RunAgent, wall: float) -> AgentExited:
         """Execute a run, or repeat the result of a known one."""
@@ -170,8 +179,15 @@ class Computer:
             self.active.add(effect.instance)
         elif effect.action == "stop":
             self.active.discard(effect.instance)
+            self.promoted.discard(effect.instance)
         elif effect.instance not in self.active:
             status = 7
+        elif effect.action == "promote":
+            self.promoted.add(effect.instance)
+        elif effect.action == "demote":
+            self.promoted.discard(effect.instance)
+        elif effect.action == "monitor" and effect.instance in self.promoted:
+            status = 8
         exited = AgentExited(run=effect.run, status=status, wall=wall)
         self.results[effect.run] = exited
         return exited
@@ -460,12 +476,28 @@ class World:
                 self._call(name, effect)
             case DescribeFenceAgents():
                 self._queue.append((name, FenceAgentsDescribed(traits=self.traits)))
+            case SyncProxy() | CallGate() | RemoveProxySpec():
+                self._call_proxy(name, effect)
             case Connect(peers=peers):
                 self.connections[name] = dict(peers)
             case Stop():
                 computer.stops.append(effect)
             case KillAgent() | KillFenceAgent() | Unwatch():
                 pass  # Agents finish at once and are not watched.
+
+    def _call_proxy(
+        self, name: NodeName, effect: SyncProxy | CallGate | RemoveProxySpec
+    ) -> None:
+        proxies = self.computers[name].proxies
+        answer: Input | None = None
+        if isinstance(effect, SyncProxy):
+            answer = proxies[effect.spec.balancer.name].sync(effect)
+        elif isinstance(effect, CallGate):
+            answer = proxies[effect.balancer].gate(effect)
+        else:
+            proxies[effect.balancer].written = None
+        if answer is not None:
+            self._queue.append((name, answer))
 
     def _send(self, sender: NodeName, to: NodeName, event: Input) -> None:
         is_cut = self.split or sender in self.cut or to in self.cut

@@ -1,0 +1,211 @@
+"""Perform the I/O for declared load balancers: write specs and call the agent."""
+
+import asyncio
+import json
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from clusterd.agents.ocf import exit_reason
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.proxy_hosts import HostResolver
+from clusterd.executor.inputs import AgentExited
+from clusterd.host.directory_watch import DirectoryWatch
+from clusterd.host.files import write_atomically
+from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.names import ResourceName
+from clusterd.model.note import Level, Note
+from clusterd.model.proxy import ProxySpec, SyncResult
+from clusterd.model.status import Operation
+from clusterd.net.certificate_files import load_ca
+from clusterd.net.errors import CertificateError
+from clusterd.net.proxy_certificate import derive_proxy_certificate
+from clusterd.node.effects import CallGate, RemoveProxySpec, SyncProxy
+from clusterd.node.inputs import (
+    GateCalled,
+    Input,
+    ProxyFilesChanged,
+    ProxySpecFound,
+    ProxySynced,
+)
+from clusterd.wire.codec import Codec
+from clusterd.wire.errors import DecodingError
+
+RUNNER_GRACE = 1.0
+"""Seconds beyond an agent's timeout after which a silent runner is given up."""
+
+_SPEC = Codec[ProxySpec](ProxySpec)
+_RESULT = Codec[SyncResult](SyncResult)
+
+
+class ProxyCallError(Exception):
+    """The HAProxy agent failed or did not respond."""
+
+
+class ProxyAdapter:
+    """Performs the load balancer effects, and reports changes of the files in use."""
+
+    def __init__(
+        self,
+        paths: Paths,
+        call_agent: Callable[[Operation], Awaitable[AgentExited]],
+        feed: Callable[[Input], None],
+        log: Callable[[Note], None],
+    ) -> None:
+        self._paths = paths
+        self._call_agent = call_agent
+        self._feed = feed
+        self._log = log
+        self._hosts = HostResolver(paths.balancers / ".hosts")
+        self._secrets = DirectoryWatch(paths.secrets, self._on_secrets_changed)
+        self._balancers: dict[ResourceName, LoadBalancer] = {}
+        self._written: dict[ResourceName, ProxySpec] = {}
+        """The specs whose files are complete, before their hosts were resolved."""
+        self._ca_changes = 0
+        self._errors: dict[ResourceName, str] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def start(self) -> None:
+        """Report the specs that an earlier daemon has left."""
+        for file in sorted(self._paths.balancers.glob("*.json")):
+            self._feed(ProxySpecFound(balancer=ResourceName(file.stem)))
+
+    def close(self) -> None:
+        """Cancel the calls in progress and stop watching; the files stay."""
+        self._secrets.close()
+        for task in self._tasks:
+            task.cancel()
+
+    def on_ca_changed(self) -> None:
+        """Derive the peer certificates again."""
+        self._ca_changes += 1
+        self._written.clear()
+        for balancer in [e for e in self._balancers.values() if e.peers_port]:
+            self._feed(ProxyFilesChanged(balancer=balancer.name))
+
+    def perform(self, effect: SyncProxy | CallGate | RemoveProxySpec) -> None:
+        """Begin one effect without blocking."""
+        match effect:
+            case SyncProxy():
+                self._spawn(self._sync(effect))
+            case CallGate():
+                self._spawn(self._gate(effect))
+            case RemoveProxySpec(balancer=name):
+                for known in (self._balancers, self._written, self._errors):
+                    known.pop(name, None)
+                for file in (self._spec_file(name), self._certificate_file(name)):
+                    with suppress(OSError):
+                        file.unlink()
+
+    def _spawn(self, work: Coroutine[None, None, None]) -> None:
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _sync(self, effect: SyncProxy) -> None:
+        name = effect.spec.balancer.name
+        self._balancers[name] = effect.spec.balancer
+        synced = ProxySynced(balancer=name)
+        try:
+            synced = replace(synced, unresolved=await self._write(effect.spec))
+            if effect.call is not None:
+                output = await self._call(effect.call)
+                synced = replace(synced, result=_RESULT.decode(output.encode()))
+        except (OSError, CertificateError) as error:
+            synced = replace(synced, error=f"cannot write the proxy's files: {error}")
+        except DecodingError as error:
+            synced = replace(synced, error=f"invalid output of `sync`: {error}")
+        except ProxyCallError as error:
+            synced = replace(synced, error=str(error))
+        if synced.error and synced.error != self._errors.get(name):
+            self._warn(name, synced.error)
+        self._errors[name] = synced.error
+        self._feed(synced)
+
+    async def _write(self, wanted: ProxySpec) -> tuple[str, ...]:
+        """Write the spec unless it is there; return the unresolved host names."""
+        balancer, name = wanted.balancer, wanted.balancer.name
+        if self._written.get(name) is wanted and self._spec_file(name).exists():
+            return ()
+        self._paths.balancers.mkdir(mode=0o700, exist_ok=True)
+        if _secrets_of(balancer):
+            try:
+                self._secrets.start()
+            except OSError as error:
+                self._warn(name, f"changed secrets are not noticed: {error}")
+        spec, unresolved = await self._hosts.resolve(wanted)
+        certificate = str(self._certificate_file(name)) if balancer.peers_port else ""
+        spec = replace(
+            spec, peer_certificate=certificate, secrets=str(self._paths.secrets)
+        )
+        ca_changes = self._ca_changes
+        await asyncio.to_thread(self._write_files, spec)
+        if not unresolved and ca_changes == self._ca_changes:
+            self._written[name] = wanted
+        return unresolved
+
+    def _write_files(self, spec: ProxySpec) -> None:
+        name = spec.balancer.name
+        if spec.peer_certificate:
+            pem = derive_proxy_certificate(load_ca(self._paths.keys).key, name)
+            _write_if_changed(self._certificate_file(name), pem)
+        _write_if_changed(self._spec_file(name), _SPEC.encode(spec))
+
+    async def _gate(self, effect: CallGate) -> None:
+        has_failed = False
+        try:
+            output = await self._call(effect.call)
+        except ProxyCallError as error:
+            has_failed = True
+            self._warn(effect.balancer, str(error))
+        else:
+            with suppress(ValueError, AttributeError):
+                if warning := json.loads(output).get("warning"):
+                    self._warn(effect.balancer, f"`{effect.call.operation}`: {warning}")
+        self._feed(GateCalled(balancer=effect.balancer, has_failed=has_failed))
+
+    async def _call(self, call: Operation) -> str:
+        """Run an action of the agent and return its output. Raises ProxyCallError."""
+        late = f"`{call.operation}` did not finish within {call.timeout:g} s"
+        try:
+            async with asyncio.timeout(call.timeout + RUNNER_GRACE):
+                exited = await self._call_agent(call)
+        except TimeoutError:
+            raise ProxyCallError(late) from None
+        if exited.timed_out:
+            raise ProxyCallError(late)
+        if exited.status != 0:
+            why = exit_reason(exited.stderr) or exited.error or f"exit {exited.status}"
+            raise ProxyCallError(f"`{call.operation}` failed: {why}")
+        return exited.stdout
+
+    def _on_secrets_changed(self, names: frozenset[str] | None) -> None:
+        for balancer in list(self._balancers.values()):
+            used = _secrets_of(balancer)
+            if used and (names is None or used & names):
+                if names is None:  # The watch may have ended; `_write` renews it.
+                    self._written.pop(balancer.name, None)
+                self._feed(ProxyFilesChanged(balancer=balancer.name))
+
+    def _warn(self, balancer: str, text: str) -> None:
+        text = f"load balancer {balancer}: {text}"
+        self._log(Note(name="proxy-trouble", level=Level.WARNING, text=text))
+
+    def _spec_file(self, name: str) -> Path:
+        return self._paths.balancers / f"{name}.json"
+
+    def _certificate_file(self, name: str) -> Path:
+        return self._paths.balancers / f"{name}.peer.pem"
+
+
+def _secrets_of(balancer: LoadBalancer) -> set[str]:
+    names = {name for each in balancer.listeners for name in each.tls}
+    return names | {each.member_ca for each in balancer.pools if each.member_ca}
+
+
+def _write_if_changed(file: Path, content: bytes) -> None:
+    with suppress(FileNotFoundError):
+        if file.read_bytes() == content:
+            return
+    write_atomically(file, content, durable=False)

@@ -1,0 +1,85 @@
+"""The replicated state of a declared load balancer (log format 2).
+
+Servers are named as in `model.proxy`: `NAME` within a pool, else `POOL/NAME`.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from clusterd.model.names import NodeName, ResourceName
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ServingInstance:
+    """A resource that is known to run, healthy and in the wanted role, on a node."""
+
+    since: int
+    """The log index at which it began to serve, or to drain."""
+    is_draining: bool = False
+    """A planned operation that ends its service is pending."""
+    draining_wall: float = 0.0
+    address: str = ""
+    """The IP address of a bundle replica that has its own."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AttributeAddress:
+    """The value of a node attribute that a pool member names as its address."""
+
+    value: str
+    is_transient: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DrainHold:
+    """An operator's request to send no new traffic to `target` in `pool`.
+
+    `target` is the name of a server, or a followed resource for all of its servers.
+    """
+
+    pool: str
+    target: str
+    author: str = ""
+    message: str = ""
+    since_wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProxyReport:
+    """The result of the latest `sync` of the proxy on one node."""
+
+    started: int
+    """`ServingInstance.since` of the proxy; a report ends with that run of it."""
+    attempted: int
+    """The revision that the latest `sync` was given."""
+    applied: int = 0
+    """The latest revision whose server modes are in force."""
+    version: int = 0
+    """The `BalancerState.version` that it serves; 0 if that is unknown."""
+    error: str = ""
+    """Why it does not serve all of revision `attempted`."""
+    busy: tuple[str, ...] = ()
+    """The draining servers that still have connections."""
+    down: tuple[str, ...] = ()
+    """The servers of `single` pools that fail their health check."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BalancerState:
+    """Everything besides configuration and members that a `ProxySpec` depends on."""
+
+    name: ResourceName
+    revision: int = 0
+    """The log index at which the spec last changed."""
+    version: int = 0
+    """The configuration version that last changed the load balancer."""
+    instances: Mapping[str, ServingInstance] = field(default_factory=dict)
+    """Followed resources, proxies and addresses, by `instance_key`."""
+    addresses: Mapping[str, AttributeAddress] = field(default_factory=dict)
+    """By `NODE/ATTRIBUTE`."""
+    writers: Mapping[str, str] = field(default_factory=dict)
+    """The server that gets the traffic of each `single` pool."""
+    drains: tuple[DrainHold, ...] = ()
+    reports: Mapping[NodeName, ProxyReport] = field(default_factory=dict)
+    removed: tuple[ResourceName, ...] = ()
+    """Primitives that were removed from all pools, until every proxy has applied it."""

@@ -1,0 +1,201 @@
+"""Decide when the local proxy of one load balancer is synced, and what is reported."""
+
+from dataclasses import dataclass, replace
+
+from clusterd.model.balancer_state import BalancerState, ProxyReport
+from clusterd.model.load_balancer import Algorithm, LoadBalancer
+from clusterd.model.names import NodeName
+from clusterd.model.proxy import ProxySpec, ServerMode
+from clusterd.model.status import Operation
+from clusterd.node.effects import SyncProxy
+from clusterd.node.inputs import ProxySynced
+from clusterd.state.load_balancers.followed import address_holder, running_proxy
+from clusterd.state.load_balancers.servers import proxy_spec
+from clusterd.state.replicated import Replicated
+
+SYNC_TIMEOUT = 15.0
+"""Seconds allowed for the agent's `sync`, which may check and load a configuration."""
+DRAIN_POLL = (0.1, 5.0)
+"""The shortest and longest interval, in seconds, between polls of a draining server."""
+DRAIN_POLL_FRACTION = 0.1
+"""The interval as a fraction of the time for which the server has been draining."""
+RETRY = (0.5, 30.0)
+"""The first and longest delay, in seconds, before a failed `sync` is repeated."""
+REPORT_RESEND = 5.0
+"""Seconds after which a report that is not in the state is proposed again."""
+ERROR_MAX = 1000
+"""Characters of an error that are stored in the log."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Goal:
+    """The inputs of a sync; any change calls for another one."""
+
+    revision: int
+    version: int
+    started: int
+    """`ServingInstance.since` of the local proxy; 0 if it cannot be called."""
+    watches_checks: bool
+    """It holds the address, so its health checks decide on the writers."""
+    request: int
+
+
+def proxy_call(
+    state: Replicated, balancer: LoadBalancer, node: NodeName
+) -> Operation | None:
+    """Return the template for ad hoc calls of the running proxy's agent, or None."""
+    history = state.status.of(node, balancer.proxy)
+    started = None if history is None else history.started
+    return None if started is None else replace(started, interval=0.0)
+
+
+class ProxySyncer:
+    """Runs one sync at a time, and skips the revisions that pass meanwhile."""
+
+    def __init__(self, node: NodeName) -> None:
+        self._node = node
+        self._spec: ProxySpec | None = None
+        self._goal: _Goal | None = None
+        self.is_running = False
+        self._requested = 0
+        self._changed_at = 0.0
+        self._failures = 0
+        self._sync_at: float | None = None
+        self._report: ProxyReport | None = None
+        self._proposed: ProxyReport | None = None
+        self._resend_at: float | None = None
+        self.completed = -1
+        """The number of the latest `request_sync` that has been carried out."""
+        self.synced_since = 0
+        """`ServingInstance.since` of the latest proxy on which a sync has ended."""
+
+    def deadline(self) -> float | None:
+        """Return when `next_sync` or `next_report` has something to do, or None."""
+        times = [each for each in (self._sync_at, self._resend_at) if each is not None]
+        return min(times, default=None)
+
+    def request_sync(self) -> int:
+        """Ask for a sync although the state is unchanged; see `completed`."""
+        self._requested += 1
+        return self._requested
+
+    def next_sync(
+        self,
+        state: Replicated,
+        balancer: LoadBalancer,
+        now: float,
+        *,
+        can_call: bool,
+    ) -> SyncProxy | None:
+        """Return the sync that is due. Unless `can_call`, it only writes the spec."""
+        if self.is_running:
+            return None
+        known, old = state.balancers[balancer.name], self._goal
+        proxy = running_proxy(balancer, known, self._node) if can_call else None
+        goal = _Goal(
+            revision=known.revision,
+            version=known.version,
+            started=0 if proxy is None else proxy.since,
+            watches_checks=proxy is not None
+            and address_holder(state, balancer, known) == self._node
+            and _check_interval(balancer) is not None,
+            request=self._requested,
+        )
+        if goal == old and (self._sync_at is None or now < self._sync_at):
+            return None
+        if goal != old:
+            self._failures = 0
+        if old is None or goal.revision != old.revision:
+            self._spec = proxy_spec(state, balancer.name, self._node)
+            self._changed_at = now
+        assert self._spec is not None, "the load balancer is configured"
+        if self._report is None or self._report.started != goal.started:
+            self._report = _stored_report(known, self._node, goal.started)
+        self._goal, self.is_running, self._sync_at = goal, True, None
+        call = proxy_call(state, balancer, self._node) if goal.started else None
+        if call is not None:
+            call = replace(call, operation="sync", timeout=SYNC_TIMEOUT)
+        return SyncProxy(spec=self._spec, call=call)
+
+    def on_synced(self, synced: ProxySynced, now: float) -> None:
+        """Record the outcome of the running sync, and schedule the next one."""
+        goal, spec = self._goal, self._spec
+        if not self.is_running or goal is None or spec is None:
+            return
+        self.is_running = False
+        self.completed, self.synced_since = goal.request, goal.started
+        result = synced.result
+        delays: list[float] = []
+        if synced.error or synced.unresolved or (result is not None and result.error):
+            delays.append(min(RETRY[1], RETRY[0] * 2 ** min(self._failures, 10)))
+            self._failures += 1
+        else:
+            self._failures = 0
+        if result is not None and any(result.busy.values()):
+            wanted = (now - self._changed_at) * DRAIN_POLL_FRACTION
+            delays.append(min(DRAIN_POLL[1], max(DRAIN_POLL[0], wanted)))
+        if goal.watches_checks:
+            delays.append(_check_interval(spec.balancer) or RETRY[1])
+        self._sync_at = now + min(delays) if delays else None
+        if goal.started:
+            self._report = self._updated_report(goal, spec, synced)
+
+    def _updated_report(
+        self, goal: _Goal, spec: ProxySpec, synced: ProxySynced
+    ) -> ProxyReport | None:
+        old = self._report or ProxyReport(started=goal.started, attempted=0)
+        result = synced.result
+        if result is None:
+            if self._failures < 2:
+                return self._report  # The proxy or the runner may just have ended.
+            return replace(old, attempted=goal.revision, error=synced.error[:ERROR_MAX])
+        in_use = [each for each in spec.servers if each.mode is not ServerMode.OFF]
+        unresolved = sorted({e.address for e in in_use} & set(synced.unresolved))
+        error = result.error
+        if unresolved and not error:
+            error = f"cannot resolve the host name of {', '.join(unresolved)}"
+        down: list[str] = []
+        if goal.watches_checks and result.down:
+            down = sorted({f"{e.pool}/{e.name}" for e in in_use} & set(result.down))
+        return ProxyReport(
+            started=goal.started,
+            attempted=goal.revision,
+            applied=goal.revision,
+            version=old.version if result.error else goal.version,
+            error=error[:ERROR_MAX],
+            busy=tuple(sorted(name for name, count in result.busy.items() if count)),
+            down=tuple(down),
+        )
+
+    def next_report(
+        self, balancer: LoadBalancer, known: BalancerState, now: float
+    ) -> ProxyReport | None:
+        """Return the report to propose, if the state does not have it yet."""
+        report, proxy = self._report, running_proxy(balancer, known, self._node)
+        stored = known.reports.get(self._node)
+        is_obsolete = report is None or proxy is None or proxy.since != report.started
+        if is_obsolete or (report == stored and self._proposed in (None, report)):
+            self._proposed = self._resend_at = None
+            return None
+        if report == self._proposed and now < (self._resend_at or 0.0):
+            return None
+        self._proposed, self._resend_at = report, now + REPORT_RESEND
+        return report
+
+
+def _stored_report(
+    known: BalancerState, node: NodeName, started: int
+) -> ProxyReport | None:
+    """Return what an earlier daemon reported about this run of the proxy."""
+    report = known.reports.get(node)
+    return report if report is not None and report.started == started else None
+
+
+def _check_interval(balancer: LoadBalancer) -> float | None:
+    """Return the shortest check interval of the `single` pools; None without any."""
+    intervals = [
+        pool.check.interval
+        for pool in balancer.pools
+        if pool.algorithm is Algorithm.SINGLE and pool.check is not None
+    ]
+    return max(DRAIN_POLL[0], min(intervals)) if intervals else None

@@ -1,0 +1,1 @@
+"""Declared load balancers: their servers, writers, proxy reports and drain waits."""

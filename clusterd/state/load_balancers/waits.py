@@ -1,0 +1,211 @@
+"""Decide whether a pending operation waits for a load balancer, and for how long.
+
+The node that runs the operation keeps the time; `status` shows the same decision.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from clusterd.model.balancer_state import BalancerState
+from clusterd.model.configuration import Configuration
+from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.proxy import ServerMode
+from clusterd.model.resource import Clone, primitives_of
+from clusterd.model.status import NodeHistory, Operation
+from clusterd.model.stop_plan import needed_by, prerequisites
+from clusterd.state.activity import is_promoted
+from clusterd.state.load_balancers.followed import (
+    DRAINED_ACTIONS,
+    BalancerIndex,
+    indexes_of,
+    instance_key,
+    is_healthy,
+    proxy_nodes,
+    running_proxy,
+)
+from clusterd.state.load_balancers.servers import can_serve, pool_servers
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import wants_promotion
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DrainWait:
+    """An operation waits, at most `limit` seconds, for the proxies on `nodes`."""
+
+    balancer: ResourceName
+    nodes: tuple[NodeName, ...]
+    limit: float
+    since_wall: float
+    """When the draining began; 0 if that is unknown."""
+
+
+class DrainWaits:
+    """Finds what operations wait for. One object caches across successive states."""
+
+    def __init__(self) -> None:
+        self._servers: dict[ResourceName, tuple[int, dict[str, _Draining]]] = {}
+        self._configuration: Configuration | None = None
+        self._graph: Mapping[str, Sequence[str]] = {}
+
+    def drain_wait(self, state: Replicated, operation: Operation) -> DrainWait | None:
+        """Return the longest wait of a planned operation on a member, or None.
+
+        A pool without another server refuses clients while it drains. The wait is then
+        limited to `move_pause`, so that a long connection does not prolong the outage.
+        """
+        if operation.operation not in DRAINED_ACTIONS:
+            return None
+        waits: list[DrainWait] = []
+        caps: list[float] = []
+        for name, index in indexes_of(state.configuration).items():
+            known, balancer = state.balancers[name], index.balancer
+            draining = self._draining(state, index, known, operation)
+            if draining is None:
+                continue
+            if draining.is_last:
+                caps.append(balancer.move_pause)
+            nodes = [
+                node
+                for node in proxy_nodes(state, balancer, known)
+                if not _has_drained(known, node, draining)
+            ]
+            if nodes:
+                wait = DrainWait(
+                    balancer=name,
+                    nodes=tuple(nodes),
+                    limit=balancer.drain_timeout,
+                    since_wall=draining.since_wall,
+                )
+                waits.append(wait)
+        if not waits or self._delays_recovery(state, operation):
+            return None
+        longest = max(waits, key=lambda each: each.limit)
+        return replace(longest, limit=min([longest.limit, *caps]))
+
+    def gating(self, state: Replicated, operation: Operation) -> list[LoadBalancer]:
+        """Return the load balancers whose local proxy gates this stop of an address."""
+        if operation.operation != "stop":
+            return []
+        node, name = operation.node, history_name(operation.instance)
+        found = [
+            each
+            for each in state.configuration.load_balancers
+            if any(address.resource == name for address in each.addresses)
+            and instance_key(node, name, None) in state.balancers[each.name].instances
+            and running_proxy(each, state.balancers[each.name], node)
+        ]
+        return [] if found and self._delays_recovery(state, operation) else found
+
+    def _draining(
+        self,
+        state: Replicated,
+        index: BalancerIndex,
+        known: BalancerState,
+        operation: Operation,
+    ) -> "_Draining | None":
+        name = history_name(operation.instance)
+        if name in known.removed:
+            history = state.status.of(operation.node, name)
+            return _Draining(since=known.revision) if is_healthy(history) else None
+        keys = [
+            instance_key(operation.node, each.resource, each.role)
+            for each in index.by_primitive.get(name, ())
+            if each.is_member
+        ]
+        if not keys:
+            return None
+        revision, by_key = self._servers.get(known.name, (0, {}))
+        if revision != known.revision:
+            by_key = _draining_instances(state, index.balancer, known)
+            self._servers[known.name] = known.revision, by_key
+        parts = [by_key[key] for key in keys if key in by_key]
+        if not parts:
+            return None
+        return _Draining(
+            since=max([each.since for each in parts]),
+            since_wall=max([each.since_wall for each in parts]),
+            servers=frozenset([one for each in parts for one in each.servers]),
+            is_last=any(each.is_last for each in parts),
+        )
+
+    def _delays_recovery(self, state: Replicated, operation: Operation) -> bool:
+        """Tell whether something that the resource needs has failed or is lost.
+
+        Its recovery waits for this operation, although the resource itself is healthy.
+        """
+        if state.configuration is not self._configuration:
+            self._configuration = state.configuration
+            self._graph = prerequisites(state.configuration)
+        needed = needed_by(history_name(operation.instance), self._graph)
+        return any(_is_unavailable(state, each, operation.node) for each in needed)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Draining:
+    """The servers (`POOL/NAME`) that have been draining since log index `since`."""
+
+    since: int
+    since_wall: float = 0.0
+    servers: frozenset[str] = frozenset()
+    is_last: bool = False
+    """One of their pools has no other server that takes clients."""
+
+
+def _draining_instances(
+    state: Replicated, balancer: LoadBalancer, known: BalancerState
+) -> dict[str, _Draining]:
+    """Return the draining members by `instance_key`."""
+    found: dict[str, _Draining] = {}
+    for pool in balancer.pools:
+        servers = pool_servers(state, known, pool)
+        is_empty = not any(can_serve(each) for each in servers)
+        for server in servers:
+            if server.node is None or server.member.resource is None:
+                continue
+            key = instance_key(server.node, server.member.resource, server.member.role)
+            instance = known.instances.get(key)
+            if instance is None or not instance.is_draining:
+                continue
+            old = found.get(key) or _Draining(since=instance.since)
+            found[key] = _Draining(
+                since=instance.since,
+                since_wall=instance.draining_wall,
+                servers=old.servers | {f"{pool.name}/{server.name}"},
+                is_last=old.is_last or (is_empty and server.mode is ServerMode.DRAIN),
+            )
+    return found
+
+
+def _has_drained(known: BalancerState, node: NodeName, draining: _Draining) -> bool:
+    report = known.reports.get(node)
+    return (
+        report is not None
+        and report.applied >= draining.since
+        and draining.servers.isdisjoint(report.busy)
+    )
+
+
+def _is_unavailable(state: Replicated, name: ResourceName, node: NodeName) -> bool:
+    """Tell whether a primitive has failed on `node`, or serves nowhere.
+
+    In planned work it still runs, because its dependents stop first.
+    """
+    local = state.status.of(node, name)
+    if local is not None and local.failure is not None:
+        return True
+    top = state.configuration.top_of(name)
+    names = [name]
+    if isinstance(top, Clone) and top.copies:
+        names = [each.name for each in primitives_of(top)]
+    healthy: list[NodeHistory | None] = [
+        history
+        for member in state.members
+        if member.state is MemberState.ONLINE
+        for each in names
+        if is_healthy(history := state.status.of(member.name, each))
+    ]
+    if isinstance(top, Clone) and top.promotable and wants_promotion(top, state):
+        return not any(is_promoted(each) for each in healthy)
+    return not healthy

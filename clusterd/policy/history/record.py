@@ -126,6 +126,8 @@ class Record:
         return self.id.endswith("_last_failure_0")
 
 
+OPERATION_ID = "operation-id"
+"""An attribute of live entries that are not monitors; Pacemaker has none like it."""
 _LAST_STATUS = max(Status)
 _CANNOT_RUN = frozenset({Rc.NOT_INSTALLED, Rc.INVALID_PARAMETER})
 """Exit codes of a masked probe failure (HIS-43)."""
@@ -161,8 +163,22 @@ def oldest_first(operations: Sequence[HistoryOp]) -> list[Record]:
 
 
 def is_newer(a: HistoryOp, b: HistoryOp) -> bool:
-    """Return whether `a` happened after `b`."""
+    """Return whether `a` happened after `b`.
+
+    On different nodes of a live cluster the order of dispatch decides: timestamps
+    have whole seconds and come from different clocks.
+    """
+    ours, theirs = _dispatch_order(a), _dispatch_order(b)
+    if ours and theirs and a.get("on_node") != b.get("on_node"):
+        return ours > theirs
     return compare(Record(a), Record(b)) == NEWER
+
+
+def _dispatch_order(entry: HistoryOp) -> tuple[int, int] | None:
+    """Return the coordinator's term and serial number, if the entry has them."""
+    term, _, serial = (entry.get(OPERATION_ID) or "").partition(".")
+    first, second = parse_int(term), parse_int(serial)
+    return None if first is None or second is None else (first, second)
 
 
 def _compare_on_one_node(a: Record, b: Record) -> int:

@@ -15,6 +15,7 @@ from clusterd.model.names import ResourceName, history_name
 from clusterd.model.resource import Primitive, Role
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
+from clusterd.policy.history.record import OPERATION_ID
 from clusterd.policy.live.fencing import READ_ONLY_OPERATIONS, is_surely_stopped
 from clusterd.policy.live.notation import milliseconds
 
@@ -132,15 +133,14 @@ class _HistoryWriter:
             result = replace(result, operation="monitor")
         if result.outcome in (Outcome.PENDING, Outcome.CANCELLED, Outcome.LOST):
             return
-        yield self._entry(
-            identity,
-            result,
-            {
-                "rc-code": str(_code(result)),
-                "op-status": _STATUS[result.outcome],
-                "last-rc-change": str(int(result.finished_wall)),
-            },
-        )
+        details = {
+            "rc-code": str(_code(result)),
+            "op-status": _STATUS[result.outcome],
+            "last-rc-change": str(int(result.finished_wall)),
+        }
+        if result.operation != "monitor":
+            details[OPERATION_ID] = result.operation_id
+        yield self._entry(identity, result, details)
         if identity.startswith("last_failure") or result != history.last_failure:
             return
         # Record the failure separately as well: it outlives the operation (HIS-45).

@@ -175,9 +175,9 @@ class Computer:
         status = 0
         if effect.action in self.failing:
             status = 1
-        elif effect.action == "start":
+        elif effect.action in ("start", "migrate_from"):
             self.active.add(effect.instance)
-        elif effect.action == "stop":
+        elif effect.action in ("stop", "migrate_to"):
             self.active.discard(effect.instance)
             self.promoted.discard(effect.instance)
         elif effect.instance not in self.active:

@@ -4,9 +4,9 @@ The unit of comparison is a node, resource, group, property or constraint. Chang
 different units are combined. A unit that both sides changed differently is a conflict.
 """
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from textwrap import dedent, indent
 from typing import TypeAlias
 
 from clusterd.config.editing.document import Form, Node, Path, Plain, YamlDocument
@@ -117,7 +117,7 @@ def copy_entry(text: str, source: str, path: Path) -> str:
         return put(text, path, tree_of(theirs, entry.value))
     begin, end = extent(theirs, there, entry)
     margin = " " * column_of(mine, here, here.entries[0])
-    lines = indent(dedent(theirs.text[begin:end]).strip("\n"), margin).splitlines()
+    lines = _reindented(theirs.text[begin:end], column_of(theirs, there, entry), margin)
     known = here.entry(path[-1])
     if known is None:
         at = end_of_entry(mine, here, here.entries[-1])
@@ -126,6 +126,17 @@ def copy_entry(text: str, source: str, path: Path) -> str:
     gap = "\n" if mine.has_gap(end - 2, end) else ""
     rest = mine.text[:begin] + gap + mine.text[end:]
     return insert_lines(rest, begin, lines, is_apart=False)
+
+
+def _reindented(text: str, column: int, margin: str) -> list[str]:
+    """Return the lines of an entry at `column`, moved to `margin`.
+
+    A comment may be indented less than its entry, so the common margin is no guide.
+    """
+    old = re.compile(f"^ {{0,{column}}}")
+    lines = (each if each.strip() else "" for each in text.splitlines())
+    moved = (each and old.sub(margin, each) for each in lines)
+    return "\n".join(moved).strip("\n").splitlines()
 
 
 def tree_of(document: YamlDocument, node: Node) -> Tree:

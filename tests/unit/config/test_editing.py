@@ -3,6 +3,7 @@
 import difflib
 
 import pytest
+import yaml
 
 from clusterd.config.editing.document import EditError
 from clusterd.config.editing.edits import add, drop, put
@@ -116,3 +117,13 @@ def test_merge_reports_conflicting_changes() -> None:
     assert merge(TEXT, mine, mine).text == mine
     gone = drop(TEXT, ("resources", "vip"))
     assert merge(TEXT, mine, gone).conflicts == ("resources.vip",)
+
+
+@pytest.mark.parametrize("line", ["# note\n", " \r"])
+def test_merge_copies_an_entry_that_has_a_line_with_less_indentation(line: str) -> None:
+    base = "resources:\n  a:\n    agent: x\n  b:\n    agent: x\n"
+    theirs = f"resources:\n  a:\n    agent: x\n  b:\n{line}    agent: y\n"
+
+    merged = merge(base, base, theirs).text
+
+    assert yaml.safe_load(merged) == yaml.safe_load(theirs)

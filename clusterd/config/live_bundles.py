@@ -259,7 +259,8 @@ def _published(bundle: Bundle, ip: str) -> Iterator[str]:
     for port in bundle.ports:
         outside = port.range or port.port
         inside = port.range or port.internal_port or port.port
-        yield f"{before}{outside}:{inside}"
+        if outside:
+            yield f"{before}{outside}:{inside}"
 
 
 def _is_per_replica(storage: StorageMapping) -> bool:

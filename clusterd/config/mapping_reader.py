@@ -92,6 +92,12 @@ class MappingReader:
         """Return whether the key is present."""
         return key in self._values
 
+    def warn_no_effect(self, key: str, why: str) -> None:
+        """Warn if the key is present; `why` continues "`key` has no effect"."""
+        if self.has(key):
+            message = f"`{key}` has no effect {why}"
+            self.report.warn(Code.NO_EFFECT, message, self.key_span(key))
+
     def is_built_in(self, key: str) -> bool:
         """Return whether the value is `default`."""
         written = self.node(key)

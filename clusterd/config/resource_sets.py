@@ -10,10 +10,24 @@ from clusterd.config.values import flag_text, score_text
 from clusterd.model.constraint import OrderKind, ResourceSet
 from clusterd.model.resource import Role
 
+_USED_KEYS = {
+    "location": ("role", "score"),
+    "colocation": ("sequential", "role", "score", "ordering"),
+    "order": ("sequential", "require-all", "action", "kind", "symmetrical"),
+    "ticket": ("role",),
+}
+"""The optional keys that the scheduler reads, by the kind of constraint."""
+
 
 def read_sets(entry: MappingReader, symbols: SymbolTable) -> tuple[ResourceSet, ...]:
     """Read the list `sets` of a constraint."""
-    return tuple(_set(each, symbols) for each in entry.mappings("sets", SET))
+    kind, entries = entry.shape.name, tuple(entry.mappings("sets", SET))
+    used = ("members", "name", *_USED_KEYS[kind])
+    for each in entries:
+        for field in SET.fields:
+            if field.key not in used:
+                each.warn_no_effect(field.key, f"in a set under `{kind}`")
+    return tuple(_set(each, symbols) for each in entries)
 
 
 def _set(entry: MappingReader, symbols: SymbolTable) -> ResourceSet:

@@ -334,7 +334,8 @@ SET = Shape(
         Field(
             "ordering",
             Kind.TEXT,
-            "Pacemaker's deprecated `ordering` attribute.",
+            "In a colocation set, any value but `group` makes each member depend on the"
+            " next one instead of the previous one. Deprecated in Pacemaker.",
             unset="group",
         ),
     ),

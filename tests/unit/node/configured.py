@@ -24,11 +24,13 @@ ECHO = AgentMetadata(
         ),
     ),
 )
+SWITCH = AgentMetadata(name=AgentName("fence", "", "fence_x"))
+METADATA = {str(each.name): each for each in (ECHO, SWITCH)}
 
 
 def loaded(text):
     """Return the configuration as a daemon would commit it."""
-    found = load(text, file="test.yaml", metadata={str(ECHO.name): ECHO})
+    found = load(text, file="test.yaml", metadata=METADATA)
     assert found.configuration is not None, found.diagnostics
     return expand_clones(expand_bundles(found.configuration), nodes=3)
 

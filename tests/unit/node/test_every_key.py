@@ -14,13 +14,15 @@ from pathlib import Path
 import pytest
 
 from clusterd.api.config_checks import warn_unsupported
+from clusterd.api.handlers.nodes import standby
+from clusterd.api.protocol import Request
 from clusterd.config.loader import load
 from clusterd.config.schema import SHAPES
 from clusterd.config.schema_load_balancers import LOAD_BALANCER_SHAPES
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.state.command import SetAttributes
 from tests.unit.node.configured import apply, calls, given, loaded, running
-from tests.unit.node.harness import N1, N2, N3
+from tests.unit.node.harness import N1, N2, N3, WALL
 
 TESTS = Path(__file__).parents[2]
 
@@ -117,6 +119,30 @@ def granted(world, text, value="granted"):
     return placed(world, text)
 
 
+def fenced(world, _text):
+    """Cut n1 off; return the device, action and timeout of each call that fences it."""
+    world.cut.add(N1)
+    world.run(8.0)
+    acting = (each for each in world.fenced if each.target == N1)
+    return [f"{e.device} {e.instruction.action.value} {e.timeout:g}" for e in acting]
+
+
+def moved(world, text):
+    edit("prefers: n2", "prefers: n3", world, text)
+    return nodes_of("migrate_to", world, text)
+
+
+def locked(world, text):
+    """Drain n1 for a reboot, and wait for 4 s."""
+    arguments = {"nodes": ["n1"], "until_reboot": True}
+    change = standby(
+        Request(verb="standby", args=arguments), world.state(N1), WALL + world.now
+    )
+    for command in change.commands:
+        world.request(N1, command)
+    return wait(4.0, world, text)
+
+
 def properties(text):
     return f"cluster: {{properties: {{{text}}}}}"
 
@@ -131,6 +157,18 @@ def constraint(kind, text):
 
 def clone(text):
     return f"resources: {{a: {{E}}}}; clones: {{c: {{resource: a, {text}}}}}"
+
+
+def bundle(text):
+    return f"resources: {{}}; bundles: {{w: {{image: i, {text}}}}}"
+
+
+def inhabited(text):
+    return f"{a('')}; bundles: {{w: {{image: i, resource: a, {text}}}}}"
+
+
+def level(target):
+    return f"{DEVICES}; fencing-levels: [{{level: 1, devices: [y], {target}}}]"
 
 
 def on_n3_if(condition, more=""):
@@ -167,6 +205,9 @@ NEEDY = "resources: {a: {E, utilization: {cpu: 1}}, b: {E, utilization: {cpu: 1}
 ALL = "a@n1 a@n2 a@n3"
 WHEN = "when: {date: {test: gt, start: '2000-01-01'}}"
 LOCATION_N2 = location("resource: a, prefers: n2, score: 5")
+DEVICE = "{agent: 'fence:fence_x', params: {pcmk_host_check: none}}"
+DEVICES = f"resources: {{a: {{E}}, x: {DEVICE}, y: {DEVICE}}}"
+RANGE = "ip-range-start: 192.0.2.1"
 
 # fmt: off
 EFFECTS = [
@@ -266,6 +307,34 @@ EFFECTS = [
     ("set.role", f"{PROMOTABLE}; " + colocation("sets: [{members: [b]}, {members: [c], «role: promoted»}]"), placed, f"{ALL} b@n2"),
     ("constraints.ticket ticket.ticket ticket.resource", constraint("ticket", "ticket: «o»t, resource: a"), granted, "b@n1"),
     ("ticket.sets", constraint("ticket", "ticket: t, sets: [{members: [a, «b»]}]"), placed, ""),
+    ("order.require-all", "clones: {c: {resource: a, max: 2}}; " + order("first: c, then: b, «require-all: false»"), lambda w, t: (edit("max: 2", "max: 3", w, t), len(calls(w, "stop")))[1], 0),
+    ("set.symmetrical", "resources: {a: {E, meta: {target-role: started}}, b: {E}}; " + order("sets: [{members: [a, b], «symmetrical: false»}]"), partial(edit, "started", "stopped"), "b@n2"),
+    ("set.ordering", f"{A_STOPPED}; " + colocation("sets: [{members: [a, b], «ordering: listed»}]"), placed, "b@n1"),
+    ("properties.fencing", properties("«fencing: false»") + f"; {DEVICES}", fenced, []),
+    ("properties.fencing-action", properties("«fencing-action: 'off'»") + f"; {DEVICES}", fenced, ["x off 50", "x status 10"]),
+    ("properties.fencing-timeout", properties("«fencing-timeout: 20s»") + f"; {DEVICES}", fenced, ["x reboot 20"]),
+    ("fencing-level.node", f"{DEVICES}; fencing-levels: [«{{level: 1, devices: [y], node: n1}},» {{level: 1, devices: [y], node: n2}}]", fenced, ["y reboot 60"]),
+    ("fencing-level.pattern", level("pattern: 'n«[1]|»2'"), fenced, ["y reboot 60"]),
+    ("fencing-level.attribute fencing-level.value", "nodes: {n1: {attributes: {rack: 10}}}; " + level("attribute: rack, value: 1«0»"), fenced, ["y reboot 60"]),
+    ("properties.shutdown-lock-limit", properties("shutdown-lock: true, «shutdown-lock-limit: 2s»") + f"; {a('')}", locked, "a@n2"),
+    ("root.bundles bundle.image", "resources: {}; bundles: {w: {image: i«2»}}", partial(started, "image"), "i2"),
+    ("bundle.engine", bundle("«engine: docker»"), partial(started, "engine"), "docker"),
+    ("bundle.resource", f"{a('')}; bundles: {{w: {{image: i, «resource: a»}}}}", lambda w, _: given(w, "start", "agent"), [(N1, "test:Echo")]),
+    ("bundle.place", f"{a('')}; bundles: {{w: {{image: i, «place: 1»}}}}", placed, "a@n1 w-container@n2"),
+    ("bundle.replicas", bundle("«replicas: 2»"), partial(nodes_of, "start"), "n1 n2"),
+    ("bundle.replicas-per-host", bundle("replicas: 4, «replicas-per-host: 2»"), partial(nodes_of, "start"), "n1 n1 n2 n3"),
+    ("bundle.promoted-max", f"{SCORED}; " + inhabited("replicas: 2, «promoted-max: 1»"), promoted, "n2"),
+    ("bundle.params", inhabited("«params: {v: x}»"), partial(started, "agent_v"), "x"),
+    ("bundle.meta", bundle("«meta: {target-role: stopped}»"), placed, ""),
+    ("bundle.rules", inhabited(f"«rules: [{{{WHEN}, params: {{v: x}}}}]»"), partial(started, "agent_v"), "x"),
+    ("bundle.container", bundle("«container: {run-command: x, network: y, options: -z}»"), lambda w, t: [started(e, w, t) for e in ("command", "network", "options")], ["x", "y", "-z"]),
+    ("bundle.network", bundle(f"network: {{«{RANGE}, host-interface: e, host-netmask: 24, add-host: false»}}"), lambda w, t: [started(e, w, t) for e in ("ip", "nic", "prefix", "options")], ["192.0.2.1", "e", "24", "--hostname=w-0"]),
+    ("bundle.ports port.port", bundle("«ports: [{port: 80}]»"), partial(started, "publish"), "80:80"),
+    ("port.internal-port", bundle("ports: [{port: 80, «internal-port: 81»}]"), partial(started, "publish"), "80:81"),
+    ("port.range", bundle("ports: [«{range: 80-81}»]"), partial(started, "publish"), "80-81:80-81"),
+    ("bundle.storage storage.source-dir storage.target-dir", bundle("storage: [{source-dir: /a, «target-dir: /b»}]"), partial(started, "volumes"), "/a:/b"),
+    ("storage.source-dir-root", bundle("storage: [{«source-dir-root: /a,» target-dir: /b}]"), partial(started, "volumes"), "/a/w-0:/b:mkdir"),
+    ("storage.options", bundle("storage: [{source-dir: /a, target-dir: /b, «options: ro»}]"), partial(started, "volumes"), "/a:/b:ro"),
     ("ticket.role", f"{PROMOTABLE}; " + constraint("ticket", "ticket: t, resource: c, loss-policy: demote, «role: promoted»"), placed, f"{ALL} b@n1"),
 ]
 
@@ -275,6 +344,7 @@ META_EFFECTS = [
     ("stickiness", "stickiness: 9", LOCATION_N2, partial(edit, "prefers: n2", "prefers: n3"), "a@n2"),
     ("migration-threshold", "migration-threshold: 1", "", crash, "a@n2"),
     ("failure-timeout", "failure-timeout: 2s", "", lambda w, t: (crash(w, t, 6), sum(e.count for e in w.state(N1).status.fail_counts))[1], 0),
+    ("allow-migrate", "allow-migrate: true", LOCATION_N2, moved, "n2"),
     ("on-doubt", "on-doubt: keep", "", lambda w, _: calls(w, "start")[0][1].exclusive, False),
     ("release", "release: process", "", cut_off, "n1 n2"),
     ("events", "events: false", "", watched, [False]),
@@ -307,6 +377,18 @@ WARNINGS = {
     "defaults.remote-node": "«defaults: {remote-node: guest}»",
     "resource-rule.meta": a("«rules: [{meta: {release: fence}}]»"),
     "operation.on-fail": a("operations: {monitor: {«on-fail: restart-container»}}"),
+    "set.symmetrical": colocation("sets: [{members: [a, b], «symmetrical: false»}]"),
+    "set.ordering": order("sets: [{members: [a, b], «ordering: listed»}]"),
+    "set.action": location("sets: [{members: [a], «action: start»}], prefers: n1"),
+    "set.score": constraint("ticket", "ticket: t, sets: [{members: [a], «score: 5»}]"),
+    "bundle.place": "bundles: {w: {image: i, resource: a, «place: 1»}}",
+    "bundle.params": "bundles: {w: {image: i, «params: {v: x}»}}",
+    "bundle.container": "bundles: {w: {image: i, container: {«command: x»}}}",
+    "bundle.network": "bundles: {w: {image: i, network: {«host-interface: e»}}}",
+    "bundle.ports": "bundles: {w: {image: i, ports: [«{internal-port: 1}»]}}",
+    "port.port": "bundles: {w: {image: i, ports: [{range: 1-2, «port: 1»}]}}",
+    "bundle.storage": "bundles: {w: {image: i, storage: [«{source-dir: /a}»]}}",
+    "storage.source-dir-root": "bundles: {w: {image: i, storage: [{source-dir: /a, target-dir: /b, «source-dir-root: /c»}]}}",
 }
 
 RESOLVED = "unit/node/test_resolved_operations.py::"
@@ -336,7 +418,6 @@ ELSEWHERE = {
     "unit/node/test_two_node.py::test_priority_delay_decides": """
         properties.priority-fencing-delay
     """,
-    "unit/policy/live/test_migration.py::test_migration_runs": "meta.allow-migrate",
     "unit/cli/test_cluster_commands.py::test_shutdown_lock_holds": """
         properties.shutdown-lock
     """,
@@ -352,14 +433,6 @@ LABELS = """
 """
 """Keys that only name something, or only affect validation."""
 
-UNTESTED = """
-    properties.fencing properties.fencing-action properties.fencing-timeout
-    properties.shutdown-lock-limit defaults.allow-migrate order.require-all
-    set.symmetrical set.ordering fencing-level.node fencing-level.pattern
-    fencing-level.attribute fencing-level.value root.bundles
-"""
-"""Keys without a test on a running cluster, in addition to those of bundles."""
-BUNDLE_SHAPES = ("bundle", "port", "storage")
 HAPROXY_SHAPES = tuple(each.name for each in LOAD_BALANCER_SHAPES)
 """Their keys take effect inside HAProxy; the renderer and lab tests cover them."""
 
@@ -376,16 +449,15 @@ def observed(text, observe):
 
 def test_every_key_of_the_schema_is_accounted_for():
     rows = [*(each[0] for each in EFFECTS), *WARNINGS, *ELSEWHERE.values()]
-    covered, untested = set(" ".join([*rows, LABELS]).split()), set(UNTESTED.split())
+    covered = set(" ".join([*rows, LABELS]).split())
     keys = {
         f"{name}.{field.key}"
         for name, shape in SHAPES.items()
         for field in shape.fields
-        if name not in (*BUNDLE_SHAPES, *HAPROXY_SHAPES)
+        if name not in HAPROXY_SHAPES
     }
 
-    assert covered | untested == keys
-    assert not covered & untested
+    assert covered == keys
     for file, _, name in (each.partition("::") for each in ELSEWHERE):
         assert f"def {name}" in (TESTS / file).read_text()
 
@@ -426,3 +498,9 @@ def test_setting_without_an_effect_gets_a_warning(key):
 )
 def test_exclusive_resource_starts_although_probes_are_switched_off(text):
     assert placed(running(complete(text)), text) == "a@n1 b@n2"
+
+
+def test_port_entry_without_a_port_is_not_published():
+    text = complete(bundle("ports: [{internal-port: 1}, {port: 80}]"))
+
+    assert started("publish", running(text), text) == "80:80"

@@ -8,6 +8,7 @@ import click
 
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import combine
+from clusterd.model.integers import clamped_int
 from clusterd.model.result import ExitCode
 from clusterd.policy.events import (
     ClearHistoryEvent,
@@ -134,15 +135,15 @@ def parse_result(text: str) -> OperationEvent:
     return OperationEvent(
         resource=match["resource"],
         task=match["task"],
-        interval=int(match["interval"]),
+        interval=clamped_int(match["interval"]),
         node=match["node"],
         code=_parse_exit_code(match["code"]),
     )
 
 
 def _parse_exit_code(word: str) -> int:
-    if word.isdecimal() and int(word) < 256:
-        return int(word)
+    if word.isdecimal() and clamped_int(word) < 256:
+        return clamped_int(word)
     try:
         return ExitCode[word.upper()]
     except KeyError:

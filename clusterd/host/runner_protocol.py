@@ -192,7 +192,7 @@ def decode(line: bytes) -> Message:
     """Parse one line. Raises RunnerProtocolError."""
     try:
         values = json.loads(line)
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise RunnerProtocolError(f"not JSON: {error}") from error
     if not isinstance(values, dict) or str(values.get("is")) not in _TYPES:
         raise RunnerProtocolError(f"unknown message type: {line[:80]!r}")

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from clusterd.model.agent import AgentName
 from clusterd.model.cib import Condition, OperationExpression, ResourceExpression, Rule
 from clusterd.model.configuration import Configuration, OperationDefaults
+from clusterd.model.integers import clamped_int
 from clusterd.model.resource import Clone, Group, OperationSpec, Primitive, Resource
 
 DEFAULT_TIMEOUT_MS = 20_000
@@ -128,7 +129,7 @@ def parse_amount(text: str) -> int | None:
     match = _AMOUNT.match(text)
     if match is None:
         return None
-    number, unit = max(int(match[1]), 0), match[2].lower() or "s"
+    number, unit = max(clamped_int(match[1]), 0), match[2].lower() or "s"
     if unit.startswith("us"):
         return number // 1000
     return next((number * ms for name, ms in _UNIT_MS if unit.startswith(name)), None)

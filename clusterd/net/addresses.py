@@ -6,6 +6,7 @@ preference.
 
 import ipaddress
 
+from clusterd.model.integers import clamped_int
 from clusterd.net.errors import NetworkError
 
 PEER_PORT = 7447
@@ -16,11 +17,11 @@ def split_address(address: str) -> tuple[str, int]:
     """Return host and port of `host:port` or `[v6]:port`. Raises NetworkError."""
     host, colon, port = address.rpartition(":")
     host = host.removeprefix("[").removesuffix("]")
-    if not colon or not host or not port.isdecimal() or not int(port) < 65536:
+    if not colon or not host or not port.isdecimal() or not clamped_int(port) < 65536:
         raise NetworkError(
             f"invalid address `{address}`", "use HOST:PORT or [IPV6]:PORT"
         )
-    return host, int(port)
+    return host, clamped_int(port)
 
 
 def format_address(host: str, port: int) -> str:
@@ -52,7 +53,7 @@ def _complete(text: str) -> str:
     host, colon, port = text.rpartition(":")
     if text and not colon:
         return f"{text}:{PEER_PORT}"
-    if not host or not port.isdecimal() or not 0 < int(port) < 65535:
+    if not host or not port.isdecimal() or not 0 < clamped_int(port) < 65535:
         raise NetworkError(f'"{text}" is not HOST or HOST:PORT (port below 65535)', "")
     return f"{host}:{port}"
 

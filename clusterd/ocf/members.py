@@ -31,7 +31,8 @@ def parse_members(text: str) -> list[Member]:
     for word in text.replace(",", " ").split():
         name, _, where = word.partition("=")
         address, port = _split_port(where or name)
-        if not name or not address or not port.isdigit():
+        is_port = port.isdecimal() and len(port) <= 5
+        if not name or not address or not is_port:
             raise NotConfigured(
                 f"parameter `members`: `{word}` does not have the form NODE=ADDRESS"
             )

@@ -4,14 +4,10 @@ Each seed mutates the samples below and feeds them to the loader, include expans
 in-place editor and the duration parser. A check raises if its contract is broken.
 """
 
-import argparse
 import random
 import sys
-import time
-import traceback
 from collections.abc import Callable
 from contextlib import suppress
-from itertools import count
 
 from clusterd.cli.durations import parse_duration
 from clusterd.config.editing.document import EditError, Node, Path, YamlDocument
@@ -29,6 +25,7 @@ from clusterd.config.loader import load
 from clusterd.config.report import split_lines
 from clusterd.config.values import InvalidValueError, duration_text, read_duration
 from clusterd.config.writer import write
+from tests.bench.fuzzing import run_checks
 
 PLAIN = """\
 # A sample.
@@ -209,31 +206,5 @@ def check_durations(rng: random.Random) -> None:
 
 CHECKS = (check_loader, check_includes, check_editing, check_durations)
 
-
-def main() -> int:
-    """Run seeds until the time is up; print the first failure at each code position."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=float, default=120)
-    parser.add_argument("--first-seed", type=int, default=0)
-    options = parser.parse_args()
-    deadline, failures = time.perf_counter() + options.seconds, set()
-    for seed in count(options.first_seed):
-        if time.perf_counter() > deadline:
-            break
-        for check in CHECKS:
-            try:
-                check(random.Random(seed))  # noqa: S311  # Seeded test input.
-            except Exception as error:  # noqa: BLE001  # Any exception is a finding.
-                last = traceback.extract_tb(error.__traceback__)[-1]
-                if (place := (last.filename, last.lineno)) not in failures:
-                    failures.add(place)
-                    sys.stdout.write(
-                        f"{check.__name__} {seed}: {traceback.format_exc()}"
-                    )
-    seeds = seed - options.first_seed
-    sys.stdout.write(f"{seeds} seeds, {len(failures)} distinct failures\n")
-    return bool(failures)
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_checks(CHECKS, __doc__))

@@ -60,7 +60,8 @@ def parse_position(text: str) -> Position | None:
     words = text.strip().split(":")
     if len(words) not in (2, 3) or len(words[0]) != len(_NO_UUID):
         return None
-    if words[0] == _NO_UUID or words[1] in _UNKNOWN or not words[1].isdigit():
+    is_seqno = words[1].isdecimal() and len(words[1]) <= 20  # 64 bits.
+    if words[0] == _NO_UUID or words[1] in _UNKNOWN or not is_seqno:
         return None
     return Position(words[0], int(words[1]), "".join(words[2:]))
 

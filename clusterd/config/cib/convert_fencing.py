@@ -6,6 +6,7 @@ from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.document import Element, line_of
 from clusterd.config.values import is_name
 from clusterd.model.configuration import FencingLevel
+from clusterd.model.integers import clamped_int
 from clusterd.model.names import NodeName, ResourceName
 
 _LEVELS = range(1, 10)
@@ -45,7 +46,7 @@ def _invalid_reason(
 ) -> str | None:
     """Return why a fencing level is invalid, or None."""
     index = level.get("index", "")
-    if not index.isdecimal() or int(index[:3]) not in _LEVELS:
+    if not index.isdecimal() or clamped_int(index) not in _LEVELS:
         return f"index `{index}` is not between 1 and 9"
     if sum(level.get(each) is not None for each in _TARGETS) != 1:
         return "exactly one of target, target-pattern and target-attribute is required"
@@ -61,7 +62,7 @@ def _invalid_reason(
 def _level(level: Element) -> FencingLevel:
     target = level.get("target")
     return FencingLevel(
-        level=int(level.get("index", "1")),
+        level=clamped_int(level.get("index", "1")),
         devices=tuple(ResourceName(each) for each in _devices(level)),
         node=None if target is None else NodeName(target),
         pattern=level.get("target-pattern"),

@@ -9,6 +9,7 @@ from enum import Enum
 from typing import TypeVar
 
 from clusterd.config.values import DURATION_MAX
+from clusterd.model.integers import clamped_int
 from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
 
@@ -83,7 +84,7 @@ def interval_of(text: str | None) -> float | None:
     if match is None or not any(match.groups()):
         return seconds_of(text)
     seconds = sum(
-        int(number) * size
+        clamped_int(number) * size
         for number, size in zip(match.groups("0"), _PERIOD_SECONDS, strict=True)
     )
     return float(seconds) if seconds <= DURATION_MAX else None

@@ -1,6 +1,7 @@
 """Create an action with its configured options and add it to the indexes (ACT-1)."""
 
 from clusterd.model.cib import Op
+from clusterd.model.integers import clamped_int
 from clusterd.policy.unpack.attribute_sets import flatten
 from clusterd.policy.unpack.operations import find_op, op_meta
 from clusterd.policy.world.action import Action
@@ -50,7 +51,7 @@ def new_action(
 def interval_of(key: str) -> int:
     """Return the milliseconds at the end of an operation key."""
     digits = key.rpartition("_")[2]
-    return int(digits) if digits.isdigit() else 0
+    return clamped_int(digits) if digits.isdecimal() else 0
 
 
 def needs_of(resource: Resource, task: str) -> Requires:

@@ -11,6 +11,7 @@ from enum import Enum, auto
 from xml.sax.saxutils import escape
 
 from clusterd.model.cib import HistoryOp, RecordedDigest
+from clusterd.model.integers import clamped_int
 from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.digest import (
     digest_of,
@@ -285,7 +286,7 @@ def _is_fencing_parameter(name: str) -> bool:
 def _feature_set(entry: HistoryOp) -> tuple[int, ...]:
     """Return the entry's `crm_feature_set`, or (0,) if it is unknown."""
     numbers = re.findall(r"[0-9]+", entry.get("crm_feature_set") or "")
-    return tuple(int(each) for each in numbers) or (0,)
+    return tuple(clamped_int(each) for each in numbers) or (0,)
 
 
 def xml_digest(attributes: dict[str, str]) -> str:

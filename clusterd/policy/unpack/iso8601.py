@@ -5,6 +5,8 @@ from calendar import monthrange
 from collections.abc import Mapping
 from datetime import UTC, date, datetime, timedelta
 
+from clusterd.model.integers import clamped_int
+
 _DAY = timedelta(days=1)
 _DURATION = re.compile(r"P(?:\d+[YMWDHS]|T)+$", re.ASCII)
 _DURATION_PART = re.compile(r"(\d+)([YMWDHS])|T", re.ASCII)
@@ -38,9 +40,9 @@ def parse_duration(text: str) -> int | None:
         if part[1] is None:
             is_time = True
         elif is_time and part[2] == "M":
-            total += int(part[1]) * _MINUTE
+            total += clamped_int(part[1]) * _MINUTE
         else:
-            total += int(part[1]) * _DURATION_SECONDS[part[2]]
+            total += clamped_int(part[1]) * _DURATION_SECONDS[part[2]]
     return total
 
 
@@ -110,7 +112,7 @@ def _day(text: str) -> date | None:
             return date(int(match[1]), 1, 1) + (int(match[2]) - 1) * _DAY
         if match := _WEEK.match(text):
             return date.fromisocalendar(int(match[1]), int(match[2]), int(match[3]))
-    except ValueError:
+    except (ValueError, OverflowError):
         return None
     return None
 
@@ -128,7 +130,10 @@ def _at(day: datetime, text: str) -> datetime | None:
     hour, minute, second = (int(part or 0) for part in match.groups())
     if hour > 24 or minute > 59 or second > 59:
         return None
-    return day + timedelta(hours=hour, minutes=minute, seconds=second) - offset
+    try:
+        return day + (timedelta(hours=hour, minutes=minute, seconds=second) - offset)
+    except OverflowError:  # Before year 1 or after year 9999.
+        return None
 
 
 def _offset(zone: re.Match[str]) -> timedelta:

@@ -16,6 +16,7 @@ from clusterd.model.cib import (
     ResourceExpression,
     Rule,
 )
+from clusterd.model.integers import clamped_int
 from clusterd.policy.unpack.iso8601 import parse_date, plus_duration
 from clusterd.policy.unpack.values import parse_int, parse_interval
 from clusterd.policy.world.node import Node
@@ -180,7 +181,7 @@ def _parse_number(text: str) -> float | None:
 def _version(text: str) -> tuple[int, ...]:
     """Return the leading dotted numbers; missing parts count as zero."""
     match = _VERSION.match(text)
-    parts = [int(part) for part in match[0].split(".")] if match else []
+    parts = [clamped_int(part) for part in match[0].split(".")] if match else []
     while parts and parts[-1] == 0:
         parts.pop()
     return tuple(parts)
@@ -286,12 +287,12 @@ def _range_contains(text: str, value: int) -> bool:
     """Test an inclusive range "n", "a-b", "a-" or "-b"; an invalid one fails."""
     low, dash, high = text.strip().partition("-")
     if not dash:
-        return low.isdecimal() and int(low) == value
+        return low.isdecimal() and clamped_int(low) == value
     if not (low or high):
         return False
     if any(end and not end.isdecimal() for end in (low, high)):
         return False
-    return (not low or int(low) <= value) and (not high or value <= int(high))
+    return clamped_int(low or "0") <= value <= (clamped_int(high) if high else value)
 
 
 def resource_passes(expression: ResourceExpression, resource: Resource | None) -> bool:

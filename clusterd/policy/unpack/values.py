@@ -7,6 +7,7 @@ import re
 from functools import lru_cache
 
 from clusterd.model.inheritance import parse_amount
+from clusterd.model.integers import clamped_int
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.iso8601 import parse_duration
 from clusterd.policy.world.enums import Role
@@ -45,9 +46,9 @@ def parse_int(text: str | None) -> int | None:
     if text is None:
         return None
     if text.isdigit() and text.isascii():  # Fast path for the common case.
-        return int(text)
+        return clamped_int(text)
     match = _INTEGER.match(text)
-    return int(match[1]) if match else None
+    return clamped_int(match[1]) if match else None
 
 
 def parse_score(w: World | None, text: str | None, default: int = 0) -> int:

@@ -1,0 +1,14 @@
+"""Convert digits of any length; `int` raises ValueError beyond 4,300 of them."""
+
+_DIGITS_MAX = 30
+LARGEST = 10**_DIGITS_MAX
+"""Beyond any 64-bit value, and small enough to convert to a float."""
+
+
+def clamped_int(text: str) -> int:
+    """Convert decimal digits with an optional sign, limited to ±`LARGEST`."""
+    if len(text) <= _DIGITS_MAX:
+        return int(text)
+    digits = text.lstrip("+-").lstrip("0") or "0"
+    size = LARGEST if len(digits) > _DIGITS_MAX else int(digits)
+    return -size if text.startswith("-") else size

@@ -169,11 +169,12 @@ class RunnerClient:
                 effect.run, f"agent `{name}` {not_found_message(name, directories)}"
             )
             return
+        run_directory = str(self._settings.socket.absolute().parent)
         request = protocol.Run(
             run=effect.run,
             argv=argv,
             instance=effect.instance,
-            environment=dict(effect.environment),
+            environment={**effect.environment, "CLUSTERD_RUN": run_directory},
             timeout=effect.timeout,
             watch=effect.watch,
             leased=effect.leased,

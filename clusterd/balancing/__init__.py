@@ -1,0 +1,1 @@
+"""Render HAProxy configurations for declared load balancers. No I/O."""

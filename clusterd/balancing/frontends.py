@@ -1,0 +1,194 @@
+"""Render listeners and their routes as frontends, and the relay for old workers.
+
+After a reload, an old worker answers one more request on each keep-alive connection.
+It runs no health checks and refuses `set server`, so its own servers are out of date.
+It therefore passes such a request to the current worker, through the relay socket.
+"""
+
+import re
+
+from clusterd.balancing.config_file import (
+    ConfigFile,
+    KeyPath,
+    listener_path,
+    raw_fragments,
+)
+from clusterd.balancing.site import Site
+from clusterd.balancing.syntax import (
+    duration,
+    fetch,
+    frontend_name,
+    host,
+    quote,
+    quote_format,
+)
+from clusterd.model.load_balancer import (
+    Listener,
+    ListenerProtocol,
+    LoadBalancer,
+    MatchField,
+    MatchTest,
+    Route,
+    RouteMatch,
+)
+
+RELAY_FRONTEND = ":relay"
+RELAY_BACKEND = ":current-worker"
+"""No listener or pool has a name that starts with a colon."""
+
+_POOL_HEADER = "X-Clusterd-Pool"
+_NETWORKS_PER_LINE = 8
+"""HAProxy reads at most 64 words from a line."""
+_MATCH_METHODS = {
+    MatchTest.EQUALS: "str",
+    MatchTest.STARTS_WITH: "beg",
+    MatchTest.ENDS_WITH: "end",
+    MatchTest.CONTAINS: "sub",
+    MatchTest.REGEX: "reg",
+}
+
+
+def add_frontend(
+    file: ConfigFile, balancer: LoadBalancer, listener: Listener, site: Site
+) -> None:
+    """Append the frontend of a listener."""
+    path = listener_path(listener)
+    scopes = [(balancer.raw, ()), (listener.raw, path)]
+    is_http = listener.protocol is ListenerProtocol.HTTP
+    file.section(f"frontend {frontend_name(listener)}", path)
+    file.add(f"mode {listener.protocol.value}", path)
+    raw = raw_fragments(scopes, "bind")
+    # `transparent` allows binding an address that is still on another node.
+    options = ["transparent"]
+    if listener.tls:
+        options += ["ssl", *(f"crt {quote(site.secret(e))}" for e in listener.tls)]
+        # HTTP/2 has no `Connection: close`, which a move of the address relies on.
+        options += ["alpn http/1.1"] if is_http else []
+    options += [text for text, _ in raw]
+    for address in balancer.addresses:
+        endpoint = f"{host(address.ip)}:{listener.port}"
+        file.add(f"bind {endpoint} {' '.join(options)}", path, raw)
+    if listener.max_connections:
+        file.add(f"maxconn {listener.max_connections}", (*path, "max-connections"))
+    file.add(f"timeout client {duration(listener.timeout)}", (*path, "timeout"))
+    if site.syslog:
+        file.add(f"option {listener.protocol.value}log", path)
+    for start in range(0, len(listener.allow), _NETWORKS_PER_LINE):
+        networks = listener.allow[start : start + _NETWORKS_PER_LINE]
+        file.add(f"acl allowed src {' '.join(map(quote, networks))}", (*path, "allow"))
+    if listener.allow:
+        file.add("tcp-request connection reject unless allowed", (*path, "allow"))
+    if is_http:
+        _add_http_rules(file, listener, site)
+    file.add_raw(scopes, "frontend")
+    if is_http:
+        _add_routes(file, listener, site)
+    if listener.pool:
+        file.add(f"default_backend {listener.pool}", path)
+
+
+def _add_http_rules(file: ConfigFile, listener: Listener, site: Site) -> None:
+    path = listener_path(listener)
+    scheme = "https" if listener.tls else "http"
+    leaving = f"{{ dst -f {quote(site.leaving_addresses)} }}"
+    file.add(f"timeout http-request {duration(listener.timeout)}", (*path, "timeout"))
+    file.add("option idle-close-on-response", path)
+    # Unlike `option forwardfor`, this removes the values that the client sent.
+    file.add("http-request set-header X-Forwarded-For %[src]", path)
+    file.add(f"http-request set-header X-Forwarded-Proto {scheme}", path)
+    file.add(f"http-after-response set-header Connection close if {leaving}", path)
+
+
+def _add_routes(file: ConfigFile, listener: Listener, site: Site) -> None:
+    """Append the routes as `http-request` rules, which HAProxy evaluates in order."""
+    path = listener_path(listener)
+    matches = [match for route in listener.routes for match in route.matches]
+    if any(match.field is MatchField.HOST for match in matches):
+        bare = "req.fhdr(host),regsub(:[0-9]*$,),rtrim(.)"
+        file.add(f"http-request set-var(txn.host) {quote(bare)}", path)
+    unrouted: list[str] = []
+    for index, route in enumerate(listener.routes):
+        here = (*path, "routes", str(index))
+        conditions = [*unrouted, *_add_acls(file, route, f"route{index + 1}", here)]
+        condition = f" if {' '.join(conditions)}" if conditions else ""
+        file.add(f"http-request {_action(route)}{condition}", here)
+        if route.pool and not unrouted:
+            file.add("acl routed var(txn.pool) -m found", path)
+            unrouted = ["!routed"]
+    if listener.pool:
+        condition = " ".join(["{ stopping }", *unrouted])
+        action = f"set-var(txn.pool) str({listener.pool})"
+        file.add(f"http-request {action} if {condition}", path)
+    file.add(_relay_rule(site), path)
+    if unrouted:
+        file.add("use_backend %[var(txn.pool)] if routed", path)
+
+
+def _add_acls(file: ConfigFile, route: Route, name: str, path: KeyPath) -> list[str]:
+    conditions = []
+    for index, match in enumerate(route.matches):
+        acl = f"{name}_{match.field.value}"
+        if any(each.field is match.field for each in route.matches[:index]):
+            acl += str(index + 1)
+        file.add(f"acl {acl} {_criterion(match)}", (*path, match.field.value))
+        conditions.append(f"!{acl}" if match.invert else acl)
+    return conditions
+
+
+def _criterion(match: RouteMatch) -> str:
+    value = match.value
+    if match.field is MatchField.HOST:
+        sample = "var(txn.host) -i"
+        if match.test in (MatchTest.EQUALS, MatchTest.ENDS_WITH):
+            value = re.sub(r"(?<=.)\.*(:[0-9]+)?$", "", value, count=1)
+    elif match.field is MatchField.PATH:
+        sample = "path"
+    else:
+        name = "req.fhdr" if match.field is MatchField.HEADER else "req.cook"
+        sample = fetch(name, match.name)
+    if not value:  # HAProxy has no empty word.
+        return f"{sample} -m {'len 0' if match.test is MatchTest.EQUALS else 'found'}"
+    return f"{sample} -m {_MATCH_METHODS[match.test]} -- {quote(value)}"
+
+
+def _action(route: Route) -> str:
+    if route.pool:
+        return f"set-var(txn.pool) str({route.pool})"
+    if route.redirect:
+        return f"redirect location {quote_format(route.redirect)}"
+    return f"deny status {route.reject}"
+
+
+def _relay_rule(site: Site) -> str:
+    listed = f"{{ var(txn.pool) -m str -f {quote(site.relayed_pools)} }}"
+    return f"use_backend {RELAY_BACKEND} if {{ stopping }} {listed}"
+
+
+def add_relay(file: ConfigFile, balancer: LoadBalancer, site: Site) -> None:
+    """Append both ends of the relay, if the load balancer has an HTTP listener."""
+    timeouts = [
+        each.timeout
+        for each in balancer.listeners
+        if each.protocol is ListenerProtocol.HTTP
+    ]
+    if not timeouts:
+        return
+    timeout = duration(max(timeouts))
+    socket = quote(f"unix@{site.relay_socket}")
+    owner = f" uid {site.account[0]}" if site.account else ""
+    comment = "After a reload, old workers pass their last requests to the current one."
+    file.section(f"backend {RELAY_BACKEND}", comment=comment)
+    file.add("mode http")
+    file.add(f"timeout server {timeout}")
+    file.add("option http-server-close")
+    file.add(f"http-request set-header {_POOL_HEADER} %[var(txn.pool)]")
+    file.add(f"server relay {socket} send-proxy-v2")
+    file.section(f"frontend {RELAY_FRONTEND}")
+    file.add("mode http")
+    file.add(f"bind {socket} mode 600{owner} accept-proxy")
+    file.add(f"timeout client {timeout}")
+    file.add("option idle-close-on-response")
+    file.add(f"http-request set-var(txn.pool) req.hdr({_POOL_HEADER})")
+    file.add(f"http-request del-header {_POOL_HEADER}")
+    file.add(_relay_rule(site))
+    file.add("use_backend %[var(txn.pool)]")

@@ -1,0 +1,44 @@
+"""The node-local inputs of the renderer: file names, the worker's account, keys."""
+
+from dataclasses import dataclass
+
+VERSION_VARIABLE = "CLUSTERD_VERSION"
+"""The environment variable from which a running worker reports its `Site.version`."""
+PEER_FILE = "peers.crt"
+"""The name of the copy of `ProxySpec.peer_certificate` in `Site.certificates`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Site:
+    """What the agent adds to a `ProxySpec`. The defaults are for display only."""
+
+    admin_socket: str = "admin.sock"
+    relay_socket: str = "relay.sock"
+    relayed_pools: str = "relayed.acl"
+    """An empty file; the agent fills the list through the runtime API."""
+    leaving_addresses: str = "leaving.acl"
+    server_state: str = "server-state"
+    certificates: str = "certificates"
+    """The directory with the copies of the secrets."""
+    account: tuple[int, int] | None = None
+    """The uid and gid of the workers; None: those of the master."""
+    syslog: str = ""
+    """The syslog socket; empty: only state changes are logged, to stderr."""
+    hard_stop_after: float = 300.0
+    """Seconds until an old worker closes its connections; 0: never."""
+    cookie_key: str = "hidden"
+    version: str = ""
+
+    def secret(self, name: str) -> str:
+        """Return the path of the copy of a secret."""
+        return f"{self.certificates}/{secret_file(name)}"
+
+    @property
+    def peer_certificate(self) -> str:
+        """The path of the copy of the peers' certificate and key."""
+        return f"{self.certificates}/{PEER_FILE}"
+
+
+def secret_file(name: str) -> str:
+    """Return the name of a secret's copy in `Site.certificates`."""
+    return f"{name}.pem"

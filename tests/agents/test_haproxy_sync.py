@@ -1,0 +1,422 @@
+"""The HAProxy agent's `start`, `sync`, `check` and `stop` for a declared balancer."""
+
+import http.client
+import os
+import signal
+import socket
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from clusterd.builtin_agents.haproxy.client import HAProxyClient, query_socket
+from clusterd.model.load_balancer import (
+    Algorithm,
+    HealthCheck,
+    Listener,
+    ListenerProtocol,
+    Persistence,
+    Pool,
+    RawLines,
+)
+from clusterd.model.names import NodeName
+from clusterd.model.proxy import ProxySpec, ServerMode, SyncResult
+from scripts.lab.waiting import wait_until
+from tests.agents.declared_proxy import (
+    Member,
+    Proxy,
+    ask,
+    needs_haproxy,
+    new_proxy,
+    read_response,
+)
+
+pytestmark = [pytest.mark.process, needs_haproxy]
+
+PORT = 8000
+READY, DRAIN, STANDBY, OFF = ServerMode
+SINGLE = {"algorithm": Algorithm.SINGLE, "protocol": ListenerProtocol.TCP}
+BAD_LINE = RawLines(backend=("option tcpka", "bogus-keyword"))
+
+
+@pytest.fixture
+def proxy() -> Iterator[Proxy]:
+    with new_proxy() as made:
+        yield made
+
+
+@pytest.fixture
+def a() -> Iterator[Member]:
+    with Member("a") as member:
+        yield member
+
+
+@pytest.fixture
+def b() -> Iterator[Member]:
+    with Member("b") as member:
+        yield member
+
+
+def spec_of(
+    proxy: Proxy, modes: dict[Member, ServerMode], front: Any = None, **options: Any
+) -> ProxySpec:
+    """Return a spec with one listener; `front` and `options` are its and its pool's."""
+    pool = Pool(name="app", members=tuple(each.entry() for each in modes), **options)
+    listener = Listener(name="in", port=PORT, pool="app", protocol=pool.protocol)
+    return proxy.spec([replace(listener, **(front or {}))], [pool], modes)
+
+
+def client(proxy: Proxy) -> HAProxyClient:
+    admin, master = str(proxy.file("admin.sock")), str(proxy.file("master.sock"))
+    return HAProxyClient(admin=admin, master=master, patience=10)
+
+
+def status_of(proxy: Proxy, member: Member) -> str:
+    rows = client(proxy).statistics()
+    return next(each["status"] for each in rows if each["name"] == member.label)
+
+
+def is_cut(connection: http.client.HTTPConnection) -> bool:
+    try:
+        ask(connection)
+    except ConnectionError:
+        return True
+    return False
+
+
+def test_drain_moves_persistent_clients_and_lets_requests_finish(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    sticky = {"persistence": Persistence.COOKIE}
+    proxy.run("start", spec_of(proxy, {a: READY, b: OFF}, **sticky))
+    worker = client(proxy).worker_pid()
+    cookie = {"Cookie": proxy.get(PORT).headers["Set-Cookie"].partition(";")[0]}
+    slow = proxy.connect(PORT)
+    slow.request("GET", "/slow")
+    assert a.entered.wait(10)
+
+    draining = proxy.sync(spec_of(proxy, {a: DRAIN, b: READY}, **sticky))
+    counts = proxy.count(PORT, 4, headers=cookie)
+    a.released.set()
+
+    assert draining == SyncResult(busy={f"app/{a.label}": 1})
+    assert counts == {"b": 4}
+    assert read_response(slow).member == "a"
+    assert proxy.sync() == SyncResult()
+    assert client(proxy).worker_pid() == worker
+    lines = proxy.file("haproxy.cfg").read_text().splitlines()
+    assert [e.split()[1] for e in lines if e.endswith("disabled")] == [a.label]
+    assert os.geteuid() != 0 or Path(f"/proc/{worker}/task").stat().st_uid != 0
+
+
+def test_old_worker_follows_modes_and_members_of_the_current_one(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY}))
+    idle = [proxy.connect(PORT, "127.0.1.7") for _ in range(4)]
+    assert {ask(each).member for each in idle} == {"a"}
+    slow = proxy.connect(PORT)
+    slow.request("GET", "/slow")
+    assert a.entered.wait(10)
+
+    draining = proxy.sync(spec_of(proxy, {a: DRAIN, b: READY}))
+    late = [ask(each) for each in idle]
+    lost = proxy.sync(spec_of(proxy, {a: OFF, b: READY}))
+
+    assert draining == SyncResult(busy={f"app/{a.label}": 1})
+    assert [each.member for each in late] == ["b"] * 4
+    assert [e for e in late[0].received if e[0].startswith("x-")] == [
+        ["x-forwarded-for", "127.0.1.7"],
+        ["x-forwarded-proto", "http"],
+    ]
+    assert lost == SyncResult()
+    assert slow.sock.recv(12) in (b"", b"HTTP/1.1 502")
+
+
+def test_old_worker_uses_its_own_servers_for_a_renamed_pool(
+    proxy: Proxy, a: Member
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY}))
+    idle = proxy.connect(PORT)
+    ask(idle)
+    listener = Listener(name="in", port=PORT, pool="new")
+
+    proxy.sync(proxy.spec([listener], [Pool(name="new", members=(a.entry(),))]))
+
+    assert ask(idle).member == "a"
+
+
+def test_new_writer_gets_connections_only_after_those_of_the_old_are_closed(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY, b: STANDBY}, **SINGLE))
+    in_old_worker = proxy.connect(PORT)
+    ask(in_old_worker)
+    changed = {**SINGLE, "timeout": 99.0}
+    proxy.sync(spec_of(proxy, {a: READY, b: STANDBY}, **changed))
+    held = [in_old_worker, proxy.connect(PORT), proxy.connect(PORT)]
+    assert [ask(each).member for each in held] == ["a"] * 3
+
+    draining = proxy.sync(spec_of(proxy, {a: DRAIN, b: STANDBY}, **changed))
+    switched = proxy.sync(spec_of(proxy, {a: DRAIN, b: READY}, **changed))
+
+    assert draining.busy == {f"app/{a.label}": 3}
+    assert switched == SyncResult()
+    assert [is_cut(each) for each in held] == [True] * 3
+    assert proxy.count(PORT, 4) == {"b": 4}
+
+
+def test_reload_keeps_health_and_reports_a_failed_standby(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    b.health = 500
+    check = HealthCheck(path="/health", interval=0.05)
+    proxy.run("start", spec_of(proxy, {a: READY, b: STANDBY}, check=check, **SINGLE))
+    wait_until("b to fail its check", lambda: status_of(proxy, b) == "DOWN")
+
+    # The first check of the last server is half an interval away.
+    rare = replace(check, interval=3600.0)
+    spread = RawLines(global_=("max-spread-checks 1h",))
+    options = {"check": rare, "raw": spread, **SINGLE}
+    reloaded = proxy.sync(spec_of(proxy, {a: READY, b: STANDBY}, **options))
+    served = proxy.count(PORT, 2)
+    unchecked = proxy.sync(spec_of(proxy, {a: STANDBY, b: READY}, check=None, **SINGLE))
+
+    assert reloaded == SyncResult(down=(f"app/{b.label}",))
+    assert served == {"a": 2}
+    assert unchecked == SyncResult()
+    assert proxy.count(PORT, 2) == {"b": 2}
+
+
+def test_refused_version_leaves_the_previous_one_with_the_new_modes(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY, b: OFF}))
+
+    refused = proxy.sync(spec_of(proxy, {a: OFF, b: READY}, raw=BAD_LINE))
+    record = proxy.file("refused").read_text()
+    again = proxy.sync()
+    served = proxy.count(PORT, 4)
+    os.kill(proxy.resource.pid(), signal.SIGKILL)
+    proxy.run("stop")
+    proxy.run("start")
+
+    assert refused.error.startswith("pools.app.haproxy.backend.1: ")
+    assert "bogus-keyword" in refused.error
+    assert again == refused
+    assert proxy.file("refused").read_text() == record
+    assert served == proxy.count(PORT, 4) == {"b": 4}
+    assert "bogus" not in proxy.file("haproxy.cfg").read_text()
+
+
+def test_renewed_certificate_is_loaded_and_a_bad_one_is_not(
+    proxy: Proxy, a: Member
+) -> None:
+    secret = proxy.secret("site")
+    proxy.run("start", spec_of(proxy, {a: READY}, {"tls": ("site",)}))
+    renewed = proxy.secret("site").read_text()
+
+    results = [proxy.sync()]
+    secret.write_text(renewed[renewed.index("-----BEGIN PRIVATE") :])
+    results.append(proxy.sync())
+    secret.unlink()
+    results.append(proxy.sync())
+
+    assert results[0].error == ""
+    assert results[1].error.startswith("listeners.in.tls.0: ")
+    assert "secret:site" in results[1].error
+    assert "cannot read secret `site`" in results[2].error
+    assert proxy.presents(PORT, renewed)
+    copies = list(proxy.file("versions").glob("*/*.pem"))
+    assert [each.stat().st_mode & 0o777 for each in copies] == [0o600]
+
+
+def test_occupied_port_is_an_error_until_it_is_free(proxy: Proxy, a: Member) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY}))
+
+    with socket.create_server((proxy.ip, PORT + 1), reuse_port=True):
+        refused = proxy.sync(spec_of(proxy, {a: READY}, {"port": PORT + 1}))
+        served = proxy.get(PORT).member
+
+    assert refused.error == (
+        f"listener in: another program is listening on {proxy.ip}:{PORT + 1}"
+    )
+    assert served == "a"
+    assert proxy.sync() == SyncResult()
+    assert proxy.get(PORT + 1).member == "a"
+
+
+def test_check_names_the_keys_that_cause_errors(proxy: Proxy, a: Member) -> None:
+    proxy.secret("empty").write_text("no certificate")
+    raw = RawLines(
+        global_=("bogus-global",),
+        backend=BAD_LINE.backend,
+        server=("maxconn 5", "bogus-option"),
+    )
+    front = {"raw": RawLines(frontend=("bogus-rule",)), "tls": ("empty",)}
+
+    problems = proxy.check(spec_of(proxy, {a: READY}, front, raw=raw))
+
+    assert {each.path for each in problems} == {
+        ("pools", "app", "haproxy", "global", "0"),
+        ("pools", "app", "haproxy", "backend", "1"),
+        ("pools", "app", "haproxy", "server", "1"),
+        ("listeners", "in", "haproxy", "frontend", "0"),
+        ("listeners", "in", "tls", "0"),
+    }
+    assert not any(str(proxy.directory) in each.text for each in problems)
+    assert list(proxy.resource.directory.iterdir()) == []
+
+
+def test_check_reports_missing_secret_reference_and_program(
+    proxy: Proxy, a: Member
+) -> None:
+    dangling = {"raw": RawLines(frontend=("use_backend nowhere if TRUE",))}
+
+    [secret] = proxy.check(spec_of(proxy, {a: READY}, member_ca="absent"))
+    [reference] = proxy.check(spec_of(proxy, {a: READY}, dangling))
+    valid = proxy.check(spec_of(proxy, {a: READY}))
+    uninstalled = proxy.resource.having(binary="no-haproxy").run("check")
+
+    assert secret.path == ("pools", "app", "member-tls", "ca")
+    assert reference.path == ("listeners", "in", "haproxy", "frontend", "0")
+    assert valid == ()
+    assert "HAProxy is not installed" in uninstalled.stdout
+
+
+def test_start_waits_for_the_spec_and_binds_an_absent_address(
+    proxy: Proxy, a: Member
+) -> None:
+    proxy.ip = "192.0.2.77"
+    with ThreadPoolExecutor() as pool:
+        started = pool.submit(proxy.run, "start")
+        wait_until("start to wait for the spec", proxy.file("leaving.acl").exists)
+        proxy.write(spec_of(proxy, {a: READY}, check=None))
+        started.result()
+
+    assert proxy.resource.run("monitor", level=10).code == 0
+
+
+def test_actions_fail_clearly_without_a_proxy_or_a_loadable_spec(
+    proxy: Proxy, a: Member
+) -> None:
+    proxy.write(spec_of(proxy, {a: READY}, raw=BAD_LINE))
+
+    started = proxy.resource.run("start")
+    mixed = proxy.resource.having(config="/etc/other.cfg").run("validate-all")
+
+    assert (started.code, proxy.resource.run("sync").code, mixed.code) == (1, 7, 6)
+    assert "pools.app.haproxy.backend.1" in started.reason
+
+
+def test_stop_lets_a_request_to_a_local_address_finish(proxy: Proxy, a: Member) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY}))
+    slow = proxy.connect(PORT)
+    slow.request("GET", "/slow")
+    assert a.entered.wait(10)
+
+    with ThreadPoolExecutor() as pool:
+        stopped = pool.submit(proxy.run, "stop")
+        wait_until("a soft stop", lambda: "stopped" in proxy.file("log").read_text())
+        a.released.set()
+        assert read_response(slow).member == "a"
+        stopped.result()
+
+
+@pytest.mark.parametrize(
+    "persistence",
+    [
+        Persistence.SOURCE,
+        pytest.param(Persistence.APP_COOKIE, marks=pytest.mark.long),
+        Persistence.COOKIE,
+    ],
+)
+def test_persistence_holds_on_another_node_and_after_a_reload(
+    proxy: Proxy, a: Member, b: Member, persistence: Persistence
+) -> None:
+    shared = str(proxy.secret("peers"))
+    with new_proxy() as other:
+        peers = {NodeName("n1"): proxy.ip, NodeName("n2"): other.ip}
+
+        def on(node: Proxy, modes: dict[Member, ServerMode]) -> ProxySpec:
+            spec = spec_of(node, modes, persistence=persistence, app_cookie="session")
+            return replace(
+                spec,
+                balancer=replace(spec.balancer, peers_port=PORT + 1),
+                node=NodeName("n1" if node is proxy else "n2"),
+                peers=peers,
+                peer_certificate=shared,
+            )
+
+        def is_known(node: Proxy) -> bool:
+            tables = query_socket(str(node.file("admin.sock")), "show table\n", 10)
+            return persistence is Persistence.COOKIE or "used:1" in tables
+
+        proxy.run("start", on(proxy, {a: READY, b: READY}))
+        other.run("start", on(other, {b: READY, a: READY}))
+        first = proxy.get(PORT, "/login/1")
+        cookies = [e.partition(";")[0] for e in first.headers.get_all("Set-Cookie", [])]
+        headers = {"Cookie": "; ".join(cookies)}
+        wait_until("the entry to reach the other proxy", lambda: is_known(other))
+        assert other.count(PORT, 4, headers=headers) == {first.member: 4}
+
+        assert proxy.sync(on(proxy, {b: READY, a: READY})) == SyncResult()
+        wait_until("the entry to reach the new worker", lambda: is_known(proxy))
+        assert proxy.count(PORT, 4, headers=headers) == {first.member: 4}
+
+
+@pytest.mark.long
+def test_reload_that_fails_after_the_check_keeps_the_old_worker(
+    proxy: Proxy, a: Member
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY}))
+    unbindable = RawLines(frontend=(f"bind unix@{proxy.directory}/absent/socket",))
+
+    refused = proxy.sync(spec_of(proxy, {a: READY}, {"raw": unbindable}))
+
+    assert "absent/socket" in refused.error
+    assert proxy.get(PORT).member == "a"
+    assert "absent" not in proxy.file("haproxy.cfg").read_text()
+    assert proxy.sync(spec_of(proxy, {a: READY})) == SyncResult()
+    assert proxy.resource.run("monitor", level=10).code == 0
+
+
+@pytest.mark.long
+def test_concurrent_syncs_and_monitors_lose_no_request(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY, b: DRAIN}))
+    strict = proxy.resource.having(failures="1")
+    done = threading.Event()
+
+    def send(*, keep_alive: bool) -> set[int]:
+        statuses = set()
+        # It reconnects only after `Connection: close`, and repeats nothing.
+        connection = http.client.HTTPConnection(proxy.ip, PORT, timeout=10)
+        for _ in range(50_000):
+            statuses.add(ask(connection).status)
+            if not keep_alive:
+                connection.close()
+            if done.wait(0.002):
+                break
+        connection.close()
+        return statuses
+
+    with ThreadPoolExecutor(8) as pool:
+        clients = [pool.submit(send, keep_alive=each > 0) for each in range(4)]
+        try:
+            for turn in range(20):
+                modes = {a: DRAIN, b: READY} if turn % 2 else {a: READY, b: DRAIN}
+                proxy.write(spec_of(proxy, modes, timeout=60.0 + turn // 2))
+                syncs = [pool.submit(proxy.sync) for _ in range(2)]
+                while not all(each.done() for each in syncs):
+                    assert strict.run("monitor", interval=10).code == 0
+                assert [each.result().error for each in syncs] == ["", ""]
+        finally:
+            done.set()
+
+        assert [each.result() for each in clients] == [{200}] * 4

@@ -160,7 +160,9 @@ def _change_setting(call: Call, name: str, options: "dict[str, str]") -> None:
     if _setting_kind(options) != "utilization":
         message = "the configuration is not changed by agents: clusterctl config apply"
         raise ToolError(UNIMPLEMENTED, message)
-    what = options.get("set") or options["delete"]
+    what = options["set" if "set" in options else "delete"]
+    if not what:
+        raise ToolError(USAGE, "the parameter name must not be empty")
     value = options.get("value", "") if "set" in options else None
     call.api.request(
         "attribute-set",

@@ -37,6 +37,7 @@ def test_invalid_value_gives_no_result(name, text):
         ("result", "db_monitor_0@n1=N"),
         ("timestamp", "0001-01-01T00:00+01"),
         ("runner", "B"),
+        ("erlang", "F123"),
     ],
 )
 def test_invalid_value_raises_the_documented_error(name, text):

@@ -100,6 +100,8 @@ def _decode_other(data: bytes, at: int, kind: int) -> tuple[object, int]:
     if kind == 70:
         import struct  # noqa: PLC0415  # Few answers have one.
 
+        if len(data) < at + 8:
+            raise ValueError("truncated Erlang term")
         return struct.unpack_from(">d", data, at)[0], at + 8
     if kind in _PIDS:
         _, at = _decode(data, at)

@@ -76,6 +76,7 @@ def call(folder: Path, *lines: str, backend: FakeBackend | None = None) -> Ended
             "scope=crm_config  name=stonith-enabled value=true\n",
         ),
         (["crm_attribute"], 64, ""),
+        (["crm_resource -r vip -z --set-parameter= -v 2"], 64, ""),
         (["attrd_updater -n x -Q"], 78, ""),
         (
             [

@@ -1,12 +1,12 @@
 """Compute the ordered list of changes between two configurations."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from functools import partial
 
 from clusterd.config.bundles import ports_tree, storage_tree
-from clusterd.config.emitter import Items, inline
+from clusterd.config.emitter import Block, Items, Tree, inline
 from clusterd.config.field_text import (
     Pairs,
     constraint_text,
@@ -14,6 +14,14 @@ from clusterd.config.field_text import (
     extra_params,
     fields_text,
     operation_text,
+)
+from clusterd.config.load_balancers.expansion import without_generated
+from clusterd.config.load_balancers.trees import (
+    balancer_entries,
+    listener_entries,
+    member_label,
+    member_options,
+    pool_entries,
 )
 from clusterd.config.rules import rules_tree
 from clusterd.config.schema import NODE
@@ -23,6 +31,7 @@ from clusterd.config.schema_resources import CLONE, DEFAULTS, GROUP, META
 from clusterd.config.values import duration_text
 from clusterd.model.configuration import Configuration, FencingLevel, NodeSettings
 from clusterd.model.constraint import Constraint
+from clusterd.model.load_balancer import Listener, LoadBalancer, Pool
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import (
     Bundle,
@@ -32,6 +41,7 @@ from clusterd.model.resource import (
     Primitive,
     Resource,
     Ruled,
+    primitives_of,
 )
 
 
@@ -86,13 +96,16 @@ def diff(old: Configuration, new: Configuration) -> tuple[Change, ...]:
     """Return the changes from `old` to `new`; empty if they are equal.
 
     Changes are in file order (cluster, nodes, resources, groups, clones, constraints),
-    with removals last within each type.
+    with removals last within each type. A load balancer is shown as it is written, not
+    as the resources that it expands to.
     """
+    balancers = (list(_balancer_objects(old, new)), list(_balancer_objects(new, old)))
+    old, new = without_generated(old), without_generated(new)
     # Skip unchanged resources; flattening them dominates the cost.
     known = {each.name: each for each in old.resources}
     same = {each.name for each in new.resources if known.get(each.name) == each}
-    before = {(each.subject, each.name): each for each in _objects(old, same)}
-    after = {(each.subject, each.name): each for each in _objects(new, same)}
+    before = {(e.subject, e.name): e for e in (*_objects(old, same), *balancers[0])}
+    after = {(e.subject, e.name): e for e in (*_objects(new, same), *balancers[1])}
     keys = sorted(dict.fromkeys([*after, *before]), key=lambda key: _RANK[key[0]])
     changes: list[Change] = []
     for key in keys:
@@ -105,7 +118,16 @@ _RANK = {
     for rank, subject in enumerate(
         (
             *("cluster", "defaults", "operation defaults", "node", "resource"),
-            *("group", "clone", "bundle", "constraint", "tag", "fencing level"),
+            *(
+                "group",
+                "clone",
+                "bundle",
+                "load balancer",
+                "listener",
+                "pool",
+                "member",
+            ),
+            *("constraint", "tag", "fencing level"),
         )
     )
 }
@@ -137,9 +159,11 @@ def _reordered(old: Configuration, new: Configuration) -> Iterator[Change]:
         ("nodes", _names(old.nodes), _names(new.nodes)),
         ("resources", _names(old.resources), _names(new.resources)),
         ("constraints", _names(old.constraints), _names(new.constraints)),
+        *_balancer_orders(old, new),
     ):
-        kept = [name for name in before if name in set(after)]
-        now = [name for name in after if name in set(before)]
+        common = set(before) & set(after)
+        kept = [name for name in before if name in common]
+        now = [name for name in after if name in common]
         if kept != now:
             yield Change(
                 kind=ChangeKind.CHANGED,
@@ -151,7 +175,28 @@ def _reordered(old: Configuration, new: Configuration) -> Iterator[Change]:
             )
 
 
-def _names(objects: Sequence[NodeSettings | Resource | Constraint]) -> list[str]:
+def _balancer_orders(
+    old: Configuration, new: Configuration
+) -> Iterator[tuple[str, list[str], list[str]]]:
+    def lists(configuration: Configuration) -> Iterator[tuple[str, list[str]]]:
+        yield "load balancers", _names(configuration.load_balancers)
+        for each in configuration.load_balancers:
+            yield f"listeners of {each.name}", _names(each.listeners)
+            yield f"pools of {each.name}", _names(each.pools)
+            for pool in each.pools:
+                labels = [member_label(member) for member in pool.members]
+                yield f"members of {each.name}/{pool.name}", labels
+
+    before = dict(lists(old))
+    for subject, after in lists(new):
+        yield subject, before.get(subject, []), after
+
+
+def _names(
+    objects: Sequence[
+        NodeSettings | Resource | Constraint | LoadBalancer | Listener | Pool
+    ],
+) -> list[str]:
     return [str(each.name) for each in objects]
 
 
@@ -194,6 +239,56 @@ def _objects(
         devices = ", ".join(level.devices)
         name = f"{level.level} of {_target(level)}"
         yield _Object("fencing level", name, devices, {"devices": devices})
+
+
+def _balancer_objects(
+    configuration: Configuration, other: Configuration
+) -> Iterator[_Object]:
+    """Yield the parts of the load balancers; `other` is the other side of the diff."""
+    for balancer in configuration.load_balancers:
+        fields = _flattened(balancer_entries(configuration, balancer))
+        yield _Object("load balancer", balancer.name, _summary(fields), fields)
+        for listener in balancer.listeners:
+            fields = _flattened(listener_entries(listener))
+            name = f"{balancer.name}/{listener.name}"
+            yield _Object("listener", name, _summary(fields), fields)
+        for pool in balancer.pools:
+            fields = _flattened(pool_entries(pool))
+            name = f"{balancer.name}/{pool.name}"
+            yield _Object("pool", name, _summary(fields), fields)
+            for member in pool.members:
+                fields = dict(member_options(member))
+                label = f"{name}/{member_label(member)}"
+                yield _Object("member", label, _summary(fields), fields)
+    # New agent metadata or `operation-defaults` can change generated operations.
+    common = _generated_primitives(other)
+    for name, each in _generated_primitives(configuration).items():
+        if name in common:
+            fields = _primitive(replace(each, params={}, meta=Meta()))
+            yield _Object("resource", name, str(each.agent), fields)
+
+
+def _generated_primitives(configuration: Configuration) -> dict[str, Primitive]:
+    tops = (
+        configuration.resource(name)
+        for each in configuration.load_balancers
+        for name in (each.name, each.proxy_clone)
+    )
+    return {each.name: each for top in tops if top for each in primitives_of(top)}
+
+
+def _flattened(entries: Sequence[tuple[str, Tree]]) -> dict[str, str]:
+    fields: dict[str, str] = {}
+    for key, tree in entries:
+        if isinstance(tree, Block):
+            fields |= _prefixed(key, _flattened(tree.entries))
+        else:
+            fields[key] = inline(tree)
+    return fields
+
+
+def _summary(fields: Mapping[str, str]) -> str:
+    return " ".join(f"{key} {value}" for key, value in fields.items())
 
 
 def _target(level: FencingLevel) -> str:

@@ -174,10 +174,13 @@ class MappingReader:
         """Return a scalar converted by `parse`, which raises InvalidValueError."""
         return self._read(key, self.shape.field(key).kind, parse)
 
-    def parsed_list(self, key: str, parse: Callable[[str], T]) -> tuple[T, ...]:
-        """Return the valid ones of one scalar or a list of scalars."""
+    def parsed_list(
+        self, key: str, parse: Callable[[str], T], hint: str = ""
+    ) -> tuple[T, ...]:
+        """Return the valid scalars of `one_or_more`."""
         found = [
-            self.parsed_item(key, node, parse) for node, _ in self.one_or_more(key)
+            self.parsed_item(key, node, parse)
+            for node, _ in self.one_or_more(key, hint)
         ]
         return tuple(each for each in found if each is not None)
 
@@ -277,10 +280,19 @@ class MappingReader:
             self.report.record_span(path, item.span)
             yield item, path
 
-    def one_or_more(self, key: str) -> Iterator[tuple[Node, Path]]:
-        """Like `items`, but a value that is not a list counts as the only item."""
+    def one_or_more(self, key: str, hint: str = "") -> Iterator[tuple[Node, Path]]:
+        """Like `items`, but a value that is not a list counts as the only item.
+
+        With a `hint`, an empty list is an error.
+        """
         node = self.node(key)
-        if isinstance(node, SequenceNode):
+        is_null = isinstance(node, Scalar) and node.is_null
+        if is_null or (hint and isinstance(node, SequenceNode) and not node.items):
+            hint = hint or "set a value, or write `[]`"
+            self.report.error(
+                Code.BAD_VALUE, f"`{key}` is empty", self.key_span(key), hint
+            )
+        elif isinstance(node, SequenceNode):
             yield from self.items(key)
         elif node is not None:
             yield node, (*self.path, key)

@@ -1,5 +1,10 @@
-"""Hide agent parameter values in parsed configurations and in configuration text."""
+"""Hide agent parameter values in parsed configurations and in configuration text.
 
+The raw HAProxy lines of a load balancer and the header and cookie values of its routes
+count as parameters, because they can hold credentials too.
+"""
+
+import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import fields, is_dataclass, replace
 from typing import Any, TypeAlias, cast
@@ -7,13 +12,26 @@ from typing import Any, TypeAlias, cast
 import yaml
 
 from clusterd.config.agent_defaults import CHECK_LEVEL
+from clusterd.config.schema_load_balancers import RAW_LINES
+from clusterd.config.schema_load_balancers import SECTION as LOAD_BALANCERS
 from clusterd.model.configuration import Configuration
+from clusterd.model.load_balancer import (
+    Listener,
+    LoadBalancer,
+    Pool,
+    RawLines,
+    RouteMatch,
+)
 from clusterd.model.resource import Bundle, Clone, Group, OperationSpec, Primitive
 from clusterd.model.secrets import HIDDEN
 
 PARAMETER_KEYS = ("params", "container")
 """Fields and YAML keys whose values are passed to an agent or a container engine."""
 CHANGED = f"{HIDDEN} (changed)"
+
+_CREDENTIAL = re.compile("auth|passw|secret|token|credential|cookie|key", re.IGNORECASE)
+_SECRET_PROXY_TEXT = "load balancer credentials"  # noqa: S105  # A parameter name.
+_ROUTE_VALUES = (("routes", "header"), ("routes", "cookie"))
 
 Location: TypeAlias = tuple[object, ...]
 """A resource name, the operation or rule within it if any, and the parameter name."""
@@ -32,7 +50,24 @@ def map_parameters(configuration: Configuration, rewrite: Rewrite) -> Configurat
     return cast("Configuration", _mapped(configuration, (), rewrite))
 
 
+def _proxy_text_name(*words: str) -> str:
+    """Return a parameter name that `is_secret` takes if the words suggest a secret."""
+    return _SECRET_PROXY_TEXT if _CREDENTIAL.search(" ".join(words)) else "haproxy"
+
+
 def _mapped(value: object, at: Location, rewrite: Rewrite) -> object:
+    if isinstance(value, RawLines):
+        lines = {
+            each.name: tuple(
+                rewrite((*at, each.name, n, _proxy_text_name(line)), line)
+                for n, line in enumerate(getattr(value, each.name))
+            )
+            for each in fields(value)
+        }
+        return RawLines(**lines)
+    if isinstance(value, RouteMatch) and value.name:
+        name = _proxy_text_name(value.field.value, value.name)
+        return replace(value, value=rewrite((*at, name), value.value))
     if isinstance(value, tuple):
         return tuple(_mapped(v, (*at, i), rewrite) for i, v in enumerate(value))
     if not is_dataclass(value) or isinstance(value, type):
@@ -42,6 +77,8 @@ def _mapped(value: object, at: Location, rewrite: Rewrite) -> object:
         at = (value.name,)
     elif isinstance(value, OperationSpec):
         at = (*at[:-1], value.name, value.interval, value.role)
+    elif isinstance(value, LoadBalancer | Listener | Pool):
+        at = (*at[:-1], value.name)
     changes: dict[str, Any] = {}
     for field in fields(value):
         old, inside = getattr(value, field.name), (*at, field.name)
@@ -84,6 +121,8 @@ class ConfigurationText:
         """Yield agent, name and value; the agent is empty for a group or clone."""
         for agent, name, node in _parameter_nodes(self._root, "", set()):
             yield agent, name, node.value
+            if name == _SECRET_PROXY_TEXT:  # `NAME: VALUE` is stored in two parts.
+                yield agent, name, re.split("[:=]", node.value, maxsplit=1)[-1].strip()
 
     def redact(self, is_hidden: Callable[[str, str], bool]) -> str:
         """Hide the parameters chosen by name and value, and return the new text.
@@ -118,4 +157,30 @@ def _parameter_nodes(
             for name, text in value.value:
                 if isinstance(text, yaml.ScalarNode):
                     yield agent, str(name.value), text
+        if key.value == LOAD_BALANCERS and len(parents) == 1:
+            yield from _proxy_text_nodes(value, (), parents)
         yield from _parameter_nodes(value, agent, parents)
+
+
+def _proxy_text_nodes(
+    node: yaml.Node, keys: tuple[str, ...], parents: set[int]
+) -> Iterator[tuple[str, str, yaml.ScalarNode]]:
+    """Yield raw lines and route values. `keys` lead to `node`, without list indexes."""
+    if id(node) in parents:
+        return
+    if isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            yield from _proxy_text_nodes(item, keys, parents | {id(node)})
+    elif isinstance(node, yaml.MappingNode):
+        entries = {str(key.value): value for key, value in node.value}
+        if keys[-2:] in _ROUTE_VALUES and {"name", "value"} <= entries.keys():
+            name, value = str(entries["name"].value), entries["value"]
+            if isinstance(value, yaml.ScalarNode):
+                yield "", _proxy_text_name(keys[-1], name), value
+        for key, value in entries.items():
+            yield from _proxy_text_nodes(value, (*keys, key), parents | {id(node)})
+    elif isinstance(node, yaml.ScalarNode):
+        if keys[-2:] in _ROUTE_VALUES:
+            yield "", _proxy_text_name(keys[-1], node.value), node
+        elif keys[-2:-1] == ("haproxy",) and keys[-1] in RAW_LINES.allowed:
+            yield "", _proxy_text_name(node.value), node

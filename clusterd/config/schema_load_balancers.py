@@ -53,7 +53,8 @@ LOAD_BALANCER = Shape(
     description="A load balancer. It expands to the address resource `NAME` and the"
     " clone `NAME-proxy`, which runs HAProxy (`NAME-haproxy`) on every node. The"
     " address runs on a node with a running proxy. Constraints and tags can refer to"
-    " `NAME` and `NAME-proxy`.",
+    " `NAME` and `NAME-proxy`. With a shared address there is no resource `NAME`; that"
+    " address prefers a node with a running proxy, but does not stop without one.",
     fields=(
         Field(
             "address",
@@ -61,7 +62,8 @@ LOAD_BALANCER = Shape(
             "An IP address, `IP/PREFIX`, the parameters of `clusterd:VIP`, or the name"
             " of a resource that holds an address, which several load balancers can"
             " share. With a list, `NAME` is a group of the resources `NAME-IP`; adding"
-            " to the list leaves the other addresses running. An IPv6 address gets"
+            " to the list leaves the other addresses running, but changing one address"
+            " to a list restarts it once. An IPv6 address gets"
             " `preferred: no` unless it sets that parameter.",
             required=True,
         ),
@@ -333,7 +335,13 @@ MATCH = Shape(
             choices=choices_of(MatchTest),
             unset="`starts-with` for a path, otherwise `equals`",
         ),
-        Field("value", Kind.TEXT, "The text or regular expression.", required=True),
+        Field(
+            "value",
+            Kind.TEXT,
+            "The text, or a regular expression in the syntax"
+            " that Python and PCRE share.",
+            required=True,
+        ),
         Field("invert", Kind.FLAG, "Match if the test fails.", default="false"),
     ),
 )

@@ -1,9 +1,13 @@
 """Translate PyYAML parser errors into diagnostics with hints."""
 
+import re
+
 import yaml
 
 from clusterd.config.diagnostic import Code, Span
 from clusterd.config.report import Report, split_lines
+
+_IPV6_ENDPOINT = re.compile(r"""(?<!["'])\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*\]:[0-9]+""")
 
 _MESSAGES = (
     (
@@ -83,6 +87,8 @@ def _marked(
             Code.TAB, "tabs are not allowed here", at, "indent with spaces only"
         )
         return
+    if report_unquoted_ipv6("".join(split_lines(text)[mark.line :][:1]), at, report):
+        return
     for sign, message, hint in _MESSAGES:
         if sign in problem:
             report.error(Code.SYNTAX, message + _start_line_note(error, at), at, hint)
@@ -96,6 +102,17 @@ def _marked(
         )
         return
     report.error(Code.SYNTAX, f"invalid YAML: {problem}", at)
+
+
+def report_unquoted_ipv6(line: str, at: Span, report: Report) -> bool:
+    """Report `[::1]:80` if it is at `at`, where YAML sees a list; return whether so."""
+    for found in _IPV6_ENDPOINT.finditer(line):
+        if found.start() < at.column <= found.end() + 1:
+            message = "an IPv6 address in brackets must be quoted"
+            span = Span(at.line, found.start() + 1, len(found[0]))
+            report.error(Code.SYNTAX, message, span, f'write "{found[0]}"')
+            return True
+    return False
 
 
 def _start_line_note(error: yaml.MarkedYAMLError, at: Span) -> str:

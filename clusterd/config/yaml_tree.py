@@ -13,7 +13,7 @@ from yaml import events
 
 from clusterd.config.diagnostic import Code, Span
 from clusterd.config.report import START, Report, split_lines
-from clusterd.config.yaml_errors import report_yaml_error
+from clusterd.config.yaml_errors import report_unquoted_ipv6, report_yaml_error
 from clusterd.config.yaml_parser import PARSER_ERRORS, parse_events
 
 SIZE_MAX = 1 << 20
@@ -227,6 +227,9 @@ class _Composer:
     def _key(self, event: events.Event, depth: int) -> Scalar:
         key = self._node(event, depth + 1)
         if not isinstance(key, Scalar):
+            line = self._lines[key.span.line - 1]
+            if report_unquoted_ipv6(line, key.span, self._report):
+                raise _UnreadableError
             self._reject("a key must be a string", event, None)
         if key.text == "<<" and key.is_plain:
             self._reject(

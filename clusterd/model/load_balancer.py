@@ -198,3 +198,8 @@ class LoadBalancer:
     def proxy(self) -> ResourceName:
         """The name of the primitive inside `proxy_clone`."""
         return ResourceName(f"{self.name}-haproxy")
+
+
+def listed_address_name(balancer: str, ip: str) -> ResourceName:
+    """Return the name of an address in a list; it does not depend on the position."""
+    return ResourceName(f"{balancer}-{ip.replace(':', '-')}")

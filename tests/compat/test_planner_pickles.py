@@ -134,6 +134,16 @@ def test_released_daemon_gets_no_agent_name_that_it_cannot_parse():
     assert b"the daemon does not support `systemd:x@a:b:c`" in data
 
 
+def test_released_daemon_gets_no_part_of_a_load_balancer():
+    text = "load-balancers: {web: {address: 192.0.2.10}}"
+    answer = PlanAnswer(number=1, result=load(text, file="f", metadata=None))
+
+    data = response_frame(LOAD, answer, parse_layout(FIRST_RELEASE_LAYOUT))
+
+    assert b"setting `load-balancers`" in data
+    assert b"web-proxy" not in data
+
+
 def test_released_daemon_gets_a_configuration_in_log_format_1():
     text = """
     cluster: {properties: {start-failure-is-fatal: true}}

@@ -14,6 +14,7 @@ from clusterd.config.values import duration_text, read_duration
 from clusterd.config.writer import write
 from clusterd.model.configuration import Configuration
 from tests.properties.configurations import configurations
+from tests.properties.load_balancers import balancer_texts
 
 SLOW = settings(
     max_examples=20, deadline=None, suppress_health_check=[HealthCheck.too_slow]
@@ -42,6 +43,15 @@ groups:
   pair: {members: [vip, other]}
 clones:
   web-clone: {resource: web, max: 2}
+load-balancers:
+  lb:
+    address: [vip, {ip: 192.0.2.10, nic: eth0}]
+    listeners:
+      http:
+        port: 80
+        members: [192.0.2.21:80, {resource: web-clone, weight: 2}]
+        routes: [{header: "A: b", path: {test: regex, value: ^/a}, reject: 403}]
+        haproxy: {backend: [retries 5]}
 constraints:
   location:
     - {resource: pair, prefers: node1, score: strongly}
@@ -101,6 +111,26 @@ def test_diff_is_empty_only_for_equal_configurations(
 ) -> None:
     assert diff(left, left) == ()
     assert (diff(left, right) == ()) == (left == right)
+
+
+@SLOW
+@given(balancer_texts(), balancer_texts())
+def test_load_balancers_round_trip_and_differ_only_if_unequal(
+    text: str, other_text: str
+) -> None:
+    def loaded(text: str) -> Configuration:
+        found = load(text, file="c.yaml", metadata=None)
+        assert found.configuration, [each.render() for each in found.diagnostics]
+        return found.configuration
+
+    configuration, other = loaded(text), loaded(other_text)
+    written = write(configuration)
+
+    assert loaded(written) == configuration
+    assert write(loaded(written)) == written
+    assert diff(configuration, loaded(written)) == ()
+    assert (diff(configuration, other) == ()) == (configuration == other)
+    VALIDATOR.validate(yaml.safe_load(written))
 
 
 @given(st.floats(0, 31_000_000))

@@ -19,8 +19,13 @@ async def get_cib_sections(context: RequestContext) -> Json:
     An element is a list of its tag, its attributes and its children.
     """
     state = context.view(context.state())
+    notes: dict[str, str] = {
+        each.proxy_clone: f"Generated from load-balancers.{each.name}; a CIB cannot"
+        " express its listeners and pools"
+        for each in context.state().configuration.load_balancers
+    }
     return {
-        "resources": [_resource(each) for each in resources(state)],
+        "resources": [_resource(each, notes.get(each.id)) for each in resources(state)],
         "constraints": [_constraint(each) for each in constraints(state)],
     }
 
@@ -32,7 +37,7 @@ def _element(
     return [tag, given, list(children)]
 
 
-def _resource(found: cib.CibResource) -> Json:
+def _resource(found: cib.CibResource, description: str | None = None) -> Json:
     children = [*_settings(found)]
     match found:
         case cib.CibPrimitive():
@@ -53,7 +58,9 @@ def _resource(found: cib.CibResource) -> Json:
             return _element("group", {"id": found.id}, children)
         case _:  # A live cluster runs bundles as clones.
             children += [_resource(found.child)] if found.child else []
-            return _element("clone", {"id": found.id}, children)
+            return _element(
+                "clone", {"id": found.id, "description": description}, children
+            )
 
 
 def _settings(owner: cib.Body | cib.Op) -> Iterator[Json]:

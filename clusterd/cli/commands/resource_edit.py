@@ -26,6 +26,7 @@ from clusterd.config.editing.edits import plain_of
 from clusterd.config.editing.objects import (
     exists_unchanged,
     inner_names,
+    meta_path_of,
     path_of,
     remove_object,
     rename_object,
@@ -174,7 +175,12 @@ def update(
         raise CommandLineError("specify a setting to change, such as nic=eth1")
 
     def edit(text: str) -> Iterator[Edit]:
-        path = path_of(text, name)
+        if params or operations or agent:
+            yield from definition_edits(text, path_of(text, name))
+        meta_path = meta_path_of(text, name)
+        yield from field_edits(SHAPES["meta"], meta_path, parse_assignments(meta))
+
+    def definition_edits(text: str, path: Path) -> Iterator[Edit]:
         if agent is not None:
             yield Put((*path, "agent"), quoted(agent))
         yield from text_edits((*path, "params"), parse_assignments(params))
@@ -183,7 +189,6 @@ def update(
             yield from field_edits(
                 SHAPES["operation"], place, parse_assignments(fields.split(","))
             )
-        yield from field_edits(SHAPES["meta"], (*path, "meta"), parse_assignments(meta))
 
     return edit_config(session, edit, options)
 
@@ -218,6 +223,7 @@ def delete(
 
     def edit(text: str) -> str:
         for name in names:
+            path_of(text, name)
             inner = inner_names(text, name)
             for each in inner:
                 text = remove_object(text, each)

@@ -11,7 +11,11 @@ from clusterd.cli.config_listing import working_text
 from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.constraints import ConstraintEntry, list_constraints
-from clusterd.config.editing.objects import inner_names, path_of, related_resources
+from clusterd.config.editing.objects import (
+    inner_names,
+    related_resources,
+    require_resource,
+)
 
 Relation = tuple[str, str, str]
 """The kind of relation, the other resource, and the constraint's name."""
@@ -43,7 +47,7 @@ def relations(session: Session, name: str) -> None:
     """
     text = working_text(session)
     with translate_edit_errors():
-        path_of(text, name)
+        require_resource(text, name)
         names = related_resources(text, name)
         found = [
             each for one in list_constraints(text) for each in _relations(one, names)

@@ -14,7 +14,12 @@ from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Edit, Put
 from clusterd.config.editing.document import YamlDocument
-from clusterd.config.editing.objects import match_resources, path_of, related_resources
+from clusterd.config.editing.objects import (
+    match_resources,
+    meta_path_of,
+    related_resources,
+    require_resource,
+)
 
 
 def _meta_command(
@@ -47,7 +52,7 @@ def _require_promotable(text: str, names: tuple[str, ...]) -> None:
     """Raise CommandLineError unless all these resources are promotable."""
     document = YamlDocument.of(text)
     for name in (found for each in names for found in match_resources(text, each)):
-        path_of(text, name)
+        require_resource(text, name)
         places = [
             *(("clones", each, "promotable") for each in related_resources(text, name)),
             ("bundles", name, "promoted-max"),
@@ -60,7 +65,7 @@ def _meta_edits(
     text: str, names: tuple[str, ...], field: str, value: str | None
 ) -> Iterator[Edit]:
     for name in (found for each in names for found in match_resources(text, each)):
-        path = (*path_of(text, name), "meta", field)
+        path = (*meta_path_of(text, name), field)
         yield Drop(path) if value is None else Put(path, value)
 
 

@@ -11,7 +11,7 @@ from clusterd.cli.config_listing import list_section, listed_names
 from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Add, Drop, Edit
-from clusterd.config.editing.objects import path_of, remove_object
+from clusterd.config.editing.objects import path_of, remove_object, require_resource
 from clusterd.config.emitter import quoted
 
 _RESOURCES = click.argument(
@@ -59,7 +59,7 @@ def add(
     def edit(text: str) -> Iterator[Edit]:
         known = listed_names(text, "tags", name)
         for each in resources:
-            path_of(text, each)
+            require_resource(text, each)
             if each not in known:
                 yield Add(("tags", name), quoted(each))
 

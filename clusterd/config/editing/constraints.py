@@ -4,10 +4,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from clusterd.config.editing.document import EditError, Path, Plain, YamlDocument
+from clusterd.config.editing.load_balancers import GeneratedObjectError
 from clusterd.config.editing.merging import tree_of
 from clusterd.config.editing.objects import UnknownObjectError
-from clusterd.config.emitter import inline
+from clusterd.config.emitter import Flow, inline
+from clusterd.config.field_text import constraint_text
+from clusterd.config.load_balancers.expansion import generated_constraints
 from clusterd.config.loader import load
+from clusterd.model.configuration import Configuration
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +24,8 @@ class ConstraintEntry:
     text: str
     """The entry on one line."""
     data: Plain
+    balancer: str = ""
+    """The load balancer that generates the constraint, which then has no `path`."""
 
     def is_about(self, resource: str) -> bool:
         """Return whether the entry refers to the resource."""
@@ -27,7 +33,7 @@ class ConstraintEntry:
 
 
 def list_constraints(text: str) -> tuple[ConstraintEntry, ...]:
-    """Return the constraints of a text, in file order. Raises EditError."""
+    """Return the constraints in file order, generated ones last. Raises EditError."""
     loaded = load(text, file="configuration", metadata=None, stored=text)
     if loaded.configuration is None:
         raise EditError(
@@ -36,13 +42,15 @@ def list_constraints(text: str) -> tuple[ConstraintEntry, ...]:
     names: dict[tuple[int, int], list[str]] = {}
     for name, span in loaded.places.items():
         names.setdefault((span.line, span.column), []).append(name)
-    return tuple(_entries(YamlDocument.of(text), names))
+    return (*_entries(YamlDocument.of(text), names), *_generated(loaded.configuration))
 
 
 def find_constraint(text: str, name: str) -> ConstraintEntry:
     """Return the named constraint. Raises UnknownObjectError or EditError."""
     found = list_constraints(text)
     for each in found:
+        if name in each.names and each.balancer:
+            raise GeneratedObjectError("constraint", name, each.balancer)
         if name in each.names:
             return each
     known = tuple(one for each in found for one in each.names)
@@ -63,6 +71,20 @@ def _entries(
                 path=("constraints", kind.key, place),
                 text=inline(tree_of(document, item.value))[1:-1],
                 data=item.value.plain(),
+            )
+
+
+def _generated(configuration: Configuration) -> Iterator[ConstraintEntry]:
+    for balancer in configuration.load_balancers:
+        for each in generated_constraints(configuration, balancer):
+            pairs = constraint_text(each)
+            yield ConstraintEntry(
+                names=(each.name,),
+                kind=type(each).__name__.lower(),
+                path=(),
+                text=inline(Flow(tuple(pairs)))[1:-1],
+                data=dict(pairs),
+                balancer=balancer.name,
             )
 
 

@@ -3,8 +3,22 @@
 import fnmatch
 from collections.abc import Iterator
 
-from clusterd.config.editing.document import Form, Node, Path, Plain, YamlDocument
+from clusterd.config.editing.document import (
+    EditError,
+    Form,
+    Node,
+    Path,
+    Plain,
+    YamlDocument,
+)
 from clusterd.config.editing.edits import drop
+from clusterd.config.editing.load_balancers import (
+    GeneratedObjectError,
+    balancer_of,
+    generated_resources,
+    references,
+)
+from clusterd.config.schema_load_balancers import SECTION as LOAD_BALANCERS
 
 SECTIONS = ("resources", "groups", "clones", "bundles")
 """The sections that define resources."""
@@ -12,8 +26,10 @@ SECTIONS = ("resources", "groups", "clones", "bundles")
 _REFERENCE_KEYS = frozenset({"resource", "with", "apart-from", "first", "then"})
 """Keys of constraints, clones and bundles whose value is a resource name."""
 
-_OPAQUE_KEYS = frozenset({"resources", "params", "meta", "rules", "container"})
-"""Keys whose contents never refer to resources."""
+_OPAQUE_KEYS = frozenset(
+    {"resources", "params", "meta", "rules", "container", LOAD_BALANCERS}
+)
+"""Keys whose contents are not searched for resource names."""
 
 
 class UnknownObjectError(Exception):
@@ -39,15 +55,34 @@ def names_in(text: str, section: str) -> tuple[str, ...]:
 
 
 def path_of(text: str, name: str, *sections: str) -> Path:
-    """Return an object's path in one of `sections`. Raises UnknownObjectError."""
+    """Return an object's path in one of `sections`.
+
+    Raises UnknownObjectError or GeneratedObjectError.
+    """
     asked = sections or SECTIONS
     found = {each: names_in(text, each) for each in asked}
     for section, names in found.items():
         if name in names:
             return section, name
+    if asked[0] in SECTIONS and (balancer := balancer_of(text, name)):
+        raise GeneratedObjectError("resource", name, balancer)
     known = tuple(name for names in found.values() for name in names)
+    known += () if sections else names_in(text, LOAD_BALANCERS)
     noun = asked[0].removesuffix("s") if len(asked) == 1 else "resource"
     raise UnknownObjectError(noun, name, known)
+
+
+def meta_path_of(text: str, name: str) -> Path:
+    """Return the path of the meta attributes of a resource or load balancer."""
+    if name in names_in(text, LOAD_BALANCERS):
+        return LOAD_BALANCERS, name, "meta"
+    return (*path_of(text, name), "meta")
+
+
+def require_resource(text: str, name: str) -> None:
+    """Raise UnknownObjectError unless the resource is written or generated."""
+    if balancer_of(text, name) is None:
+        path_of(text, name)
 
 
 def match_resources(text: str, pattern: str) -> tuple[str, ...]:
@@ -57,7 +92,8 @@ def match_resources(text: str, pattern: str) -> tuple[str, ...]:
     """
     if not any(sign in pattern for sign in "*?["):
         return (pattern,)
-    names = [each for section in SECTIONS for each in names_in(text, section)]
+    sections = (*SECTIONS, LOAD_BALANCERS)
+    names = [each for section in sections for each in names_in(text, section)]
     found = fnmatch.filter(names, pattern)
     if not found:
         raise UnknownObjectError("resource", pattern, tuple(names))
@@ -79,9 +115,23 @@ def remove_object(text: str, name: str, *sections: str) -> str:
     """Remove an object and everything that refers to it.
 
     That includes its constraints, its clones, and its membership in groups and tags.
-    Raises UnknownObjectError or EditError.
+    A resource that a load balancer uses is not removed. Raises UnknownObjectError or
+    EditError.
     """
-    text = drop(text, path_of(text, name, *sections))
+    path = path_of(text, name, *sections)
+    names = generated_resources(text)[name] if path[0] == LOAD_BALANCERS else (name,)
+    text = drop(text, path)
+    for each in names:
+        for balancer, _ in references(YamlDocument.of(text), each):
+            raise EditError(
+                f"load balancer {balancer} uses {each}; remove it from"
+                f" `{LOAD_BALANCERS}.{balancer}` first"
+            )
+        text = _remove_mentions(text, each)
+    return text
+
+
+def _remove_mentions(text: str, name: str) -> str:
     while (
         path := next(_mentions(YamlDocument.of(text).plain(), (), name), None)
     ) is not None:
@@ -95,7 +145,7 @@ def remove_object(text: str, name: str, *sections: str) -> str:
 def rename_object(text: str, name: str, new: str) -> str:
     """Rename an object and update all references to it.
 
-    Raises UnknownObjectError or ObjectExistsError.
+    Raises UnknownObjectError, GeneratedObjectError or ObjectExistsError.
     """
     section, _ = path_of(text, name)
     if any(new in names_in(text, each) for each in SECTIONS):
@@ -110,6 +160,7 @@ def rename_object(text: str, name: str, new: str) -> str:
         if each.key == name
     ]
     places += _reference_offsets(document.root, name)
+    places += [node.begin for _, node in references(document, name)]
     text = document.text  # The offsets do not count a byte order mark.
     for begin in sorted(places, reverse=True):
         at = text.index(name, begin)  # Skip an opening quote or an anchor.
@@ -136,6 +187,9 @@ def _reference_offsets(node: Node, name: str) -> Iterator[int]:
 
 def inner_names(text: str, name: str) -> tuple[str, ...]:
     """Return the names of the resources that a group, clone or bundle consists of."""
+    for generated in generated_resources(text).values():
+        if name in generated:
+            return generated[name]
     node = YamlDocument.of(text).find(path_of(text, name))
     entry = _table(node.plain() if node is not None else None)
     members, child = entry.get("members"), entry.get("resource")
@@ -144,8 +198,11 @@ def inner_names(text: str, name: str) -> tuple[str, ...]:
 
 
 def related_resources(text: str, name: str) -> frozenset[str]:
-    """Return a resource, its descendants, and the clones that contain them."""
-    found = {name}
+    """Return a resource, its descendants, and the clones that contain them.
+
+    The descendants of a load balancer include its proxies.
+    """
+    found = {name, *generated_resources(text).get(name, ())}
     for each in inner_names(text, name):
         found |= related_resources(text, each)
     clones = (each for each in names_in(text, "clones") if each != name)

@@ -225,6 +225,11 @@ def _spelling(text: str, *, is_plain: bool) -> str:
     return spelled if is_plain or spelled != text else f'"{text}"'
 
 
+_TEXT_OR_COLLECTION = (Kind.TEXT_LIST, Kind.SHORT_TABLE, Kind.SHORT_TABLES)
+_FREE_TEXT_SHAPES = ("route", "raw-lines")
+"""Their texts may contain commas and brackets, so a variable is always one text."""
+
+
 def _takes_collection(shape: Shape, path: Path) -> bool:
     """Return whether the schema has a list or mapping at `path` (without indexes)."""
     if not path:
@@ -232,6 +237,8 @@ def _takes_collection(shape: Shape, path: Path) -> bool:
     if path[0] not in shape.allowed:
         return False
     found, rest = shape.field(path[0]), path[1:]
+    if not rest and found.kind in _TEXT_OR_COLLECTION:
+        return shape.name not in _FREE_TEXT_SHAPES
     if found.shape:
         is_named = found.kind in (Kind.TABLES, Kind.OPERATIONS)
         return _takes_collection(SHAPES[found.shape], rest[1:] if is_named else rest)
@@ -242,8 +249,8 @@ def _takes_collection(shape: Shape, path: Path) -> bool:
 def _collection(text: str, origin: Origin) -> Value:
     """Read a value that stands for a list, a mapping or several list items.
 
-    Text is never valid in these places, apart from a single name, so `members: ${all}`
-    is unambiguous. Anything else is left for the loader to reject.
+    Text is never valid in these places, apart from a single name or address, so
+    `members: ${all}` is unambiguous. Anything else is left to the loader.
     """
     if not text:
         return Text(origin, "")

@@ -55,11 +55,7 @@ def mapping_node(at: Span, entries: dict[str, Node | str]) -> MappingNode:
 
 def read_addresses(balancer: MappingReader) -> Iterator[OwnAddress | SharedAddress]:
     """Yield the well-formed items of `address`."""
-    items = [node for node, _ in balancer.one_or_more("address")]
-    if balancer.has("address") and not items:
-        at, hint = balancer.key_span("address"), "write an IP address"
-        balancer.report.error(Code.BAD_VALUE, "`address` is empty", at, hint)
-    for node in items:
+    for node, _ in balancer.one_or_more("address", "write an IP address"):
         if isinstance(node, MappingNode):
             if own := _from_parameters(balancer, node):
                 yield own

@@ -33,11 +33,6 @@ def proxy_meta(meta: Meta) -> Meta:
     )
 
 
-def listed_address_name(balancer: str, ip: str) -> ResourceName:
-    """Return the name of an address in a list; it does not depend on the position."""
-    return ResourceName(f"{balancer}-{ip.replace(':', '-')}")
-
-
 def default_address_params(ip: str) -> dict[str, str]:
     """Return the `clusterd:VIP` parameters that an address gets unless it sets them.
 

@@ -1,6 +1,6 @@
 """Read the listeners of a load balancer and connect them to their pools."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 
 from clusterd.config.diagnostic import Code
 from clusterd.config.field import Shape
@@ -101,21 +101,9 @@ def _listener(name: str, entry: MappingReader, pools: Collection[str]) -> Listen
         protocol=protocol,
         pool=name if has_own_pool else read_pool_name(entry, pools),
         routes=routes,
-        tls=_non_empty(entry, "tls", read_secret, "serve without TLS"),
-        allow=_non_empty(entry, "allow", read_network, "allow all clients"),
+        tls=entry.parsed_list("tls", read_secret, "remove `tls` for plain text"),
+        allow=entry.parsed_list("allow", read_network, "remove `allow` to allow all"),
         max_connections=entry.maybe_integer("max-connections") or 0,
         timeout=entry.duration("timeout"),
         raw=read_raw_lines(entry, LISTENER_KEYS, POOL_KEYS if has_own_pool else ()),
     )
-
-
-def _non_empty(
-    entry: MappingReader, key: str, read: Callable[[str], str], effect: str
-) -> tuple[str, ...]:
-    """Read a list that would switch a protection off if it were empty."""
-    if entry.has(key) and next(entry.one_or_more(key), None) is None:
-        hint = f"add an item, or remove `{key}` to {effect}"
-        entry.report.error(
-            Code.BAD_VALUE, f"`{key}` is empty", entry.key_span(key), hint
-        )
-    return tuple(dict.fromkeys(entry.parsed_list(key, read)))

@@ -18,7 +18,6 @@ from clusterd.config.load_balancers.expansion import (
     PROXY_AGENT,
     PROXY_META_KEYS,
     generated_constraints,
-    listed_address_name,
     proxy_meta,
 )
 from clusterd.config.load_balancers.listeners import read_listeners
@@ -38,7 +37,13 @@ from clusterd.config.vip_addresses import VIP
 from clusterd.config.yaml_tree import MappingNode, Node, SequenceNode
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Constraint
-from clusterd.model.load_balancer import LoadBalancer, Persistence, Pool, VirtualAddress
+from clusterd.model.load_balancer import (
+    LoadBalancer,
+    Persistence,
+    Pool,
+    VirtualAddress,
+    listed_address_name,
+)
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import Clone, Group, Primitive, Resource
 

@@ -72,6 +72,14 @@ def read_routes(listener: MappingReader, pools: Collection[str]) -> tuple[Route,
                 "the first matching route applies; reorder the two, or remove one",
             )
         lines.setdefault(route.matches, entry.span.line)
+        if not route.matches and (listener.has("pool") or listener.has("members")):
+            entry.report.error(
+                Code.NO_EFFECT,
+                "a route without conditions gets all requests, so the listener's pool"
+                " would get none",
+                entry.span,
+                "add a condition, or remove the listener's `pool` or `members`",
+            )
     return tuple(routes)
 
 
@@ -86,7 +94,7 @@ def _matches(route: MappingReader) -> Iterator[RouteMatch]:
                 f"write one route per {key}, or use `test: regex`",
             )
             continue
-        for node, path in route.one_or_more(key):
+        for node, path in route.one_or_more(key, f"set a value, or remove `{key}`"):
             if isinstance(node, MappingNode):
                 match = _long_form(
                     field, MappingReader(node, MATCH, path, route.report)

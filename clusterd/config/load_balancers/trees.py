@@ -1,8 +1,10 @@
 """Convert a load balancer to the YAML tree that the writer and `diff` show."""
 
+from dataclasses import replace
+
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 from clusterd.config.field import Shape
-from clusterd.config.field_text import Described, fields_text
+from clusterd.config.field_text import Described, Pairs, fields_text
 from clusterd.config.load_balancers.expansion import (
     default_address_params,
     is_own_address,
@@ -44,16 +46,25 @@ def balancer_tree(configuration: Configuration, balancer: LoadBalancer) -> Block
     for each in balancer.listeners:
         own = pools.pop(each.name) if each.pool == each.name else None
         listeners.append((each.name, _listener(each, own)))
-    entries: Entries = [("address", _addresses(configuration, balancer))]
-    entries += _nested("listeners", listeners)
-    entries += _nested(
-        "pools",
-        [(name, Block((*_pool(e), *_raw(e.raw)))) for name, e in pools.items()],
+    named: Entries = [
+        (name, Block((_members(each), *pool_entries(each))))
+        for name, each in pools.items()
+    ]
+    address, *settings = balancer_entries(configuration, balancer)
+    return Block(
+        (address, *_nested("listeners", listeners), *_nested("pools", named), *settings)
     )
-    entries += _nested("meta", _meta(configuration, balancer))
+
+
+def balancer_entries(configuration: Configuration, balancer: LoadBalancer) -> Entries:
+    """Return the keys of a load balancer other than its listeners and pools."""
     default_port = ("peers-port", str(default_peers_port(balancer.name)))
-    entries += [e for e in _scalars(LOAD_BALANCER, balancer) if e != default_port]
-    return Block((*entries, *_raw(balancer.raw)))
+    return [
+        ("address", _addresses(configuration, balancer)),
+        *_nested("meta", _meta(configuration, balancer)),
+        *(each for each in _scalars(LOAD_BALANCER, balancer) if each != default_port),
+        *_raw(balancer.raw),
+    ]
 
 
 def _nested(key: str, entries: Entries) -> Entries:
@@ -65,7 +76,7 @@ def _listed(key: str, texts: tuple[str, ...], prefix: str = "") -> Entries:
     return [(key, Items(items))] if items else []
 
 
-def _scalars(shape: Shape, model: Described) -> list[tuple[str, str]]:
+def _scalars(shape: Shape, model: Described) -> Pairs:
     """Return the scalar fields; the model stores an unset port or limit as 0."""
     return [
         (key, text)
@@ -103,25 +114,31 @@ def _meta(configuration: Configuration, balancer: LoadBalancer) -> Entries:
     return [*fields_text(META, top.meta), *_nested("extra", extra)]
 
 
-def _raw(*parts: RawLines) -> Entries:
+def _raw(lines: RawLines) -> Entries:
     entries: Entries = []
     for field in RAW_LINES.fields:
-        lines = tuple(line for each in parts for line in getattr(each, field.name))
-        entries += _listed(field.key, lines)
+        entries += _listed(field.key, getattr(lines, field.name))
     return _nested("haproxy", entries)
 
 
-def _listener(listener: Listener, own: Pool | None) -> Block:
+def listener_entries(listener: Listener) -> Entries:
+    """Return the keys of a listener that refers to its pool by name."""
     entries: Entries = [*_scalars(LISTENER, listener)]
     entries += _listed("tls", listener.tls, SECRET_PREFIX)
     entries += _listed("allow", listener.allow)
     if listener.routes:
         entries.append(("routes", Items(tuple(map(_route, listener.routes)))))
-    if own is not None:
-        return Block((*entries, *_pool(own), *_raw(listener.raw, own.raw)))
     if listener.pool:
         entries.append(("pool", quoted(listener.pool)))
-    return Block((*entries, *_raw(listener.raw)))
+    return entries + _raw(listener.raw)
+
+
+def _listener(listener: Listener, own: Pool | None) -> Block:
+    if own is None:
+        return Block(tuple(listener_entries(listener)))
+    raw = replace(own.raw, frontend=listener.raw.frontend, bind=listener.raw.bind)
+    entries = listener_entries(replace(listener, pool="", raw=RawLines()))
+    return Block((*entries, _members(own), *pool_entries(replace(own, raw=raw))))
 
 
 def _route(route: Route) -> Tree:
@@ -150,9 +167,9 @@ def _match(match: RouteMatch) -> Tree:
     return pairs[0][1] if len(pairs) == 1 else Flow(tuple(pairs))
 
 
-def _pool(pool: Pool) -> Entries:
-    entries: Entries = [("members", Items(tuple(map(_member, pool.members))))]
-    entries += _scalars(POOL, pool)
+def pool_entries(pool: Pool) -> Entries:
+    """Return the keys of a pool other than `members`."""
+    entries: Entries = [*_scalars(POOL, pool)]
     if pool.persistence is Persistence.APP_COOKIE:
         entries.append(
             ("persistence", Flow((("app-cookie", quoted(pool.app_cookie)),)))
@@ -166,13 +183,28 @@ def _pool(pool: Pool) -> Entries:
     if pool.member_ca:
         authority = quoted(SECRET_PREFIX + pool.member_ca)
         entries.append(("member-tls", Flow((("ca", authority),))))
-    return entries
+    return entries + _raw(pool.raw)
+
+
+def _members(pool: Pool) -> tuple[str, Tree]:
+    return "members", Items(tuple(map(_member, pool.members)))
+
+
+def member_label(member: PoolMember) -> str:
+    """Return `IP:PORT` or `RESOURCE:PORT`, which is unique in a pool."""
+    return endpoint_text(member.resource or member.address, member.port)
+
+
+def member_options(member: PoolMember) -> Pairs:
+    """Return the keys of a member that `member_label` does not show."""
+    pairs = _scalars(MEMBER, member)
+    return [each for each in pairs if each[0] not in ("address", "port")]
 
 
 def _member(member: PoolMember) -> Tree:
-    pairs = _scalars(MEMBER, member)
+    options = member_options(member)
     if member.resource is not None:
-        return Flow((("resource", quoted(member.resource)), *pairs))
-    address = quoted(endpoint_text(member.address, member.port))
-    options = [each for each in pairs if each[0] not in ("address", "port")]
+        port = str(member.port)
+        return Flow((("resource", quoted(member.resource)), ("port", port), *options))
+    address = quoted(member_label(member))
     return Flow((("address", address), *options)) if options else address

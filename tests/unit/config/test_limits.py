@@ -14,7 +14,10 @@ from clusterd.cli import assignments
 from clusterd.config import report, text_checks, values, yaml_tree
 from clusterd.config.cib import document
 from clusterd.config.includes import expansion, variables
+from clusterd.config.load_balancers import listeners, reader, routes
+from clusterd.config.load_balancers.values import TEXT_MAX
 from clusterd.config.loader import load
+from clusterd.config.schema_load_balancers import TIMEOUT_MAX
 from clusterd.host.runner_protocol import LINE_MAX
 from clusterd.model import attribute, replicas, score
 from clusterd.policy.unpack import clone_options
@@ -41,6 +44,11 @@ ENFORCED = {
     "Score": score.INFINITY,
     "Clone instances": clone_options.INSTANCES_MAX,
     "Bundle replicas": replicas.REPLICAS_MAX,
+    "Load balancer name": reader.NAME_MAX,
+    "Listener or pool name": listeners.NAME_MAX,
+    "Value or raw line in a load balancer": TEXT_MAX,
+    "Load balancer timeout": TIMEOUT_MAX,
+    "Conditions in a route": routes.MATCHES_MAX,
     "Diagnostics": report.SHOWN_MAX,
     "Configuration versions": configuration.VERSIONS_KEPT,
     "Node attribute name": attribute.NAME_MAX,

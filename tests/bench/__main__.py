@@ -20,6 +20,7 @@ from tests.bench import (
     status,
 )
 from tests.bench.idle import Idle, observe
+from tests.bench.load_balancer import command as load_balancer
 from tests.bench.planning import measure
 
 BENCHMARKS = {
@@ -44,6 +45,9 @@ def main(arguments: list[str]) -> None:
     """Run the selected benchmark, or the default set, and print the results."""
     if arguments[:1] == ["policy"]:
         policy.main(arguments[1:])
+        return
+    if arguments[:1] == ["load-balancer"]:
+        load_balancer.main(arguments[1:])
         return
     if other := _selected_benchmark(arguments):
         BENCHMARKS[other].main()
@@ -77,6 +81,7 @@ def _selected_benchmark(arguments: list[str]) -> str | None:
         about = module.__doc__ or ""
         kinds.add_parser(name, help=about.partition("\n")[0], description=about)
     kinds.add_parser("policy", help="Compare the scheduler with `crm_simulate`.")
+    kinds.add_parser("load-balancer", help="Measure a declared load balancer.")
     other: str | None = parser.parse_args(arguments).other
     return other
 

@@ -1,0 +1,1 @@
+"""Benchmarks of a declared load balancer on three hosts."""

@@ -5,6 +5,7 @@ import contextlib
 import os
 import shutil
 import socket
+from collections.abc import Iterator
 from dataclasses import replace
 
 from clusterd import __version__
@@ -15,7 +16,7 @@ from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
 from clusterd.host.clock import boot_time, is_synchronised, wall_time
 from clusterd.host.path_mtu import PingUnavailableError, find_dropped_packet_size
-from clusterd.host.secret_files import missing_secrets
+from clusterd.host.secret_files import PREFIX, missing_secrets
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params
@@ -124,15 +125,16 @@ async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
         outdated=engine.outdated_helpers(),
         enabled_units=await asyncio.to_thread(enabled_units, state.configuration),
         missing_agents=tuple(sorted(missing)),
-        missing_secrets=missing_secrets(
-            paths.secrets,
-            (
-                v
-                for e in state.configuration.primitives()
-                for v in plain_params(state.configuration, e).values()
-            ),
-        ),
+        missing_secrets=missing_secrets(paths.secrets, _values(state.configuration)),
     )
+
+
+def _values(configuration: Configuration) -> Iterator[str]:
+    """Yield the values that can refer to a secret."""
+    for each in configuration.primitives():
+        yield from plain_params(configuration, each).values()
+    for balancer in configuration.load_balancers:
+        yield from (PREFIX + name for name in balancer.secrets)
 
 
 def _link_error(known: PeerStatistics | None) -> str:

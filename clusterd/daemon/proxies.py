@@ -129,7 +129,7 @@ class ProxyAdapter:
         if self._written.get(name) is wanted and self._spec_file(name).exists():
             return ()
         self._paths.balancers.mkdir(mode=0o700, exist_ok=True)
-        if _secrets_of(balancer):
+        if balancer.secrets:
             try:
                 self._secrets.start()
             except OSError as error:
@@ -182,7 +182,7 @@ class ProxyAdapter:
 
     def _on_secrets_changed(self, names: frozenset[str] | None) -> None:
         for balancer in list(self._balancers.values()):
-            used = _secrets_of(balancer)
+            used = balancer.secrets
             if used and (names is None or used & names):
                 if names is None:  # The watch may have ended; `_write` renews it.
                     self._written.pop(balancer.name, None)
@@ -197,11 +197,6 @@ class ProxyAdapter:
 
     def _certificate_file(self, name: str) -> Path:
         return self._paths.balancers / f"{name}.peer.pem"
-
-
-def _secrets_of(balancer: LoadBalancer) -> set[str]:
-    names = {name for each in balancer.listeners for name in each.tls}
-    return names | {each.member_ca for each in balancer.pools if each.member_ca}
 
 
 def _write_if_changed(file: Path, content: bytes) -> None:

@@ -190,6 +190,12 @@ class LoadBalancer:
     raw: RawLines = RawLines()
 
     @property
+    def secrets(self) -> set[str]:
+        """The names of the secrets that its listeners and pools use."""
+        names = {name for each in self.listeners for name in each.tls}
+        return names | {each.member_ca for each in self.pools if each.member_ca}
+
+    @property
     def proxy_clone(self) -> ResourceName:
         """The name of the clone that runs HAProxy."""
         return ResourceName(f"{self.name}-proxy")

@@ -158,6 +158,15 @@ def test_meta_applies_to_the_address_and_partly_to_the_proxies():
     assert (clone.meta.target_role, clone.meta.stickiness) == (Role.STOPPED, None)
 
 
+def test_secrets_of_listeners_and_pools_are_listed():
+    text = (
+        SMALL
+        + "        tls: [secret:a, secret:b]\n        member-tls: {ca: secret:c}\n"
+    )
+
+    assert loaded(text).load_balancers[0].secrets == {"a", "b", "c"}
+
+
 def test_default_peers_port_is_pinned():
     assert loaded(SMALL).load_balancers[0].peers_port == 0
     sticky = loaded(SMALL + "        persistence: source\n")

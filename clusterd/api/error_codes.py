@@ -3,7 +3,7 @@
 ERROR_CODES = {
     "E-ADDRESS": "The node's cluster address is invalid or could not be detected.",
     "E-AGENT": "The agent or one of its parameters is invalid.",
-    "E-BALANCER": "A load balancer did not accept the command.",
+    "E-BALANCER": "A load balancer did not accept the command or the configuration.",
     "E-BUSY": "Too many requests are in progress; try again.",
     "E-CONFIGURED": "The setting is in the configuration file and must be changed"
     " there.",

@@ -103,7 +103,10 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
             },
             1,
         )
-        for e in status["holds"]
+        # The drains of one load balancer would have the same labels.
+        for e in {
+            (h["kind"], h["node"], h["resource"]): h for h in status["holds"]
+        }.values()
     ]
     yield _family(
         "hold",

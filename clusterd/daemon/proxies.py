@@ -81,8 +81,8 @@ class ProxyAdapter:
         """Derive the peer certificates again."""
         self._ca_changes += 1
         self._written.clear()
-        for balancer in [e for e in self._balancers.values() if e.peers_port]:
-            self._feed(ProxyFilesChanged(balancer=balancer.name))
+        for name in list(self._balancers):
+            self._feed(ProxyFilesChanged(balancer=name))
 
     def perform(self, effect: SyncProxy | CallGate | RemoveProxySpec) -> None:
         """Begin one effect without blocking."""
@@ -135,7 +135,7 @@ class ProxyAdapter:
             except OSError as error:
                 self._warn(name, f"changed secrets are not noticed: {error}")
         spec, unresolved = await self._hosts.resolve(wanted)
-        certificate = str(self._certificate_file(name)) if balancer.peers_port else ""
+        certificate = str(self._certificate_file(name))
         spec = replace(
             spec, peer_certificate=certificate, secrets=str(self._paths.secrets)
         )
@@ -147,9 +147,8 @@ class ProxyAdapter:
 
     def _write_files(self, spec: ProxySpec) -> None:
         name = spec.balancer.name
-        if spec.peer_certificate:
-            pem = derive_proxy_certificate(load_ca(self._paths.keys).key, name)
-            _write_if_changed(self._certificate_file(name), pem)
+        pem = derive_proxy_certificate(load_ca(self._paths.keys).key, name)
+        _write_if_changed(self._certificate_file(name), pem)
         _write_if_changed(self._spec_file(name), _SPEC.encode(spec))
 
     async def _gate(self, effect: CallGate) -> None:
@@ -160,10 +159,20 @@ class ProxyAdapter:
             has_failed = True
             self._warn(effect.balancer, str(error))
         else:
-            with suppress(ValueError, AttributeError):
-                if warning := json.loads(output).get("warning"):
-                    self._warn(effect.balancer, f"`{effect.call.operation}`: {warning}")
+            if effect.call.operation == "gate":
+                self._log_gate(effect.balancer, output)
         self._feed(GateCalled(balancer=effect.balancer, has_failed=has_failed))
+
+    def _log_gate(self, balancer: str, output: str) -> None:
+        with suppress(ValueError, KeyError, TypeError):
+            done = json.loads(output)
+            parts = [
+                f"load balancer {balancer}: waited {done['waited']:.2f} s for requests,"
+                f" closed {done['closed']} idle and {done['cut']} busy connections",
+                *done["warnings"],
+            ]
+            level = Level.WARNING if done["cut"] or done["warnings"] else Level.INFO
+            self._log(Note(name="gate", level=level, text="; ".join(parts)))
 
     async def _call(self, call: Operation) -> str:
         """Run an action of the agent and return its output. Raises ProxyCallError."""

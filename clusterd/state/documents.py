@@ -87,7 +87,10 @@ class NodeDocument(TypedDict):
 
 
 class HoldDocument(TypedDict):
-    """A standby, maintenance, ban or pin; `undo` is the command that clears it."""
+    """A standby, maintenance, ban, pin or drain; `undo` is the command that clears it.
+
+    For a drain, `resource` is the load balancer and `server` is `POOL/TARGET`.
+    """
 
     kind: str
     node: str | None
@@ -98,6 +101,7 @@ class HoldDocument(TypedDict):
     until_wall: float | None
     until_reboot: bool
     undo: str
+    server: NotRequired[str]
 
 
 class ResourceDocument(TypedDict):
@@ -191,7 +195,7 @@ class OperationDocument(TypedDict):
     """An operation that was dispatched to a node and has no result yet.
 
     `timeout` is in seconds. `since_wall` is null if the time of the decision is
-    unknown, as for a probe.
+    unknown, as for a probe. `waits_for` is present while a load balancer delays it.
     """
 
     id: str
@@ -201,6 +205,7 @@ class OperationDocument(TypedDict):
     timeout: float
     transition: str
     since_wall: float | None
+    waits_for: NotRequired[str]
 
 
 class FailureDocument(TypedDict):

@@ -25,6 +25,7 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.host.clock import wall_time
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
 from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import MemberState, Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
@@ -56,10 +57,12 @@ from clusterd.state.command import (
     Record,
     Release,
     RemoveMember,
+    ReportProxy,
     SetAttributes,
     TakeOver,
 )
 from clusterd.state.formats import FORMAT
+from clusterd.state.load_balancers.followed import running_proxy
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
@@ -138,6 +141,8 @@ class FakeBackend:
     """The secrets sent to the members."""
     drained: dict[str, str] = field(default_factory=dict)
     """The server states set on load balancers."""
+    proxy_errors: dict[str, str] = field(default_factory=dict)
+    """Why the proxies on a node cannot load their configuration."""
     candidates: list[NodeName] = field(default_factory=list)
     """The nodes that were asked to take over as leader."""
     replicated: Replicated = field(default_factory=Replicated)
@@ -210,6 +215,7 @@ class FakeBackend:
             view = self.replicated.view(has_quorum=True, now_wall=self.wall)
             actions = plan(view).actions
             if not actions:
+                self.report_proxies()
                 return
             done: set[int] = set()
             numbers = {each.number for each in actions}
@@ -218,6 +224,28 @@ class FakeBackend:
                 if waits <= done and self._do(action):
                     done.add(action.number)
         raise AssertionError("the cluster does not converge")
+
+    def report_proxies(self) -> None:
+        """Have the running proxies of declared load balancers report a sync."""
+        for balancer in self.replicated.configuration.load_balancers:
+            for member in self.replicated.members:
+                known, node = self.replicated.balancers[balancer.name], member.name
+                proxy = running_proxy(balancer, known, node)
+                if proxy is None:
+                    continue
+                old, error = known.reports.get(node), self.proxy_errors.get(node, "")
+                report = ProxyReport(
+                    started=proxy.since,
+                    attempted=known.revision,
+                    applied=known.revision,
+                    version=old.version if error and old else known.version,
+                    error=error,
+                )
+                if report != old:
+                    name, wall = balancer.name, self.wall
+                    self.commit(
+                        ReportProxy(balancer=name, node=node, report=report, wall=wall)
+                    )
 
     def state(self) -> Replicated:
         return self.replicated

@@ -7,13 +7,19 @@ from typing import TypeAlias, cast, get_args
 
 from clusterd.api.arguments import Arguments
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import RequestRefusedError, timed_out, usage_error
+from clusterd.api.errors import (
+    RequestRefusedError,
+    request_error,
+    timed_out,
+    usage_error,
+)
 from clusterd.api.protocol import Json
 from clusterd.api.registry import Emit, MethodGroup
 from clusterd.model.history import HistoryEntry
 from clusterd.model.user import Role
 from clusterd.state.documents import NodeStateName, ResourceStateName, StatusDocument
 from clusterd.state.replicated import Replicated
+from clusterd.state.views.load_balancers import are_proxies_synced, proxy_errors
 from clusterd.state.views.status import history_document, status_document
 
 methods = MethodGroup("Events")
@@ -81,7 +87,9 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
     """Wait until the cluster has converged, or a resource or node is in `state`.
 
     Streams history entries meanwhile. The cluster has converged when it has quorum, no
-    operation is in progress and the scheduler plans no action.
+    operation is in progress, the scheduler plans no action, and every running proxy of
+    a load balancer serves the current state. If a proxy cannot, the wait fails with
+    `E-BALANCER`.
     """
     state = context.state()
     reached = _parse_condition(context, state)
@@ -131,11 +139,19 @@ def _converged(context: RequestContext) -> Condition:
     async def reached(state: Replicated, document: StatusDocument) -> bool:
         if document["activity"] != "stable" or not document["quorum"]["has"]:
             return False
+        if not are_proxies_synced(state):
+            return False
         try:
             planned = await context.plan(state)
         except RequestRefusedError:
             return False
-        return not planned.actions
+        if planned.actions:
+            return False
+        if errors := proxy_errors(state):
+            text = "; ".join(f"{each['text']}: {each['cause']}" for each in errors)
+            hint = "the change is committed; each proxy retries until it can apply it"
+            raise request_error("E-BALANCER", text, hint)
+        return True
 
     return reached
 

@@ -20,9 +20,11 @@ from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import Role
 from clusterd.state.activity import is_active
 from clusterd.state.command import CleanUp, ClearHold, Restart, SetHold, StartMove
+from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.restart import can_reload
+from clusterd.state.views.load_balancers import describe_wait
 from clusterd.state.views.resources import resource_document
 
 methods = MethodGroup("Resources")
@@ -376,6 +378,14 @@ async def cancel_operations(context: RequestContext) -> Json:
         text = f"no operation is in progress for {name}"
         hint = "clusterctl operation list"
         raise request_error("E-NOT-RUNNING", text, hint)
+    waits, now_wall = DrainWaits(), context.backend.now_wall()
+    for each in wanted:
+        if waits_for := describe_wait(waits, context.state(), each, now_wall):
+            text = (
+                f"{each.operation} of {each.instance} on {each.node} has no agent to"
+                f" kill yet: it waits for {waits_for}; nothing was cancelled"
+            )
+            raise request_error("E-NOT-RUNNING", text, "clusterctl operation list")
     ids = {each.operation_id for each in wanted}
 
     def left(state: Replicated) -> list[Operation]:

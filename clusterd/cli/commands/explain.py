@@ -18,6 +18,7 @@ from clusterd.cli.explanation import (
 )
 from clusterd.cli.options import complete_nodes, complete_resources, session_options
 from clusterd.cli.render.explain import render_explanation
+from clusterd.cli.render.waits import render_waits
 from clusterd.cli.render.why_not import render_why_not
 from clusterd.cli.replay import replay
 from clusterd.cli.scenario import (
@@ -29,6 +30,9 @@ from clusterd.cli.scenario import (
 from clusterd.cli.session import Session, now_wall
 from clusterd.cli.simulation_events import parse_timestamp
 from clusterd.config.cib.errors import CibError
+from clusterd.model.cluster import ClusterState
+from clusterd.model.names import InstanceName, history_name
+from clusterd.model.resource import names_within
 from clusterd.policy.events import UnknownObjectError
 
 
@@ -91,9 +95,8 @@ def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:
       clusterctl explain vip -o json       scores with their components
     """
     why_not_node, node = options["why_not_node"], options["node"]
-    report = _explain(
-        _load_scenario(session, options), options["resource"], why_not_node, node
-    )
+    scenario = _load_scenario(session, options)
+    report = _explain(scenario, options["resource"], why_not_node, node)
     if session.is_data_output:
         session.print_document(ExplanationDocument, explanation_document(report))
     elif why_not_node is not None:
@@ -104,7 +107,21 @@ def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:
         session.print_lines(
             render_explanation(report, node, time.localtime, session.width)
         )
+        if isinstance(scenario, LiveScenario) and not options["transition"]:
+            _print_waits(session, scenario.state, options["resource"])
     return Exit.DONE
+
+
+def _print_waits(session: Session, state: ClusterState, resource: str) -> None:
+    """Show the operations of a resource that wait for a load balancer."""
+    top = state.configuration.top_of(history_name(InstanceName(resource)))
+    if top is None or not state.configuration.load_balancers:
+        return
+    names = names_within(top)
+    operations = session.status()["operations"]
+    own = [each for each in operations if each["resource"].partition(":")[0] in names]
+    if lines := render_waits(own, session.width):
+        session.print_lines(lines)
 
 
 def _explain(

@@ -15,6 +15,7 @@ from clusterd.cli.options import (
     complete_resources,
     session_options,
 )
+from clusterd.cli.render.waits import render_waits
 from clusterd.cli.session import Session
 from clusterd.state.documents import HistoryDocument, OperationDocument, UsageDocument
 from clusterd.state.views.incidents import entry_concerns
@@ -72,7 +73,8 @@ def list_operations(session: Session) -> None:
             for each in found
         ]
         header = ("OPERATION", "ON", "ELAPSED", "TIMEOUT", "TRANSITION")
-        session.print_lines(table(header, rows, session.width))
+        waits = render_waits(found, session.width)
+        session.print_lines((*table(header, rows, session.width), *waits))
 
 
 @operation.command()
@@ -139,6 +141,7 @@ def _render_detail(detail: OperationDetailDocument, now: float, width: int) -> L
     elapsed = f"{format_seconds(now - since)}, " if since is not None else ""
     rows = [
         ("elapsed", f"{elapsed}timeout {format_seconds(detail['timeout'])}"),
+        ("waits for", detail.get("waits_for", "")),
         *(("decision", decision) for decision in detail["decided"]),
         ("transition", detail["transition"]),
         ("processes", ", ".join(str(p) for u in detail["usage"] for p in u["pids"])),

@@ -154,7 +154,7 @@ def _entry_parts(entry: HistoryDocument) -> tuple[str, ...]:
 def progress_line(entry: HistoryDocument) -> Line | None:
     """Return the line to show for an event while waiting, or None to skip it."""
     kind = entry["kind"]
-    if kind == "decided":
+    if kind in ("decided", "writer"):
         return line(Span(" · ", Style.DIM), entry["text"])
     if kind in ("started", "stopped", "promoted", "demoted", "reloaded", "node-online"):
         return line(Span(" ✔ ", Style.GOOD), *_entry_parts(entry))

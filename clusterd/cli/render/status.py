@@ -138,7 +138,8 @@ def _running_operations(document: StatusDocument) -> str:
         return ""
     first = operations[0]
     others = f" and {len(operations) - 1} more" if len(operations) > 1 else ""
-    return f": {first['operation']} {first['resource']} on {first['node']}{others}"
+    what = f"{first['operation']} {first['resource']} on {first['node']}"
+    return f": {what}{' (draining)' if 'waits_for' in first else ''}{others}"
 
 
 def _staleness_note(document: StatusDocument) -> str:
@@ -203,7 +204,9 @@ def _problem(problem: ProblemDocument, now: float) -> _Note:
 
 def _hold(hold: HoldDocument, now: float, layout: StatusLayout) -> _Note:
     kind = hold["kind"]
-    if hold["node"] and hold["resource"]:
+    if "server" in hold:
+        what = f"{hold['resource']}/{hold['server']} drained"
+    elif hold["node"] and hold["resource"]:
         what = f"{hold['resource']} {_HOLD_PHRASES.get(kind, kind)} {hold['node']}"
     elif hold["node"]:
         what = f"node {hold['node']} {kind}"

@@ -13,7 +13,7 @@ from clusterd.state.load_balancers.followed import address_holder, running_proxy
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.replicated import Replicated
 
-SYNC_TIMEOUT = 15.0
+SYNC_TIMEOUT = 30.0
 """Seconds allowed for the agent's `sync`, which may check and load a configuration."""
 DRAIN_POLL = (0.1, 5.0)
 """The shortest and longest interval, in seconds, between polls of a draining server."""
@@ -59,6 +59,7 @@ class ProxySyncer:
         self.is_running = False
         self._requested = 0
         self._changed_at = 0.0
+        self._began_at = 0.0
         self._failures = 0
         self._sync_at: float | None = None
         self._report: ProxyReport | None = None
@@ -112,6 +113,7 @@ class ProxySyncer:
         if self._report is None or self._report.started != goal.started:
             self._report = _stored_report(known, self._node, goal.started)
         self._goal, self.is_running, self._sync_at = goal, True, None
+        self._began_at = now
         call = proxy_call(state, balancer, self._node) if goal.started else None
         if call is not None:
             call = replace(call, operation="sync", timeout=SYNC_TIMEOUT)
@@ -137,17 +139,21 @@ class ProxySyncer:
         if goal.watches_checks:
             delays.append(_check_interval(spec.balancer) or RETRY[1])
         self._sync_at = now + min(delays) if delays else None
-        if goal.started:
+        # A call also fails when the proxy or the runner has just ended.
+        is_first_quick_failure = (
+            result is None
+            and self._failures < 2
+            and now - self._began_at < SYNC_TIMEOUT
+        )
+        if goal.started and not is_first_quick_failure:
             self._report = self._updated_report(goal, spec, synced)
 
     def _updated_report(
         self, goal: _Goal, spec: ProxySpec, synced: ProxySynced
-    ) -> ProxyReport | None:
+    ) -> ProxyReport:
         old = self._report or ProxyReport(started=goal.started, attempted=0)
         result = synced.result
         if result is None:
-            if self._failures < 2:
-                return self._report  # The proxy or the runner may just have ended.
             return replace(old, attempted=goal.revision, error=synced.error[:ERROR_MAX])
         in_use = [each for each in spec.servers if each.mode is not ServerMode.OFF]
         unresolved = sorted({e.address for e in in_use} & set(synced.unresolved))

@@ -71,9 +71,16 @@ def proxy_spec(state: Replicated, name: str, node: NodeName) -> ProxySpec | None
 
 
 def pool_servers(
-    state: Replicated, known: BalancerState, pool: Pool, *, as_writers: bool = False
+    state: Replicated, known: BalancerState, pool: Pool
 ) -> list[PoolServer]:
-    """Return the servers of a pool, in the order of its members and of the nodes.
+    """Return the servers of a pool, in the order of its members and of the nodes."""
+    return list(iter_servers(state, known, pool))
+
+
+def iter_servers(
+    state: Replicated, known: BalancerState, pool: Pool, *, as_writers: bool = False
+) -> Iterator[PoolServer]:
+    """Yield the servers of `pool_servers`.
 
     `as_writers` gives each server of a `single` pool the mode it would have as writer.
     """
@@ -81,7 +88,6 @@ def pool_servers(
     has_standbys = pool.algorithm is Algorithm.SINGLE and not as_writers
     writer = known.writers.get(pool.name)
     hosts = state.hosts
-    servers: list[PoolServer] = []
     for index, member in enumerate(pool.members):
         for node, address, mode in _places(known, member, hosts):
             name = f"{node or member.address}:{member.port}"
@@ -91,7 +97,7 @@ def pool_servers(
                 final = ServerMode.STANDBY
             elif mode is ServerMode.READY and is_held:
                 final = ServerMode.DRAIN
-            server = PoolServer(
+            yield PoolServer(
                 name=name,
                 index=index,
                 member=member,
@@ -100,8 +106,6 @@ def pool_servers(
                 mode=final,
                 is_held=is_held,
             )
-            servers.append(server)
-    return servers
 
 
 def can_serve(server: PoolServer) -> bool:

@@ -7,7 +7,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.proxy import ServerMode
 from clusterd.state.history import entry
 from clusterd.state.load_balancers.followed import address_holder
-from clusterd.state.load_balancers.servers import PoolServer, can_serve, pool_servers
+from clusterd.state.load_balancers.servers import PoolServer, can_serve, iter_servers
 from clusterd.state.replicated import Replicated
 
 
@@ -33,7 +33,7 @@ def choose_writers(
     for pool in balancer.pools:
         if pool.algorithm is not Algorithm.SINGLE:
             continue
-        servers = pool_servers(state, known, pool, as_writers=True)
+        servers = list(iter_servers(state, known, pool, as_writers=True))
         usable = [
             e
             for e in servers

@@ -17,7 +17,7 @@ _CONSEQUENCES = frozenset(
         *("decided", "started", "stopped", "promoted", "demoted", "migrated"),
         "reloaded",
         *("node-released", "node-cleared", "node-online", "runner-anew", "move-ended"),
-        "coordinator",
+        *("coordinator", "writer", "proxy-outdated", "proxy-updated"),
     }
 )
 _RELEASE_KINDS = frozenset({"node-released", "node-cleared"})

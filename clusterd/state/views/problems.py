@@ -28,6 +28,7 @@ from clusterd.state.views.failures import (
     latest_first,
     restart_loops,
 )
+from clusterd.state.views.load_balancers import balancer_problems
 from clusterd.state.views.resources import lacks_promoted, presence_by_node
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
@@ -74,6 +75,7 @@ def problems(
         )
         for e in failover_obstacles(state, resources, protection)
     ]
+    found += balancer_problems(state)
     if not local.has_majority:  # The suggested commands need quorum.
         found = [{**e, "text": f"last known: {e['text']}", "next": ""} for e in found]
     found = [*_quorum_problems(state, local), *_unreleased(local), *found]

@@ -26,10 +26,12 @@ from clusterd.state.documents import (
     StatusDocument,
 )
 from clusterd.state.held_resources import leased_resources
+from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.state.views.failures import failure_document, failures
+from clusterd.state.views.load_balancers import describe_wait, drain_documents
 from clusterd.state.views.problems import STALE_AFTER, problems
 from clusterd.state.views.protection import protection_documents
 from clusterd.state.views.resources import lacks_promoted, resource_document
@@ -68,11 +70,14 @@ def status_document(
         "stable_since_wall": _stable_since(replicated, local),
         "config": _config(replicated),
         "nodes": [_node(m, replicated, local, resources) for m in replicated.members],
-        "holds": [hold_document(each) for each in replicated.status.holds],
+        "holds": [
+            *map(hold_document, replicated.status.holds),
+            *drain_documents(replicated),
+        ],
         "resources": resources,
         "problems": found,
         "failures": [failure_document(each) for each in failed],
-        "operations": operation_documents(replicated),
+        "operations": operation_documents(replicated, now_wall),
         "protection": protection,
         "last_known": not local.has_majority,
     }
@@ -285,17 +290,20 @@ def history_since(
     return kept[-limit:] if limit > 0 else []
 
 
-def operation_documents(state: Replicated) -> list[OperationDocument]:
+def operation_documents(state: Replicated, now_wall: float) -> list[OperationDocument]:
     """Return the pending one-off operations, oldest first."""
     decided: dict[str, float] = {}
     for event in state.history:
         if event.transition:
             decided.setdefault(event.transition, event.at_wall)
-    found = [
-        _operation_document(each, decided.get(each.transition))
-        for history in state.status.history.values()
-        for each in history.pending
-    ]
+    found: list[OperationDocument] = []
+    waits = DrainWaits()
+    for history in state.status.history.values():
+        for each in history.pending:
+            document = _operation_document(each, decided.get(each.transition))
+            if waits_for := describe_wait(waits, state, each, now_wall):
+                document["waits_for"] = waits_for
+            found.append(document)
     return sorted(found, key=lambda each: (each["since_wall"] or 0.0, each["id"]))
 
 

@@ -19,6 +19,7 @@ IP = "192.0.2.10"
 AGENT = "agent: test:Echo, operations: {monitor: {interval: 1s}}"
 APP = f"resources:\n  app: {{{AGENT}}}\n"
 CLONE = f"{APP}clones:\n  app-clone: {{resource: app}}\n"
+PROMOTABLE = CLONE.replace("{resource: app}", "{resource: app, promotable: true}")
 FOLLOW = "members: [{resource: app-clone}]"
 
 
@@ -78,6 +79,10 @@ class Cluster:
         """Set a node attribute."""
         change = AttributeChange(node=node, name=name, kind=kind, value=value)
         self.do(SetAttributes(changes=(change,)))
+
+    def promote(self, node):
+        """Give the instance of `app` on this node the highest promotion score."""
+        self.set_attribute(node, "master-app", str(self.state.index))
 
     def power_cut(self, node):
         """End everything on a node."""

@@ -1,0 +1,207 @@
+"""The load balancers' part of the status: problems, drain holds and waiting stops."""
+
+from collections.abc import Iterator
+
+from clusterd.model.balancer_state import BalancerState, ProxyReport
+from clusterd.model.load_balancer import LoadBalancer, Pool
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, history_name
+from clusterd.model.proxy import ServerMode
+from clusterd.model.status import Operation
+from clusterd.state.documents import HoldDocument, ProblemDocument, Severity
+from clusterd.state.load_balancers.followed import instance_key, proxy_nodes
+from clusterd.state.load_balancers.servers import (
+    PoolServer,
+    can_serve,
+    canonical_ip,
+    iter_servers,
+)
+from clusterd.state.load_balancers.waits import DrainWaits
+from clusterd.state.load_balancers.writers import failing_servers
+from clusterd.state.replicated import Replicated
+
+_LISTED_MAX = 4
+"""Servers that are named in the cause of one problem."""
+
+
+def _balancers(state: Replicated) -> Iterator[tuple[LoadBalancer, BalancerState]]:
+    for balancer in state.configuration.load_balancers:
+        if (known := state.balancers.get(balancer.name)) is not None:
+            yield balancer, known
+
+
+def are_proxies_synced(state: Replicated) -> bool:
+    """Tell whether every running proxy has tried to apply the current state."""
+    return all(
+        node in known.reports and known.reports[node].attempted >= known.revision
+        for balancer, known in _balancers(state)
+        for node in proxy_nodes(state, balancer, known)
+    )
+
+
+def proxy_errors(state: Replicated) -> list[ProblemDocument]:
+    """Return a problem for each running proxy that could not apply the state."""
+    return [
+        _problem(
+            "error",
+            balancer,
+            _outdated(known, node, report),
+            report.error,
+            f"correct the cause; {node} retries by itself",
+        )
+        for balancer, known in _balancers(state)
+        for node, report in sorted(known.reports.items())
+        if report.error
+    ]
+
+
+def _outdated(known: BalancerState, node: NodeName, report: ProxyReport) -> str:
+    subject = f"the proxy of {known.name} on {node}"
+    if report.version in (0, known.version):
+        return f"{subject} is not up to date"
+    return (
+        f"{subject} still serves configuration v{report.version}, not v{known.version}"
+    )
+
+
+def balancer_problems(state: Replicated) -> list[ProblemDocument]:
+    """Return the problems of the proxies, pools and members."""
+    found = proxy_errors(state)
+    for balancer, known in _balancers(state):
+        found += _unusable_addresses(state, balancer, known)
+        if not proxy_nodes(state, balancer, known):
+            continue  # It is disabled, or its resources have the problem.
+        failing = failing_servers(state, balancer, known)
+        used = {each.pool for each in balancer.listeners}
+        used |= {route.pool for each in balancer.listeners for route in each.routes}
+        for pool in balancer.pools:
+            if pool.name in used and not _is_served(state, known, pool, failing):
+                text = f"pool {balancer.name}/{pool.name} has no member that can serve"
+                cause = _why_unserved(state, known, pool)
+                found.append(_problem("error", balancer, text, cause))
+        for server in failing:
+            text = f"server {balancer.name}/{server} fails its health check"
+            found.append(_problem("warning", balancer, text))
+    return found
+
+
+def _is_served(
+    state: Replicated, known: BalancerState, pool: Pool, failing: tuple[str, ...]
+) -> bool:
+    for server in iter_servers(state, known, pool):
+        if can_serve(server) and f"{pool.name}/{server.name}" not in failing:
+            return True
+    return False
+
+
+def _why_unserved(state: Replicated, known: BalancerState, pool: Pool) -> str:
+    servers = iter_servers(state, known, pool, as_writers=True)
+    causes = [
+        f"{e.name} {_condition(e)}" for e in servers if e.mode is not ServerMode.OFF
+    ]
+    if not causes:
+        names = [
+            f"{e.resource} ({e.role.value})" if e.role else str(e.resource)
+            for e in pool.members
+        ]
+        causes = [f"{name} is not running on any online node" for name in names]
+    more = len(causes) - _LISTED_MAX
+    listed = ", ".join(causes[:_LISTED_MAX]) or "it has no members"
+    return f"{listed}, and {more} more" if more > 0 else listed
+
+
+def _condition(server: PoolServer) -> str:
+    if server.mode is ServerMode.DRAIN:
+        return "is drained" if server.is_held else "is about to stop"
+    if not server.address:
+        return "has no address"
+    return "fails its health check" if server.member.weight else "has weight 0"
+
+
+def _unusable_addresses(
+    state: Replicated, balancer: LoadBalancer, known: BalancerState
+) -> Iterator[ProblemDocument]:
+    """Report the nodes that run a member but lack a valid address attribute."""
+    wanted = {
+        (each.resource, each.role, each.node_attribute): None
+        for pool in balancer.pools
+        for each in pool.members
+        if each.node_attribute and each.resource is not None
+    }
+    for resource, role, attribute in wanted:
+        for node in [each.name for each in state.hosts]:
+            found = known.addresses.get(f"{node}/{attribute}")
+            is_valid = found is not None and canonical_ip(found.value)
+            if is_valid or instance_key(node, resource, role) not in known.instances:
+                continue
+            how = "is not set"
+            if found is not None:
+                how = f"is {found.value!r}, which is not an IP address"
+            yield _problem(
+                "warning",
+                balancer,
+                f"{resource} on {node} gets no traffic from {balancer.name}",
+                f"the node attribute {attribute} {how}",
+                f"clusterctl node attr set {node} {attribute} IP",
+            )
+
+
+def _problem(
+    severity: Severity,
+    balancer: LoadBalancer,
+    text: str,
+    cause: str = "",
+    hint: str = "",
+) -> ProblemDocument:
+    return {
+        "severity": severity,
+        "what": balancer.name,
+        "text": text,
+        "cause": cause,
+        "since_wall": None,
+        "next": hint or f"clusterctl lb show {balancer.name}",
+    }
+
+
+def drain_documents(state: Replicated) -> list[HoldDocument]:
+    """Return the operators' drains as holds."""
+    return [
+        {
+            "kind": "drain",
+            "node": None,
+            "resource": known.name,
+            "author": each.author,
+            "message": each.message,
+            "since_wall": each.since_wall,
+            "until_wall": None,
+            "until_reboot": False,
+            "undo": f"clusterctl lb enable {known.name} {each.pool}/{each.target}",
+            "server": f"{each.pool}/{each.target}",
+        }
+        for _, known in _balancers(state)
+        for each in known.drains
+    ]
+
+
+def describe_wait(
+    waits: DrainWaits, state: Replicated, operation: Operation, now_wall: float
+) -> str:
+    """Return what a pending operation waits for; empty if its agent may be running."""
+    member = state.member(operation.node)
+    if not state.balancers or member is None or member.state is not MemberState.ONLINE:
+        return ""
+    drain = waits.drain_wait(state, operation)
+    if drain is not None and now_wall < (drain.since_wall or now_wall) + drain.limit:
+        return (
+            f"load balancer {drain.balancer} to drain it (proxy on"
+            f" {', '.join(drain.nodes)}; at most {drain.limit:g} s)"
+        )
+    key = instance_key(operation.node, history_name(operation.instance), None)
+    for balancer in waits.gating(state, operation):
+        since = state.balancers[balancer.name].instances[key].draining_wall
+        if now_wall < since + balancer.move_pause:
+            return (
+                f"the running requests of load balancer {balancer.name} (at most"
+                f" {balancer.move_pause:g} s)"
+            )
+    return ""

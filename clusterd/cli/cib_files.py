@@ -1,8 +1,10 @@
-"""Read a CIB file, plain or compressed with bzip2, within the size limit."""
+"""Read a CIB file, plain or compressed with bzip2 or gzip, within the size limit."""
 
 import bz2
 import errno
+import gzip
 import sys
+import zlib
 from io import BytesIO
 from pathlib import Path
 
@@ -23,7 +25,7 @@ def read_cib_file(path: str) -> bytes:
     else:
         with Path(path).open("rb") as file:  # A pipe or device has no size.
             data = file.read(SIZE_MAX + 1)
-    if len(data) <= SIZE_MAX and data.startswith(b"BZh"):
+    if len(data) <= SIZE_MAX:
         data = _decompress(data)
     if len(data) > SIZE_MAX:
         raise OSError(errno.EFBIG, _TOO_LARGE)
@@ -31,8 +33,14 @@ def read_cib_file(path: str) -> bytes:
 
 
 def _decompress(data: bytes) -> bytes:
+    """Expand at most one byte more than the limit; return other data unchanged."""
+    is_gzip = data.startswith(b"\x1f\x8b")
+    if not is_gzip and not data.startswith(b"BZh"):
+        return data
+    source = BytesIO(data)
     try:
-        with bz2.open(BytesIO(data)) as file:
+        with gzip.open(source) if is_gzip else bz2.open(source) as file:
             return file.read(SIZE_MAX + 1)
-    except (OSError, EOFError):
-        raise OSError(errno.EINVAL, "the bzip2 data is damaged or truncated") from None
+    except (OSError, EOFError, zlib.error):
+        text = f"the {'gzip' if is_gzip else 'bzip2'} data is damaged or truncated"
+        raise OSError(errno.EINVAL, text) from None

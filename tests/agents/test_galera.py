@@ -171,9 +171,13 @@ def test_slow_or_full_server_is_degraded_but_keeps_running(
     nodes: tuple[Resource, Resource],
 ) -> None:
     first, second = (each.having(extra_port="3333") for each in nodes)
+    # MariaDB 11 does not let `wsrep_provider_options` change at run time.
+    config = Path(second.parameters["config"]).with_name("slow.cnf")
+    config.write_text(
+        CONFIG.replace("gcache", "gcs.fc_limit=1;gcs.fc_factor=0.1;gcache")
+    )
+    second = second.having(config=str(config))
     _form((first, second))
-    limit = "gcs.fc_limit=1;gcs.fc_factor=0.1"
-    _sql(second, f"SET GLOBAL wsrep_provider_options='{limit}'")
     assert second.run("monitor", interval=10).code == 8
     reader = _client(second, "LOCK TABLES shop.t READ; SELECT SLEEP(60)")
     write = "INSERT INTO shop.t VALUES (CONNECTION_ID(), 1)"

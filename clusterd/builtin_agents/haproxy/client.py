@@ -77,7 +77,7 @@ class HAProxyClient:
         Since 2.7 the master reports the result. An older one writes it only to `log`,
         and may drop connections to its socket meanwhile.
         """
-        before, mark = self.worker_pid(), _size(log)
+        before, mark = self.worker_pid(), log_size(log)
         until = time.monotonic() + seconds
         try:
             response = query_socket(self._master, "reload\n", seconds)
@@ -168,6 +168,12 @@ def summarize_alerts(output: str) -> str:
     return said + hint_for(said)
 
 
+def alerts_since(log: str, mark: int) -> str:
+    """Summarize the ALERT messages after offset `mark`; empty if there are none."""
+    output = _read_from(log, mark)
+    return summarize_alerts(output) if "ALERT" in output else ""
+
+
 def hint_for(said: str) -> str:
     """Return a hint to append to a known error message; otherwise empty."""
     known = (text for sign, text in _HINTS.items() if sign in said.lower())
@@ -181,7 +187,8 @@ def describe_error(fault: Exception) -> str:
     return str(fault) or type(fault).__name__
 
 
-def _size(path: str) -> int:
+def log_size(path: str) -> int:
+    """Return the size of a log; 0 if it is missing."""
     try:
         return os.stat(path).st_size  # noqa: PTH116  # pathlib costs 9 ms.
     except OSError:

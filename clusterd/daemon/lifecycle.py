@@ -35,6 +35,7 @@ from clusterd.daemon.leave import leave_cluster, release_lease, step_down
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peer_rpc import PeerRpcDispatcher
 from clusterd.daemon.raft_storage import FIRST_RAFT_ID, create_log
+from clusterd.daemon.retry_trigger import trigger_retries
 from clusterd.host.clock import wall_time
 from clusterd.host.secret_files import write_secret
 from clusterd.host.storage_errors import CorruptedLogError, MissingLogError
@@ -123,6 +124,7 @@ class Lifecycle:
         self._certificates: CertificateManager | None = None
         self._renewal: asyncio.Task[None] | None = None
         self._boot_blocks: asyncio.Task[None] | None = None
+        self._retries: asyncio.Task[None] | None = None
         self._destruction: DestroyProtocol | None = None
         self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
         self.engine: Engine | None = None
@@ -164,6 +166,8 @@ class Lifecycle:
             self._renewal.cancel()
         if self._boot_blocks is not None:
             self._boot_blocks.cancel()
+        if self._retries is not None:
+            self._retries.cancel()
         if self._join_server is not None:
             await self._join_server.stop()
             self._join_server = None
@@ -392,6 +396,9 @@ class Lifecycle:
         self._renewal = asyncio.create_task(certificates.renew_periodically())
         self._boot_blocks = asyncio.create_task(
             keep_boot_blocks(engine, self._paths.boot_blocks, self._log)
+        )
+        self._retries = asyncio.create_task(
+            trigger_retries(engine, self._paths.agents, self._log)
         )
         self._destroyed = asyncio.create_task(
             self._delete_when_destroyed(engine, destruction)

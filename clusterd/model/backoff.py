@@ -71,6 +71,23 @@ def is_restart_loop(count: FailCount) -> bool:
     return count.restarts > FREE_RESTARTS
 
 
+def paused_starts(status: Status) -> list[FailCount]:
+    """Return the fail counts in a pause after a failed start or a missing agent.
+
+    A restart loop is left out: nothing but time may shorten its pauses.
+    """
+    found = []
+    for count in status.fail_counts:
+        history = status.of(count.node, history_name(count.instance))
+        if not count.pause or history is None or is_restart_loop(count):
+            continue
+        failure = history.last_failure
+        is_start = failure is not None and failure.operation == "start"
+        if is_start or is_missing_software(history.last):
+            found.append(count)
+    return found
+
+
 def is_missing_software(result: OperationResult | None) -> bool:
     """Tell whether a probe found that the node cannot run the resource (HIS-43)."""
     return (

@@ -8,6 +8,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
+from clusterd.api.member_names import (
+    Renames,
+    remaining_mentions,
+    rename_nodes,
+    short_name,
+)
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
 from clusterd.config.ignored_settings import ignored_settings
 from clusterd.config.live_bundles import unsupported_reason
@@ -286,6 +292,25 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
             yield f"`{top.name}`: `max-per-node` is ignored; one instance runs per node"
 
 
+def with_member_names(loaded: Loaded, text: str, file: str, renames: Renames) -> Loaded:
+    """Give configured nodes the names of their members, and say so."""
+    assert loaded.configuration is not None, "it has nodes to rename"
+    new = rename_nodes(loaded.configuration, renames)
+    messages = [
+        f"node `{old}` stands for member {name}" for old, name in renames.items()
+    ]
+    found = tuple(
+        replace(
+            locate_diagnostic(each, text, file),
+            code=Code.NO_EFFECT,
+            severity=Severity.WARNING,
+            hint="use the members' names throughout the file to avoid this warning",
+        )
+        for each in (*messages, *remaining_mentions(new, renames))
+    )
+    return replace(loaded, configuration=new, diagnostics=(*loaded.diagnostics, *found))
+
+
 def warn_non_members(
     loaded: Loaded, text: str, file: str, members: Collection[NodeName]
 ) -> Loaded:
@@ -297,11 +322,11 @@ def warn_non_members(
     if loaded.configuration is None:
         return loaded
     nodes = [e.name for e in loaded.configuration.nodes if e.kind is NodeKind.MEMBER]
-    unlisted = {_short_name(each): each for each in members if each not in nodes}
+    unlisted = {short_name(each): each for each in members if each not in nodes}
     is_disjoint = not any(each in members for each in nodes)
     found = []
     for name in nodes:
-        similar = unlisted.get(_short_name(name))
+        similar = unlisted.get(short_name(name))
         if name in members or not (similar or is_disjoint):
             continue
         message = (
@@ -320,10 +345,6 @@ def warn_non_members(
             )
         )
     return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
-
-
-def _short_name(node: str) -> str:
-    return node.partition(".")[0].lower()
 
 
 def locate_diagnostic(message: str, text: str, file: str) -> Diagnostic:

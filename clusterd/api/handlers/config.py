@@ -1,5 +1,6 @@
 """API methods to show, validate, compare and apply the configuration."""
 
+import asyncio
 from dataclasses import replace
 from typing import cast
 
@@ -12,9 +13,11 @@ from clusterd.api.config_checks import (
     warn_non_members,
     warn_unsupported,
     with_live_clones,
+    with_member_names,
 )
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
+from clusterd.api.member_names import match_members
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Json
@@ -242,6 +245,9 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
         loaded = await context.await_read(reading, f"{file} was not loaded")
     members = backend.state().members
     nodes = frozenset(each.name for each in members)
+    if loaded.configuration and (renames := match_members(loaded.configuration, nodes)):
+        # This visits the whole configuration, which must not delay heartbeats.
+        loaded = await asyncio.to_thread(with_member_names, loaded, text, file, renames)
     checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = check_agent_names(checked, text, file, backend.state().format)

@@ -1,6 +1,6 @@
 """Names of the Pacemaker-compatible commands that agents can call."""
 
-CLUSTER_COMMANDS = (
+CONTAINER_COMMANDS = (
     "attrd_updater",
     "cibadmin",
     "clusterd_alerts",
@@ -13,7 +13,10 @@ CLUSTER_COMMANDS = (
     "crm_simulate",
     "crm_standby",
     "crm_ticket",
+    "crmadmin",
     "pacemakerd",
     "stonith_admin",
 )
-"""Also the allowlist of commands that an agent in a container may run on the host."""
+"""The commands that an agent in a container may run on the host."""
+CLUSTER_COMMANDS = (*CONTAINER_COMMANDS, "crm_diff")
+"""All commands; `crm_diff` would show a container the host's files."""

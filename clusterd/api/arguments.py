@@ -62,6 +62,10 @@ class Arguments:
             raise usage_error(f"`{key}` must be a list of strings")
         return tuple(map(str, value))
 
+    def raw(self, key: str) -> Json:
+        """Return a value unchecked; None if it is absent."""
+        return self._data.get(key)
+
     def flag(self, key: str, *, default: bool = False) -> bool:
         """Return a boolean, or `default` if it is absent."""
         value = self._data.get(key)

@@ -94,20 +94,10 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
         status["last_known"],
     )
     yield from _resource_metrics(status)
-    holds = [
-        (
-            {
-                "kind": e["kind"],
-                "node": e["node"] or "",
-                "resource": e["resource"] or "",
-            },
-            1,
-        )
-        # The drains of one load balancer would have the same labels.
-        for e in {
-            (h["kind"], h["node"], h["resource"]): h for h in status["holds"]
-        }.values()
-    ]
+    labels = dict.fromkeys(  # Several drains or constraints can share these labels.
+        (e["kind"], e["node"] or "", e["resource"] or "") for e in status["holds"]
+    )
+    holds = [({"kind": k, "node": n, "resource": r}, 1) for k, n, r in labels]
     yield _family(
         "hold",
         "1 for each active operator override, such as standby, maintenance, ban or"

@@ -22,6 +22,8 @@ class Expression:
     value: str | None = None
     type: str | None = None
     value_source: str | None = None
+    id: str = ""
+    """Kept only in runtime constraints, which tools edit by id (log format 2)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

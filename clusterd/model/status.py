@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 
 from clusterd.model.attribute import NodeAttribute
+from clusterd.model.cib import CibConstraint, Expression
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection
 from clusterd.model.result import FailCount, OperationResult
@@ -19,6 +20,8 @@ class HoldKind(Enum):
     PIN = "pin"
     WAIT = "wait"
     """A shutdown lock: the resource may start only on the node that was shut down."""
+    CONSTRAINT = "constraint"
+    """A location constraint that a tool created with `cibadmin` (log format 2)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,7 +29,7 @@ class Hold:
     """A lasting operator request, with its author, reason and wall-clock period.
 
     STANDBY needs a node. MAINTENANCE takes a node, a resource, or neither (the whole
-    cluster). BAN, PIN and WAIT need both.
+    cluster). BAN, PIN and WAIT need both. CONSTRAINT needs a resource.
     """
 
     kind: HoldKind
@@ -38,6 +41,11 @@ class Hold:
     until_wall: float | None = None
     until_reboot: bool = False
     """The hold ends when its node reboots."""
+    is_promotion: bool = False
+    """A BAN applies only to the promoted role (log format 2)."""
+    constraint: CibConstraint | None = None
+    index: int = 0
+    """The log index at which `constraint` was last changed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -199,6 +207,32 @@ def is_drained_for_reboot(status: Status, node: NodeName) -> bool:
         each.kind is HoldKind.STANDBY and each.node == node and each.until_reboot
         for each in status.holds
     )
+
+
+def constraint_holds(status: Status) -> dict[str, Hold]:
+    """Return the runtime constraints by id."""
+    return {each.constraint.id: each for each in status.holds if each.constraint}
+
+
+def describe_constraint(hold: Hold) -> str:
+    """Return `constraint ID: db Promoted -INFINITY where #uname ne n1`."""
+    found = hold.constraint
+    assert found is not None, "the hold is of kind CONSTRAINT"
+    role, score, where = (
+        found.get("role"),
+        found.get("score"),
+        f"on {found.get('node')}",
+    )
+    if (rule := found.rule) is not None:
+        tests = [
+            " ".join(word for word in (e.attribute, e.operation, e.value) if word)
+            for e in rule.conditions
+            if isinstance(e, Expression)
+        ]
+        role, score = rule.role or role, rule.score
+        where = "where " + f" {rule.boolean_op or 'and'} ".join(tests)
+    words = [each for each in (hold.resource, role, score, where) if each]
+    return f"constraint {found.id}: {' '.join(words)}"
 
 
 def history_key(node: NodeName, name: ResourceName) -> str:

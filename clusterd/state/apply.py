@@ -23,6 +23,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.state.restart import restart
 from clusterd.state.results import clean_up, forget, record
+from clusterd.state.runtime_constraints import set_constraint
 from clusterd.state.users import remove_user, set_user
 
 
@@ -62,6 +63,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return configuration.set_hold(state, command)
         case commands.ClearHold():
             return configuration.clear_hold(state, command)
+        case commands.SetConstraint():
+            return set_constraint(state, command)
         case commands.StartMove():
             return configuration.start_move(state, command)
         case commands.EndMove():

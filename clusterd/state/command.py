@@ -76,6 +76,20 @@ class ClearHold:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class SetConstraint:
+    """Set the runtime constraint `name`, or delete it if `hold` is None (format 2).
+
+    Refused if the constraint was changed after log index `base`.
+    """
+
+    name: str
+    hold: Hold | None
+    base: int
+    author: str = ""
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class StartMove:
     """Start a move; it ends when the resource has started or failed on the target."""
 
@@ -430,6 +444,7 @@ Command: TypeAlias = (
     | Backoff
     | ReportProxy
     | SetDrain
+    | SetConstraint
 )
 
 

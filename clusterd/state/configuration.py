@@ -23,6 +23,7 @@ from clusterd.state.reply import (
     unknown_node,
 )
 from clusterd.state.resource_state import in_standby, parts_of
+from clusterd.state.runtime_constraints import refuse_orphans
 
 VERSIONS_KEPT = 20
 
@@ -47,6 +48,8 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
             "load balancers are not available until the upgrade is finalized",
             hint="clusterctl cluster upgrade finalize",
         )
+    if (refused := refuse_orphans(state, command.configuration)) is not None:
+        return state, refused
     version = ConfigVersion(
         version=state.version + 1,
         text=command.text,
@@ -219,6 +222,7 @@ def _moved_primitives(state: Replicated, move: Move) -> frozenset[ResourceName]:
 def _matches(hold: Hold, command: ClearHold) -> bool:
     return (
         command.kind in (None, hold.kind)
+        and hold.constraint is None
         and command.node in (None, hold.node)
         and command.resource in (None, hold.resource)
         # "online n1" must not end a hold of the whole cluster or of a resource.
@@ -233,4 +237,5 @@ def _target(hold: Hold) -> tuple[str, str | None, str | None]:
 
 def _describe_target(hold: Hold) -> str:
     parts = [part for part in (hold.resource, hold.node) if part]
-    return " on ".join(parts) or "the whole cluster"
+    role = " (promoted role)" if hold.is_promotion else ""
+    return " on ".join(parts) + role or "the whole cluster"

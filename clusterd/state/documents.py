@@ -100,6 +100,10 @@ class HoldDocument(TypedDict):
     since_wall: float
     until_wall: float | None
     until_reboot: bool
+    promoted: bool
+    """A ban applies only to the promoted role."""
+    constraint: str | None
+    """For kind `constraint`: its id and effect, as text."""
     undo: str
     server: NotRequired[str]
 

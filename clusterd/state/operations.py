@@ -25,6 +25,7 @@ from clusterd.state.history import append_history, entry
 from clusterd.state.protection import after_dispatch
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
+from clusterd.state.runtime_constraints import predates_constraint
 
 CHANGES = frozenset(
     {"start", "stop", "promote", "demote", "migrate_to", "migrate_from"}
@@ -41,7 +42,8 @@ def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
     for each in command.cancels:
         state = _cancel(state, each)
     for each in command.operations:
-        if rejection_reason(state, each) is None:
+        is_stale = predates_constraint(state, each, command.planned_at)
+        if not is_stale and rejection_reason(state, each) is None:
             state = _add_pending(state, each)
             admitted += 1
     if command.summary:

@@ -12,17 +12,16 @@ from clusterd.tools.exit_codes import (
     ERROR,
     MISSING,
     NO_QUORUM,
+    OUTDATED,
     TIMEOUT,
     ToolError,
 )
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
-    from collections.abc import Mapping
     from typing import TypeAlias
 
     Json: TypeAlias = "bool | int | float | str | list[Json] | dict[str, Json] | None"
-    Plain: TypeAlias = "bool | int | float | str | None"
 
 REQUEST_TIMEOUT = 5.0
 """Seconds; long enough for a leader election."""
@@ -30,6 +29,7 @@ TEARDOWN_TIMEOUT = 0.5
 """Seconds for an answer after a lost lease, when the daemon may be frozen."""
 _STATUS = {
     "E-NO-QUORUM": NO_QUORUM,
+    "E-CONFLICT": OUTDATED,
     "E-TIMEOUT": TIMEOUT,
     "E-NO-CLUSTER": DISCONNECTED,
     "E-UNKNOWN-NODE": MISSING,
@@ -47,7 +47,7 @@ class ApiClient:
         self.agent = agent
         self.timeout = timeout
 
-    def request(self, method: str, **args: "Plain") -> "dict[str, Json]":
+    def request(self, method: str, **args: "Json") -> "dict[str, Json]":
         """Call an API method and return its result. Raises ToolError."""
         author = f"agent {self.agent}" if self.agent else "root"
         request = {"verb": method, "author": author, "timeout": self.timeout}
@@ -103,13 +103,15 @@ def _read(line: bytes) -> "dict[str, Json]":
     return found if isinstance(found, dict) else {}
 
 
-def _text(value: "Plain | Mapping[str, object] | object") -> str:
+def _text(value: object) -> str:
     if value is None:
         return "null"
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, int | float):
         return repr(value)
+    if isinstance(value, list):
+        return "[" + ",".join(map(_text, value)) + "]"
     if isinstance(value, dict):
         pairs = [f"{_text(name)}:{_text(each)}" for name, each in value.items()]
         return "{" + ",".join(pairs) + "}"

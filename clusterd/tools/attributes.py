@@ -1,7 +1,13 @@
 """`crm_attribute`, `crm_master`, `crm_standby`, `attrd_updater` and `crm_failcount`."""
 
 from clusterd.tools.call import Call, parse_duration
-from clusterd.tools.exit_codes import MISSING, NEVER_SEEN, USAGE, ToolError
+from clusterd.tools.exit_codes import (
+    MISSING,
+    NEVER_SEEN,
+    UNIMPLEMENTED,
+    USAGE,
+    ToolError,
+)
 from clusterd.tools.options import Options
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
@@ -35,7 +41,6 @@ _COUNT = Options(
     valued="resource=r,resource node=N,node,U,uname operation=n,operation"
     " interval=I,interval value=v,update lifetime=l,lifetime id=i,id",
 )
-_CONFIG = ("crm_config", "rsc_defaults", "op_defaults")
 _SCOPES = {
     "transient": "status",
     "permanent": "nodes",
@@ -98,11 +103,16 @@ def _name(call: Call, options: "dict[str, str]") -> str:
 
 def _kind(options: "dict[str, str]") -> str:
     lifetime, section = options.get("lifetime"), options.get("type")
+    if lifetime not in (None, "reboot", "forever"):
+        raise ToolError(USAGE, f"invalid lifetime {lifetime}; use reboot or forever")
+    if section not in (None, *_SCOPES.values(), "forever", "reboot"):
+        message = f"section {section} is not supported; use nodes, status or crm_config"
+        raise ToolError(UNIMPLEMENTED, message)
     if "capacity" in options:
         return "utilization"
-    if section in _CONFIG:
+    if section == "crm_config":
         return "cluster"
-    if lifetime == "reboot" or section == "status":
+    if lifetime == "reboot" or section in ("status", "reboot"):
         return "transient"
     if lifetime is None and section is None and not options.get("node"):
         return "cluster"
@@ -171,7 +181,10 @@ def attrd_updater(call: Call) -> None:
         _set(call, name, kind, node, value, dampen)
     elif "delete" in options:
         _set(call, name, kind, node, None, dampen)
-    elif "delay" not in options:  # Changing only the delay has no effect.
+    elif "delay" in options:
+        message = "the delay cannot be changed alone; use --update-both"
+        raise ToolError(UNIMPLEMENTED, message)
+    else:
         _print_values(call, name, node, all_nodes="all" in options)
 
 
@@ -198,7 +211,12 @@ def _print_values(
 
 def crm_failcount(call: Call) -> None:
     """Query or clear the fail count of a resource on a node."""
-    options = _COUNT.read(call.arguments)
+    options = call.read_options(_COUNT)
+    if options.keys() & {"operation", "interval"}:
+        message = "fail counts are kept per resource, not per operation or interval"
+        raise ToolError(UNIMPLEMENTED, message)
+    if options.get("value", "0") != "0":
+        raise ToolError(UNIMPLEMENTED, "a fail count can only be set to 0")
     resource = options.get("resource") or call.agent
     if not resource:
         raise ToolError(USAGE, "resource must be specified")

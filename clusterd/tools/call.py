@@ -32,6 +32,8 @@ class Call:
         """The agent is stopping its resource because the node lost its lease."""
         timeout = TEARDOWN_TIMEOUT if self.is_teardown else REQUEST_TIMEOUT
         self.api = ApiClient(path, self.agent, timeout)
+        self.cib_file = environment.get("CIB_file", "")
+        """A file to use instead of the live cluster, or empty."""
         self.lines: list[str] = []
 
     def read_options(self, options: "Options") -> "dict[str, str]":
@@ -73,3 +75,24 @@ def parse_duration(text: str) -> float:
         return float(digits) * factors[unit]
     except (ValueError, KeyError):
         raise ToolError(USAGE, f"Invalid duration: {text}") from None
+
+
+def parse_period(text: str) -> float:
+    """Parse an ISO 8601 duration such as `PT10M` or `P1DT12H` into seconds.
+
+    A month counts as 30 days and a year as 365.
+    """
+    day = 86_400
+    date_units = {"Y": 365 * day, "M": 30 * day, "W": 7 * day, "D": day}
+    date, _, clock = text[1:].partition("T")
+    total, is_valid = 0, text.startswith("P") and len(text) <= 64
+    for part, units in ((date, date_units), (clock, {"H": 3600, "M": 60, "S": 1})):
+        rest = part
+        for unit, seconds in units.items():
+            number, found, after = rest.partition(unit)
+            if is_valid and found and number.isdecimal():
+                total, rest = total + int(number) * seconds, after
+        is_valid = is_valid and not rest
+    if not is_valid or not total:
+        raise ToolError(USAGE, f"Invalid ISO 8601 duration: {text} (example: PT10M)")
+    return total

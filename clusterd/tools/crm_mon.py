@@ -10,10 +10,11 @@ import time
 
 from clusterd.tools.call import Call, parse_duration
 from clusterd.tools.crm_node import Member, Partition, partition
-from clusterd.tools.exit_codes import ERROR, USAGE, ToolError
+from clusterd.tools.exit_codes import ERROR, UNIMPLEMENTED, USAGE, ToolError
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import Instance, instances, rows
-from clusterd.tools.xml import Element, boolean, escaped
+from clusterd.tools.xml import Element, boolean, escaped, read_xml
+from clusterd.tools.xpath import select
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
@@ -24,8 +25,8 @@ _MONITOR = Options(
     flags="once=1,one-shot xml=X,as-xml inactive=r,inactive daemon=d,daemonize"
     " verbose=V,verbose version=$,version quiet=Q,quiet"
     " more=n,group-by-node,A,show-node-attributes,f,failcounts,R,show-detail,D,"
-    "neg-locations,L,t,timing-details,s,simple-status,b,brief,B,c,tickets,o,"
-    "operations,N,disable-ncurses fencing=W,watch-fencing",
+    "neg-locations,L,t,timing-details,b,brief,B,c,tickets,o,"
+    "operations,N,disable-ncurses fencing=W,watch-fencing simple=s,simple-status",
     valued="as=output-as file=output-to pid=p,pid-file interval=i,interval"
     " html=h,as-html node=node resource=resource include=I,include exclude=U,exclude"
     " program=E,external-agent recipient=e,external-recipient title=html-title",
@@ -38,6 +39,8 @@ def crm_mon(call: Call) -> None:
     options = call.read_options(_MONITOR)
     if "html" in options:  # An older spelling.
         options |= {"as": "html", "file": options["html"]}
+    if "simple" in options or options.get("as", "text") not in ("text", "xml", "html"):
+        raise ToolError(UNIMPLEMENTED, "the output formats are text, xml and html")
     if "daemon" in options:
         _run_daemon(call, options)
     elif options.get("file", "-") != "-":
@@ -63,7 +66,11 @@ def write_status_file(call: Call, options: "dict[str, str]") -> None:
 
 def print_status(call: Call, options: "dict[str, str]") -> None:
     """Print the status in the requested format."""
-    status, cluster = call.api.request("status"), partition(call)
+    if call.cib_file:
+        status, cluster = _read_cib_file(call.cib_file)
+    else:
+        status, cluster = call.api.request("status"), partition(call)
+    _filter(status, cluster, options)
     if options.get("as") == "xml" or "xml" in options:
         is_old = options.get("as") != "xml"
         for line in _document(call, status, cluster, is_old=is_old).lines():
@@ -76,6 +83,48 @@ def print_status(call: Call, options: "dict[str, str]") -> None:
         head = f"<title>{title}</title><meta http-equiv=refresh content={every}>"
         body = "\n".join(escaped(line) for line in call.lines)
         call.lines[:] = [f"<!DOCTYPE html>{head}", f"<pre>{body}</pre>"]
+
+
+def _read_cib_file(path: str) -> "tuple[dict[str, Json], Partition]":
+    """Return the node states in a CIB file, and no resources.
+
+    The CIB that `cibadmin` prints has no operation history to derive them from.
+    """
+    root = read_xml(path)
+    members: list[Json] = []
+    coordinator = ""
+    for each in select(root, "/cib/status/node_state[@uname]"):
+        found = each.attributes
+        state = "lost" if found.get("expected") == "member" else "offline"
+        state = "online" if found.get("crmd") == "online" else state
+        members.append({"name": found["uname"], "number": each.id, "state": state})
+        if each.id == root.attributes.get("dc-uuid"):
+            coordinator = found["uname"]
+    has_quorum = root.attributes.get("have-quorum") in ("1", "true")
+    cluster: dict[str, Json] = {"node": "", "coordinator": coordinator}
+    cluster |= {"has_quorum": has_quorum, "members": members}
+    return {"nodes": [], "resources": []}, Partition(cluster)
+
+
+def _filter(
+    status: "dict[str, Json]", cluster: Partition, options: "dict[str, str]"
+) -> None:
+    """Apply `--node` and `--resource` to the nodes and the top-level resources."""
+    node, name = options.get("node", "*"), options.get("resource", "*")
+    if node != "*":
+        cluster.members = [each for each in cluster.members if each.name == node]
+    status["resources"] = [
+        top
+        for top in rows(status["resources"])
+        if name in ("*", *_names(top))
+        and (node == "*" or any(node in each.nodes for each in instances(top)))
+    ]
+
+
+def _names(row: "dict[str, Json]") -> "list[str]":
+    """Return the names of a resource and its members, without instance numbers."""
+    inner = (name for each in rows(row["members"]) for name in _names(each))
+    return [str(row["name"]).partition(":")[0], *inner]
 
 
 def _document(
@@ -98,7 +147,8 @@ def _document(
     for each in rows(status["resources"]):
         resources.add(_resource(each, cluster))
     attributes = root.add(Element("node_attributes"))
-    _add_attributes(call, attributes, cluster)
+    if not call.cib_file:
+        _add_attributes(call, attributes, cluster)
     if not is_old:
         root.add(Element("status", code="0", message="OK"))
     return root

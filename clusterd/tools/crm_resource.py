@@ -1,6 +1,8 @@
-"""`crm_resource`: locate, ban and clean up resources, and read their settings."""
+"""`crm_resource`: locate, ban, fail and clean up resources; read their settings."""
 
-from clusterd.tools.call import Call
+import time
+
+from clusterd.tools.call import Call, parse_period
 from clusterd.tools.exit_codes import MISSING, OK, UNIMPLEMENTED, USAGE, ToolError
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import Instance, instances, rows
@@ -18,11 +20,22 @@ _RESOURCE = Options(
     " set=p,set-parameter value=v,parameter-value delete=d,delete-parameter"
     " lifetime=u,lifetime",
 )
+_COMMANDS = {
+    *("locate", "ban", "cleanup", "list", "clear", "operations", "fail"),
+    *("get", "set", "delete"),
+}
+_MODIFIERS = {
+    "promoted": ("--promoted", {"ban", "clear"}),
+    "lifetime": ("--lifetime", {"ban"}),
+    "value": ("--parameter-value", {"set"}),
+}
+"""Options that only some commands use: their spelling and those commands."""
 
 
 def crm_resource(call: Call) -> None:
     """Locate, list, clean up, ban or clear a resource; read and set its values."""
     options = call.read_options(_RESOURCE)
+    _check_combination(options)
     if "list" in options:
         for resource in rows(call.api.request("status")["resources"]):
             for instance in instances(resource):
@@ -37,6 +50,17 @@ def crm_resource(call: Call) -> None:
         _handle(call, _named(options), options)
 
 
+def _check_combination(options: "dict[str, str]") -> None:
+    commands = options.keys() & _COMMANDS
+    if len(commands) > 1:
+        raise ToolError(USAGE, "only one command may be given")
+    for name, (spelling, users) in _MODIFIERS.items():
+        if name in options and commands - users:
+            raise ToolError(USAGE, f"{spelling} does not apply to this command")
+    if "set" in options and "value" not in options:
+        raise ToolError(USAGE, "--set-parameter needs a value (-v)")
+
+
 def _handle(call: Call, name: str, options: "dict[str, str]") -> None:
     """Run a command that applies to one resource."""
     if "locate" in options:
@@ -46,9 +70,12 @@ def _handle(call: Call, name: str, options: "dict[str, str]") -> None:
     elif "set" in options or "delete" in options:
         _change_setting(call, name, options)
     elif "clear" in options:
-        call.api.request("unban", resource=name, node=options.get("node"))
+        node, role = options.get("node"), _role(options)
+        call.api.request("unban", resource=name, node=node, **role)
     elif "ban" in options:
-        _ban(call, name, call.node(options.get("node")), options)
+        _ban(call, name, options)
+    elif "fail" in options:
+        call.api.request("fail", resource=name, node=_node(call, options))
     else:
         message = "not offered to agents: clusterctl resource --help"
         raise ToolError(UNIMPLEMENTED, message)
@@ -87,14 +114,40 @@ def _instances_of(status: "dict[str, Json]", name: str) -> "list[Instance]":
     ]
 
 
-def _ban(call: Call, name: str, node: "str | None", options: "dict[str, str]") -> None:
-    """Ban a resource from a node until the ban is cleared."""
+def _role(options: "dict[str, str]") -> "dict[str, Json]":
+    return {"promoted": True} if "promoted" in options else {}
+
+
+def _node(call: Call, options: "dict[str, str]") -> str:
+    """Return the node that `--node` names, by default the local one."""
+    return call.node(options.get("node")) or str(call.api.request("members")["node"])
+
+
+def _promoted_node(call: Call, name: str) -> str:
+    found = _instances_of(call.api.request("status"), name)
+    nodes = {node for each in found if each.role == "Promoted" for node in each.nodes}
+    if len(nodes) != 1:
+        message = f"{name} is promoted on {len(nodes)} nodes; specify --node"
+        raise ToolError(USAGE, message)
+    return nodes.pop()
+
+
+def _ban(call: Call, name: str, options: "dict[str, str]") -> None:
+    """Ban a resource or its promoted role from a node, until cleared or expired."""
+    more = _role(options)
+    if "lifetime" in options:
+        now = time.time()  # noqa: TID251  # `host.clock` is slow to import.
+        more["until_wall"] = now + parse_period(options["lifetime"])
     message = f"asked for by the agent of {call.agent}" if call.agent else ""
-    node = node or str(call.api.request("members")["node"])
-    call.api.request("ban", resource=name, node=node, message=message)
+    if "promoted" in options and "node" not in options:
+        node = _promoted_node(call, name)
+    else:
+        node = _node(call, options)
+    call.api.request("ban", resource=name, node=node, message=message, **more)
     if "quiet" not in options:
+        what = f"promotion of {name}" if "promoted" in options else name
         call.write_line(
-            f"{name} is kept off {node}: clusterctl status shows how to undo it"
+            f"{what} is kept off {node}: clusterctl status shows how to undo it"
         )
 
 

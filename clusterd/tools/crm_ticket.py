@@ -5,10 +5,15 @@ which is kept while another site holds the ticket.
 """
 
 import time
-from itertools import pairwise
 
 from clusterd.tools.call import Call
-from clusterd.tools.exit_codes import MISSING, NOT_ALLOWED, USAGE, ToolError
+from clusterd.tools.exit_codes import (
+    MISSING,
+    NOT_ALLOWED,
+    UNIMPLEMENTED,
+    USAGE,
+    ToolError,
+)
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import rows
 from clusterd.tools.xml import Element, boolean
@@ -24,6 +29,7 @@ _TICKET = Options(
     valued="get=G,get-attr set=S,set-attr delete=D,delete-attr value=v,attr-value"
     " default=d,default ticket=t,ticket",
 )
+_CHANGES = {"grant", "revoke", "standby", "activate", "cleanup", "set", "delete"}
 _STATES = {"granted": "granted", "standby": "granted [standby]"}
 _GRANTED, _REST = "granted", "standby"
 
@@ -52,7 +58,8 @@ def crm_ticket(call: Call) -> None:
     known = _fetch_tickets(call)
     if "names" in options or "list" in options:
         for each in known.values():
-            call.write_line(each.name if "names" in options else _line(each))
+            if options.get("ticket") in (None, each.name):
+                call.write_line(each.name if "names" in options else _line(each))
         return
     name = options.get("ticket")
     if not name:
@@ -101,6 +108,13 @@ def _change(call: Call, ticket: Ticket, options: "dict[str, str]") -> None:
     if ("grant" in options or "revoke" in options) and "force" not in options:
         words = "Ticket modification not allowed: say --force, or clusterctl ticket"
         raise ToolError(NOT_ALLOWED, words)
+    if not options.keys() & _CHANGES:
+        raise ToolError(USAGE, "no command given")
+    if ("set" in options) != ("value" in options):
+        raise ToolError(USAGE, "--set-attr and --attr-value must be given together")
+    if "standby" in options and ("grant" in options or not ticket.state):
+        message = "only a ticket that is already granted can be put in standby"
+        raise ToolError(UNIMPLEMENTED, message)
     if "revoke" in options or "cleanup" in options:
         _set(call, "ticket", ticket.name, None)
     dropped = [options["delete"]] if "delete" in options else []
@@ -117,11 +131,12 @@ def _change(call: Call, ticket: Ticket, options: "dict[str, str]") -> None:
 
 def _pairs(words: "list[str]") -> "Iterator[tuple[str, str]]":
     """Yield every `-S NAME -v VALUE`: there may be several."""
-    name = ""
-    for word, value in pairwise(words):
-        if word in ("-S", "--set-attr"):
+    options = _TICKET.read_all(words)
+    name = next((value for option, value in options if option == "set"), "")
+    for option, value in options:
+        if option == "set":
             name = value
-        elif word in ("-v", "--attr-value"):
+        elif option == "value":
             yield name, value
 
 

@@ -5,6 +5,9 @@ from clusterd.tools.exit_codes import USAGE, ToolError
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from typing import TypeAlias
+
+    Pairs: TypeAlias = "list[tuple[str, str]]"
 
 
 class Options:
@@ -22,7 +25,11 @@ class Options:
 
     def read(self, words: "Sequence[str]") -> "dict[str, str]":
         """Return the given options by name; flags have an empty value."""
-        found: dict[str, str] = {}
+        return dict(self.read_all(words))
+
+    def read_all(self, words: "Sequence[str]") -> "Pairs":
+        """Return the given options in order, including repeated ones."""
+        found: Pairs = []
         rest = list(words)
         while rest:
             word = rest.pop(0)
@@ -34,27 +41,29 @@ class Options:
                 self._short(word[1:], rest, found)
         return found
 
-    def _long(self, word: str, rest: "list[str]", found: "dict[str, str]") -> None:
+    def _long(self, word: str, rest: "list[str]", found: "Pairs") -> None:
         name, equals, value = word.partition("=")
         if name in self._flags and not equals:
-            found[self._flags[name]] = ""
+            found.append((self._flags[name], ""))
         elif name in self._optional:
-            found[self._optional[name]] = value if equals else _optional_value(rest)
+            found.append(
+                (self._optional[name], value if equals else _optional_value(rest))
+            )
         elif name in self._valued:
-            found[self._valued[name]] = value if equals else _next(name, rest)
+            found.append((self._valued[name], value if equals else _next(name, rest)))
         else:
             raise ToolError(USAGE, f"unrecognized option '--{word}'")
 
-    def _short(self, letters: str, rest: "list[str]", found: "dict[str, str]") -> None:
+    def _short(self, letters: str, rest: "list[str]", found: "Pairs") -> None:
         while letters:
             letter, letters = letters[0], letters[1:]
             if letter in self._flags:
-                found[self._flags[letter]] = ""
+                found.append((self._flags[letter], ""))
             elif letter in self._optional:
-                found[self._optional[letter]] = letters or _optional_value(rest)
+                found.append((self._optional[letter], letters or _optional_value(rest)))
                 letters = ""
             elif letter in self._valued:
-                found[self._valued[letter]] = letters or _next(letter, rest)
+                found.append((self._valued[letter], letters or _next(letter, rest)))
                 letters = ""
             else:
                 raise ToolError(USAGE, f"invalid option -- '{letter}'")

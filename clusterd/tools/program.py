@@ -4,7 +4,7 @@ import posix
 import sys
 
 from clusterd.tools.call import Call
-from clusterd.tools.exit_codes import USAGE, ToolError
+from clusterd.tools.exit_codes import UNIMPLEMENTED, USAGE, ToolError
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
@@ -16,6 +16,8 @@ TOOLS = {
     "crm_master": "attributes",
     "attrd_updater": "attributes",
     "crm_failcount": "attributes",
+    "crm_diff": "crm_diff",
+    "crmadmin": "crmadmin",
     "crm_node": "crm_node",
     "crm_mon": "crm_mon",
     "crm_resource": "crm_resource",
@@ -28,6 +30,8 @@ TOOLS = {
     "clusterd_alerts": "alerts",
 }
 """The module of each tool; only that module is imported."""
+_OFFLINE_TOOLS = ("cibadmin", "crm_diff", "crm_mon", "pacemakerd")
+"""The tools that support `CIB_file`; others would act on the live cluster instead."""
 
 
 def main(path: str = DEFAULT_SOCKET) -> int:
@@ -55,6 +59,10 @@ def run(
     if tool not in TOOLS:
         known = ", ".join(sorted(TOOLS))
         return USAGE, "", f"unknown tool; available tools: {known}"
+    if environment.get("CIB_shadow"):
+        return UNIMPLEMENTED, "", "CIB_shadow is not supported"
+    if environment.get("CIB_file") and tool not in _OFFLINE_TOOLS:
+        return UNIMPLEMENTED, "", "CIB_file is not supported by this command"
     module = __import__(f"clusterd.tools.{TOOLS[tool]}", fromlist=[tool])
     call = Call(tool, words, environment, environment.get("CLUSTERD_SOCKET") or path)
     try:

@@ -1,8 +1,15 @@
-"""A minimal XML writer with one element per line, because agents grep the output."""
+"""A minimal XML tree. It is written one element per line, because agents grep it."""
+
+from clusterd.tools.exit_codes import CONFIG, NO_INPUT, ToolError
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from clusterd.tools.api_client import Json
+
+_SIZE_MAX = 128 << 20
+_DEPTH_MAX = 100
 
 
 class Element:
@@ -12,6 +19,15 @@ class Element:
         self.tag = tag
         self.attributes = attributes
         self.children: list[Element] = []
+
+    @property
+    def id(self) -> str:
+        """The `id` attribute; empty if there is none."""
+        return self.attributes.get("id", "")
+
+    def as_data(self) -> "list[Json]":
+        """Return the API's form: a list of tag, attributes and children."""
+        return [self.tag, {**self.attributes}, [e.as_data() for e in self.children]]
 
     def add(self, child: "Element") -> "Element":
         """Append a child and return it."""
@@ -36,6 +52,43 @@ class Element:
         yield self
         for child in self.children:
             yield from child.walk()
+
+
+def read_xml(path: str) -> Element:
+    """Parse a file; `-` is standard input. Raises ToolError."""
+    try:
+        with open(0 if path == "-" else path, "rb", closefd=path != "-") as file:
+            data = file.read(_SIZE_MAX + 1)
+    except OSError as error:
+        raise ToolError(NO_INPUT, f"cannot read {path}: {error.strerror}") from None
+    if len(data) > _SIZE_MAX:
+        raise ToolError(CONFIG, f"{path} is larger than {_SIZE_MAX} bytes")
+    return parse_xml(data)
+
+
+def parse_xml(data: bytes) -> Element:
+    """Parse a document without its text and comments. Raises ToolError."""
+    import pyexpat  # noqa: PLC0415  # Most calls parse nothing.
+
+    stack = [Element("")]
+
+    def start(tag: str, attributes: "dict[str, str]") -> None:
+        if len(stack) > _DEPTH_MAX:
+            raise ToolError(CONFIG, f"XML is nested more than {_DEPTH_MAX} levels deep")
+        stack.append(stack[-1].add(Element(tag, **attributes)))
+
+    def refuse_doctype(*_: object) -> None:
+        raise ToolError(CONFIG, "XML with a DOCTYPE is not supported")
+
+    parser = pyexpat.ParserCreate()
+    parser.StartElementHandler = start
+    parser.EndElementHandler = lambda _: stack.pop()
+    parser.StartDoctypeDeclHandler = refuse_doctype
+    try:
+        parser.Parse(data, True)  # noqa: FBT003  # Positional only.
+    except (pyexpat.ExpatError, ValueError, LookupError) as error:
+        raise ToolError(CONFIG, f"Couldn't parse input: {error}") from None
+    return stack[0].children[0]
 
 
 _ESCAPES = {

@@ -500,7 +500,13 @@ class FakeBackend:
         if kind is ActionKind.CANCEL:
             self.commit(Intend(cancels=(operation,), wall=self.wall))
             return True
-        reply = self.commit(Intend(operations=(operation,), wall=self.wall))
+        reply = self.commit(
+            Intend(
+                operations=(operation,),
+                planned_at=self.replicated.index,
+                wall=self.wall,
+            )
+        )
         if not (isinstance(reply, Accepted) and reply.detail):
             return False
         result = self._result(operation)

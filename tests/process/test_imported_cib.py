@@ -52,7 +52,7 @@ def test_imported_cib_runs_alerts_and_is_visible_to_cibadmin() -> None:
         applied = node.apply(node.must("config", "import", str(file)).stdout)
 
         assert applied.returncode == 0, applied.stderr
-        assert "the member is named `n1`" in applied.stdout + applied.stderr
+        assert "stands for member n1" in applied.stdout + applied.stderr
         node.wait("the job", lambda: node.resource("all")["state"] == "started")
         names = ("node", "attr", "list", "--kind", "cluster", "-o", "json")
         node.wait("the alert", lambda: '"alerts-log"' in node.ctl(*names).stdout)
@@ -64,6 +64,6 @@ def test_imported_cib_runs_alerts_and_is_visible_to_cibadmin() -> None:
         assert whole.findall("configuration/resources/clone/primitive[@id='job']")
         path = "//rsc_location[starts-with(@id,'drbd-fence-by-handler')]//expression"
         assert b'"#uname"' in cibadmin(node, "-Q", "--xpath", path).stdout
-        refused = cibadmin(node, "-C", "-o", "constraints", "-X", "<rsc_location/>")
+        refused = cibadmin(node, "-C", "-o", "constraints", "-X", "<rsc_order id='o'/>")
         assert refused.returncode == 3
-        assert b"cannot change the CIB" in refused.stderr
+        assert b"only one location constraint" in refused.stderr

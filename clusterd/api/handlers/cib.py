@@ -1,22 +1,32 @@
-"""The API method behind `cibadmin --query`: resources and constraints in CIB form."""
+"""The API methods behind `cibadmin`: resources and constraints in CIB form."""
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from clusterd.api.arguments import Arguments, known_resource
 from clusterd.api.authorization import PARAMETER_ROLE
+from clusterd.api.change import Change
+from clusterd.api.cib_location import read_location
 from clusterd.api.context import RequestContext
-from clusterd.api.protocol import Json
+from clusterd.api.errors import not_finalized, usage_error
+from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import MethodGroup
 from clusterd.model import cib
+from clusterd.model.status import Hold, HoldKind, constraint_holds, describe_constraint
+from clusterd.model.user import Role
 from clusterd.policy.live.cib_configuration import constraints, resources
+from clusterd.state.command import SetConstraint
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.replicated import Replicated
 
 methods = MethodGroup("Pacemaker tools")
 
 
-@methods.request("cib-sections", PARAMETER_ROLE, result="resources constraints")
+@methods.request("cib-sections", PARAMETER_ROLE, result="resources constraints epoch")
 async def get_cib_sections(context: RequestContext) -> Json:
     """Return the scheduler's resources and constraints as CIB elements.
 
-    An element is a list of its tag, its attributes and its children.
+    An element is a list of its tag, its attributes and its children. `epoch` is the
+    `base` for `constraint-set`.
     """
     state = context.view(context.state())
     notes: dict[str, str] = {
@@ -27,7 +37,49 @@ async def get_cib_sections(context: RequestContext) -> Json:
     return {
         "resources": [_resource(each, notes.get(each.id)) for each in resources(state)],
         "constraints": [_constraint(each) for each in constraints(state)],
+        "epoch": max([1, *(each.index for each in state.status.holds)]),
     }
+
+
+@methods.change("constraint-set", Role.ADMIN, args="name element? base?")
+def set_constraint(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Set a runtime location constraint, or delete it if `element` is null.
+
+    It is kept outside the configuration, whose constraints this cannot change. Refused
+    with `E-CONFLICT` if it has changed since `base`.
+    """
+    arguments = Arguments(request.args)
+    name, base = arguments.text("name"), arguments.integer("base")
+    if state.format < FORMAT_2:
+        raise not_finalized()
+    element, hold = arguments.raw("element"), None
+    if any(each.name == name for each in state.configuration.constraints):
+        raise usage_error(
+            f"constraint {name} is part of the configuration; change it with"
+            " clusterctl config apply"
+        )
+    if name.startswith(("hold-", "move-")):
+        raise usage_error(f"{name} is reserved for bans, pins and moves")
+    if element is not None:
+        location = read_location(name, element)
+        hold = Hold(
+            kind=HoldKind.CONSTRAINT,
+            resource=known_resource(location.attributes["rsc"], state),
+            constraint=location,
+            author=request.author,
+            since_wall=now_wall,
+        )
+    elif name not in constraint_holds(state.status):
+        return Change(summary=(f"there is no constraint {name}",))
+    command = SetConstraint(
+        name=name,
+        hold=hold,
+        base=state.index if base is None else base,
+        author=request.author,
+        wall=now_wall,
+    )
+    summary = describe_constraint(hold) if hold else f"constraint {name} deleted"
+    return Change(commands=(command,), summary=(summary,))
 
 
 def _element(
@@ -88,18 +140,25 @@ def _constraint(found: cib.CibConstraint) -> Json:
         for each in found.sets
     ]
     children += [_condition(found.rule)] if found.rule else []
-    return _element(found.kind, {"id": found.id, **found.attributes}, children)
+    # DRBD's fence handler matches the text, and expects `rsc` before `id`.
+    names = {"rsc": found.get("rsc"), "id": found.id}
+    return _element(found.kind, {**names, **found.attributes}, children)
 
 
-def _condition(found: cib.Condition) -> Json:
+def _condition(found: cib.Condition, default_id: str = "") -> Json:
     match found:
         case cib.Rule():
-            attributes = _fields(found, "boolean_op score score_attribute role")
-            children = map(_condition, found.conditions)
-            return _element("rule", {"id": found.id or None, **attributes}, children)
+            attributes = _fields(found, "role score score_attribute boolean_op")
+            name = found.id or default_id
+            children = (
+                _condition(each, name and f"{name}-expr-{number}")
+                for number, each in enumerate(found.conditions)
+            )
+            return _element("rule", {**attributes, "id": name or None}, children)
         case cib.Expression():
-            names = "attribute operation value type value_source"
-            return _element("expression", _fields(found, names))
+            attributes = _fields(found, "attribute operation value type value_source")
+            attributes["id"] = found.id or default_id or None
+            return _element("expression", attributes)
         case cib.DateExpression():
             parts = {"duration": found.duration, "date_spec": found.spec}
             inner = (_element(k, v) for k, v in parts.items() if v is not None)

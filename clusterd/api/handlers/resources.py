@@ -7,7 +7,12 @@ from clusterd.api.arguments import Arguments, known_member, known_node, known_re
 from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.change import Change
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import RequestRefusedError, request_error, usage_error
+from clusterd.api.errors import (
+    RequestRefusedError,
+    not_finalized,
+    request_error,
+    usage_error,
+)
 from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import MethodGroup
 from clusterd.api.resource_settings import effective_settings
@@ -16,10 +21,20 @@ from clusterd.model.agent import AgentMetadata
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone
-from clusterd.model.status import Hold, HoldKind, Move, Operation
+from clusterd.model.result import NOTICED, ExitCode, OperationResult
+from clusterd.model.status import Hold, HoldKind, Move, Operation, constraint_holds
 from clusterd.model.user import Role
 from clusterd.state.activity import is_active
-from clusterd.state.command import CleanUp, ClearHold, Restart, SetHold, StartMove
+from clusterd.state.command import (
+    CleanUp,
+    ClearHold,
+    Record,
+    Restart,
+    SetConstraint,
+    SetHold,
+    StartMove,
+)
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
@@ -206,16 +221,63 @@ def cleanup(request: Request, state: Replicated, now_wall: float) -> Change:
     return Change(commands=(clean,), summary=(f"failures of {what}{where} cleared",))
 
 
-@methods.change("ban", Role.OPERATE, args="resource node message? until_wall?")
+@methods.change("fail", Role.OPERATE, args="resource node")
+def fail(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Record a monitor failure of a running primitive, which triggers its recovery."""
+    arguments = Arguments(request.args)
+    name = known_resource(arguments.text("resource"), state)
+    member = known_member(arguments.text("node"), state)
+    if parts_of(name, state) != {name}:
+        raise usage_error(f"{name} is not a primitive; name one of its members")
+    history = state.status.of(member.name, name)
+    start = history.last_start if history and is_active(history) else None
+    if start is None or member.state is not MemberState.ONLINE:
+        text = f"cannot fail {name}: it is not running on {member.name}"
+        raise request_error("E-NOT-RUNNING", text, f"clusterctl explain {name}")
+    result = OperationResult(
+        # The form in which a node reports a failure between two monitors.
+        operation_id=f"{start.operation_id}@{NOTICED}",
+        node=member.name,
+        instance=start.instance,
+        operation="monitor",
+        code=ExitCode.GENERIC_ERROR,
+        reason=f"marked as failed by {request.author}",
+        finished_wall=now_wall,
+        digest=start.digest,
+    )
+    summary = f"{name} is marked as failed on {member.name}"
+    return Change(commands=(Record(results=(result,)),), summary=(summary,))
+
+
+@methods.change(
+    "ban", Role.OPERATE, args="resource node message? until_wall? promoted?"
+)
 def ban(request: Request, state: Replicated, now_wall: float) -> Change:
-    """Keep a resource off a node."""
+    """Keep a resource, or with `promoted` only its promoted role, off a node."""
     return _set_hold(HoldKind.BAN, request, state, now_wall)
 
 
-@methods.change("unban", Role.OPERATE, args="resource node?")
+@methods.change("unban", Role.OPERATE, args="resource node? promoted? constraint?")
 def unban(request: Request, state: Replicated, now_wall: float) -> Change:
-    """Remove the ban of a resource from one node or from all nodes."""
-    return _clear_holds(HoldKind.BAN, request, state, now_wall)
+    """Remove the ban of a resource from one node or from all nodes.
+
+    With `promoted`, only bans of the promoted role are removed. With `constraint`, the
+    runtime constraint with that id is removed instead.
+    """
+    arguments = Arguments(request.args)
+    name = arguments.optional_text("constraint")
+    if name is None:
+        return _clear_holds(HoldKind.BAN, request, state, now_wall)
+    if arguments.optional_text("node") or arguments.flag("promoted"):
+        raise usage_error("a constraint is removed as a whole, not for a node or role")
+    resource = known_resource(arguments.text("resource"), state)
+    hold = constraint_holds(state.status).get(name)
+    if hold is None or hold.resource != resource:
+        return Change(summary=(f"{resource} has no runtime constraint {name}",))
+    command = SetConstraint(
+        name=name, hold=None, base=hold.index, author=request.author, wall=now_wall
+    )
+    return Change(commands=(command,), summary=(f"constraint {name} deleted",))
 
 
 @methods.change("pin", Role.OPERATE, args="resource node message? until_wall?")
@@ -237,7 +299,12 @@ def _set_hold(
     arguments = Arguments(request.args)
     node = known_node(arguments.text("node"), state)
     resource = known_resource(arguments.text("resource"), state)
+    is_promotion = kind is HoldKind.BAN and arguments.flag("promoted")
+    if is_promotion:
+        _require_promotable(resource, state)
+    subject = f"promotion of {resource}" if is_promotion else resource
     wanted = Hold(
+        is_promotion=is_promotion,
         kind=kind,
         node=node,
         resource=resource,
@@ -246,12 +313,13 @@ def _set_hold(
         since_wall=now_wall,
         until_wall=arguments.expiry(now_wall),
     )
-    summary = f"{resource} is {_HOLD_PHRASES[kind]} {node}"
+    summary = f"{subject} is {_HOLD_PHRASES[kind]} {node}"
     for each in state.status.holds:
         is_same = (each.kind, each.node, each.resource) == (kind, node, resource)
+        is_same = is_same and each.is_promotion == is_promotion
         if is_same and each.until_wall == wanted.until_wall:
             return Change(
-                summary=(f"{resource} is already {_HOLD_PHRASES[kind]} {node}",)
+                summary=(f"{subject} is already {_HOLD_PHRASES[kind]} {node}",)
             )
     if kind is HoldKind.BAN:
         return Change(commands=(SetHold(hold=wanted),), summary=(summary,))
@@ -265,6 +333,14 @@ def _set_hold(
         commands=(*_clear_commands(ended, request, now_wall), SetHold(hold=wanted)),
         summary=(f"{summary}{before * bool(ended)}",),
     )
+
+
+def _require_promotable(name: ResourceName, state: Replicated) -> None:
+    top = state.configuration.top_of(name)
+    if not (isinstance(top, Clone) and top.promotable):
+        raise usage_error(f"{name} is not promotable")
+    if state.format < FORMAT_2:
+        raise not_finalized()
 
 
 def _clear_commands(
@@ -295,6 +371,7 @@ def _clear_holds(
         if each.kind in _CLEARED_KINDS[kind]
         and each.resource == resource
         and node in (None, each.node)
+        and (each.is_promotion or not arguments.flag("promoted"))
     ]
     if not held:
         where = node or "any node"

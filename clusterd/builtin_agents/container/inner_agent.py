@@ -12,7 +12,7 @@ import select
 import subprocess
 import time
 
-from clusterd.agents.cluster_commands import CLUSTER_COMMANDS
+from clusterd.agents.cluster_commands import CONTAINER_COMMANDS
 from clusterd.ocf.agent import RUNNERS_OWN, write_file
 from clusterd.ocf.call import META, RESKEY, Call
 from clusterd.ocf.process import read_text, remove
@@ -166,7 +166,7 @@ class InnerAgent:
                 write_file(draft, text)
                 os.chmod(draft, 0o755)  # noqa: PTH101, S103  # As above.
                 os.replace(draft, path)  # noqa: PTH105  # As above.
-        for name in CLUSTER_COMMANDS:
+        for name in CONTAINER_COMMANDS:
             with contextlib.suppress(FileExistsError):
                 os.symlink("command", f"{self._directory}/{name}")  # noqa: PTH211  # As above.
 
@@ -213,7 +213,7 @@ class InnerAgent:
         with contextlib.suppress(OSError), _RequestDirectory(directory) as request:
             command, _, words = request.read("words").partition("\0")
             tools = self._call.environment.get("HA_SBIN_DIR", "")
-            if command in CLUSTER_COMMANDS:
+            if command in CONTAINER_COMMANDS:
                 program = f"{tools}/{command}" if tools else command
                 given = words.split("\0")[:-1]
                 name = self._name_for(command)

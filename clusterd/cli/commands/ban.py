@@ -50,22 +50,6 @@ def _hold_command(command_name: str, help_text: str) -> click.Command:
     return command
 
 
-def _release_command(command_name: str, help_text: str) -> click.Command:
-    """Build the command that removes a ban or a pin."""
-
-    @click.command(cls=Command, name=command_name, help=help_text)
-    @click.argument("name", shell_complete=complete_resources)
-    @click.argument("node", required=False, shell_complete=complete_nodes)
-    @change_command
-    def command(
-        session: Session, name: str, node: str | None, **mode: Unpack[ChangeOptions]
-    ) -> int:
-        args: dict[str, Json] = {"resource": name, "node": node}
-        return run_change(session, command_name, args, mode)
-
-    return command
-
-
 ban = _hold_command(
     "ban",
     """Ban resource NAME from NODE until the ban is removed or expires.
@@ -75,14 +59,6 @@ ban = _hold_command(
     Examples:
       clusterctl resource ban db node1 -m "disk is failing"
       clusterctl resource ban db node1 --for 2h
-    """,
-)
-unban = _release_command(
-    "unban",
-    """Remove the ban of resource NAME from NODE, or from all nodes.
-
-    Examples:
-      clusterctl resource unban db node1
     """,
 )
 pin = _hold_command(
@@ -95,11 +71,45 @@ pin = _hold_command(
       clusterctl resource pin db node1 --until 06:00 -m "import runs there"
     """,
 )
-unpin = _release_command(
-    "unpin",
+
+
+@click.command(cls=Command)
+@click.argument("name", shell_complete=complete_resources)
+@click.argument("node", required=False, shell_complete=complete_nodes)
+@click.option(
+    "--constraint",
+    metavar="ID",
+    help="Remove this constraint, which a tool created with `cibadmin`, instead.",
+)
+@change_command
+def unban(
+    session: Session,
+    name: str,
+    node: str | None,
+    constraint: str | None,
+    **mode: Unpack[ChangeOptions],
+) -> int:
+    """Remove the ban of resource NAME from NODE, or from all nodes.
+
+    Examples:
+      clusterctl resource unban db node1
+    """
+    args: dict[str, Json] = {"resource": name, "node": node}
+    if constraint is not None:
+        args["constraint"] = constraint
+    return run_change(session, "unban", args, mode)
+
+
+@click.command(cls=Command)
+@click.argument("name", shell_complete=complete_resources)
+@click.argument("node", required=False, shell_complete=complete_nodes)
+@change_command
+def unpin(
+    session: Session, name: str, node: str | None, **mode: Unpack[ChangeOptions]
+) -> int:
     """Remove the pin of resource NAME, so that it is placed normally.
 
     Examples:
       clusterctl resource unpin db
-    """,
-)
+    """
+    return run_change(session, "unpin", {"resource": name, "node": node}, mode)

@@ -206,8 +206,11 @@ def _hold(hold: HoldDocument, now: float, layout: StatusLayout) -> _Note:
     kind = hold["kind"]
     if "server" in hold:
         what = f"{hold['resource']}/{hold['server']} drained"
+    elif constraint := hold.get("constraint"):  # Absent from older daemons.
+        what = constraint
     elif hold["node"] and hold["resource"]:
         what = f"{hold['resource']} {_HOLD_PHRASES.get(kind, kind)} {hold['node']}"
+        what += " (promoted role)" if hold.get("promoted") else ""
     elif hold["node"]:
         what = f"node {hold['node']} {kind}"
     else:

@@ -13,12 +13,14 @@ from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.live_bundles import unsupported_reason
 from clusterd.config.live_clones import anonymous_reason
 from clusterd.model.agent import LINUX_HA_BRIDGE
+from clusterd.model.cib import Expression, Rule
 from clusterd.model.configuration import (
     Configuration,
     NodeKind,
     NodeSettings,
     NoQuorumPolicy,
 )
+from clusterd.model.constraint import Constraint, RuledLocation
 from clusterd.model.resource import (
     Bundle,
     Clone,
@@ -31,6 +33,7 @@ from clusterd.model.resource import (
 R = TypeVar("R", bound=Resource)
 
 _CIB_SECRET = "lrm://"  # noqa: S105  # The placeholder that `cibsecret` writes.
+_DRBD_FENCE = "drbd-fence-by-handler"
 _SECRETS = "/var/lib/pacemaker/lrm/secrets"
 _NATIVE_AGENTS = {
     "external/ipmi": "fence_ipmilan",
@@ -82,6 +85,7 @@ def adapt(
     configuration: Configuration, lines: Mapping[str, int], report: ImportReport
 ) -> Configuration:
     """Return the adapted configuration. `lines` maps ids and options to CIB lines."""
+    configuration = _without_lifted_fences(configuration, lines, report)
     adapter = _Adapter(lines, report)
     adapter.report_properties(configuration)
     adapter.report_nodes(configuration)
@@ -90,6 +94,40 @@ def adapt(
     scores = _promotion_scores(configuration)
     nodes = tuple(adapter.node(each, scores) for each in configuration.nodes)
     return replace(configuration, resources=resources, nodes=nodes)
+
+
+def _without_lifted_fences(
+    configuration: Configuration, lines: Mapping[str, int], report: ImportReport
+) -> Configuration:
+    """Drop the constraints of DRBD's fence handler that allow every node.
+
+    DRBD 9 leaves them after a resync, and the handler must be able to change them.
+    """
+    nodes = {each.name for each in configuration.nodes}
+    kept = []
+    for each in configuration.constraints:
+        if each.name.startswith(_DRBD_FENCE) and nodes and nodes <= _exempt_nodes(each):
+            text = f"`{each.name}` removed: DRBD's unfence handler has lifted it"
+            report.changed(lines.get(each.name, 0), text)
+        else:
+            kept.append(each)
+    return replace(configuration, constraints=tuple(kept))
+
+
+def _exempt_nodes(constraint: Constraint) -> set[str]:
+    """Return the nodes that `#uname ne NODE` excepts from a location's rule."""
+    when = constraint.when if isinstance(constraint, RuledLocation) else None
+    tests = (
+        when.conditions
+        if isinstance(when, Rule) and when.boolean_op != "or"
+        else (when,)
+    )
+    return {
+        each.value or ""
+        for each in tests
+        if isinstance(each, Expression)
+        and (each.attribute, each.operation) == ("#uname", "ne")
+    }
 
 
 def _promotion_scores(configuration: Configuration) -> set[str]:
@@ -234,8 +272,9 @@ class _Adapter:
         for each in members:
             if "." in each.name:
                 text = (
-                    f"node `{each.name}`: `init` and `join` use the short host name"
-                    f" unless you pass `--name {each.name}`"
+                    f"node `{each.name}`: `config apply` matches it to a member with"
+                    " the short host name, but leaves agent parameters as they are; to"
+                    f" keep the name, pass `--name {each.name}` to `init` or `join`"
                 )
                 self.report.review(self._line(each.name), text)
 
@@ -267,15 +306,16 @@ def _drbd_notes(configuration: Configuration) -> Iterator[tuple[str, str]]:
     for each in configuration.primitives():
         if each.agent.type == "drbd":
             text = (
-                "DRBD's crm-fence-peer and crm-unfence-peer handlers do not work with"
-                " clusterd, so they cannot keep an outdated peer from being promoted;"
-                " if drbd.conf names them, use DRBD 9 quorum instead"
+                "if drbd.conf names the crm-fence-peer and crm-unfence-peer handlers,"
+                " put `PATH=/var/lib/clusterd/tools:$PATH` before each command, so"
+                " that they find clusterd's cibadmin"
             )
             yield each.name, text
     for constraint in configuration.constraints:
-        if constraint.name.startswith("drbd-fence-by-handler"):
+        if constraint.name.startswith(_DRBD_FENCE):
             text = (
-                "DRBD's fence handler created this constraint and cannot remove it;"
-                " delete it once the peer is up to date"
+                "DRBD's fence handler created this constraint, and cannot change it"
+                " once it is in the configuration; import again, or delete it, when all"
+                " peers are up to date"
             )
             yield constraint.name, text

@@ -43,6 +43,7 @@ from clusterd.policy.live.holds import (
     cluster_maintenance,
     hold_locations,
     primitives_in_maintenance,
+    runtime_constraints,
 )
 from clusterd.policy.live.notation import (
     Choice,
@@ -299,9 +300,10 @@ def node_names(state: ClusterState) -> list[str]:
 
 
 def constraints(state: ClusterState) -> tuple[CibConstraint, ...]:
-    """Return the configured constraints, followed by those of holds and moves."""
+    """Return the configured constraints, then those of tools, holds and moves."""
     return (
         *map(constraint, state.configuration.constraints),
+        *runtime_constraints(state),
         *map(_hold_constraint, hold_locations(state)),
     )
 

@@ -7,6 +7,7 @@ attributes and resource meta-attributes.
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from clusterd.model.cib import CibConstraint
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
 from clusterd.model.names import NodeName, ResourceName
@@ -49,6 +50,15 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     yield from (each for each in found if each is not None)
 
 
+def runtime_constraints(state: ClusterState) -> Iterator[CibConstraint]:
+    """Yield the constraints that tools have created."""
+    for hold in state.status.holds:
+        if hold.constraint is not None and hold.resource is not None:
+            target = _constraint_target(state, hold.resource)
+            values = {**hold.constraint.attributes, "rsc": target}
+            yield replace(hold.constraint, attributes=values)
+
+
 def _constraint_target(state: ClusterState, name: ResourceName) -> ResourceName:
     """Map the template of named instances, which never runs, to its clone."""
     top = state.configuration.top_of(name)
@@ -79,6 +89,7 @@ def _of_hold(number: int, hold: Hold, state: ClusterState) -> Iterator[HoldLocat
         resource=hold.resource,
         node=hold.node,
         score=-INFINITY if hold.kind is HoldKind.BAN else INFINITY,
+        is_promotion=hold.is_promotion,
     )
 
 

@@ -21,7 +21,8 @@ def is_banned(resource: Resource, node: NodeName, state: Replicated) -> bool:
     """Tell whether a location constraint or a ban keeps `resource` off `node`."""
     names = names_within(resource)
     for hold in state.status.holds:
-        if hold.kind is HoldKind.BAN and hold.node == node and hold.resource in names:
+        is_ban = hold.kind is HoldKind.BAN and not hold.is_promotion
+        if is_ban and hold.node == node and hold.resource in names:
             return True
     scores = list(_scores(names, node, state))
     if any(score <= -INFINITY for score in scores):

@@ -175,6 +175,8 @@ def drain_documents(state: Replicated) -> list[HoldDocument]:
             "since_wall": each.since_wall,
             "until_wall": None,
             "until_reboot": False,
+            "promoted": False,
+            "constraint": None,
             "undo": f"clusterctl lb enable {known.name} {each.pool}/{each.target}",
             "server": f"{each.pool}/{each.target}",
         }

@@ -381,7 +381,8 @@ def _note(
     if document["state"] == "unmanaged":
         return "its node is in maintenance"
     held = [
-        f"{_HOLD_TEXT[hold.kind]} {hold.node}{attribution(hold)}"
+        f"{'promotion ' * hold.is_promotion}{_HOLD_TEXT[hold.kind]} {hold.node}"
+        + attribution(hold)
         for hold in state.status.holds
         if hold.resource in names_within(resource) and hold.kind in _HOLD_TEXT
     ]

@@ -11,7 +11,13 @@ from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, history_name
 from clusterd.model.resource import Release, Resource
-from clusterd.model.status import Hold, HoldKind, Operation, history_key
+from clusterd.model.status import (
+    Hold,
+    HoldKind,
+    Operation,
+    describe_constraint,
+    history_key,
+)
 from clusterd.state.documents import (
     ConfigDocument,
     Health,
@@ -234,6 +240,8 @@ def hold_document(hold: Hold) -> HoldDocument:
         "since_wall": hold.since_wall,
         "until_wall": hold.until_wall,
         "until_reboot": hold.until_reboot,
+        "promoted": hold.is_promotion,
+        "constraint": describe_constraint(hold) if hold.constraint else None,
         "undo": _undo(hold),
     }
 
@@ -248,6 +256,9 @@ def _undo(hold: Hold) -> str:
             return f"clusterctl maintenance off{where}{what}"
         case HoldKind.BAN:
             return f"clusterctl resource unban {hold.resource} {hold.node}"
+        case HoldKind.CONSTRAINT:
+            name = hold.constraint.id if hold.constraint else ""
+            return f"clusterctl resource unban {hold.resource} --constraint {name}"
         case HoldKind.PIN | HoldKind.WAIT:
             return f"clusterctl resource unpin {hold.resource} {hold.node}"
 

@@ -24,15 +24,15 @@ ROLES = {
         version wait whoami
     """,
     Role.OPERATE: """
-        ban cib-sections cleanup config-show hand-over maintenance move online
+        ban cib-sections cleanup config-show fail hand-over maintenance move online
         operation-cancel pin reload restart server-state settings standby state unban
         unpin
     """,
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
-        cluster-recover cluster-token config-apply confirm-off facts fence fencing-test
-        node-link node-remove rotate-keys secret-set upgrade-finalize user-create
-        user-remove users vote
+        cluster-recover cluster-token config-apply confirm-off constraint-set facts
+        fence fencing-test node-link node-remove rotate-keys secret-set upgrade-finalize
+        user-create user-remove users vote
     """,
 }
 """Pinned independently of the handlers, so that no role changes by accident."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import shlex
 from pathlib import Path
 
 import pytest
@@ -30,7 +31,7 @@ def call(folder: Path, *lines: str, backend: FakeBackend | None = None) -> Ended
         ended: Ended = (0, "", "")
         try:
             for line in lines:
-                tool, *words = line.split(" ")
+                tool, *words = shlex.split(line)
                 ended = await asyncio.to_thread(run, tool, words, AGENT, path)
         finally:
             await service.close()
@@ -109,7 +110,7 @@ def call(folder: Path, *lines: str, backend: FakeBackend | None = None) -> Ended
         (["crm_node -n"], 0, "n2\n"),
         (["crm_node -q"], 0, "1\n"),
         (["attrd_updater -n x -U 5", "attrd_updater -n x"], 0, NAMED),
-        (["attrd_updater -n x -Y -d 5"], 0, ""),
+        (["attrd_updater -n x -Y -d 5"], 3, ""),
         (["crm_attribute -p ms -v 7", "crm_attribute -p ms -G -q"], 0, "7\n"),
         (["crm_attribute -p ms -v 7", "crm_attribute -p -G -q"], 105, ""),
         (["crm_attribute -l reboot -N nobody -n a -v 1"], 105, ""),
@@ -264,3 +265,75 @@ def test_every_tool_is_installed(tmp_path: Path) -> None:
 
     assert set(CLUSTER_COMMANDS) == set(TOOLS)
     assert all((folder / name).is_file() for name in TOOLS)
+
+
+@pytest.mark.parametrize(
+    ("line", "status"),
+    [
+        ("crm_resource -r vip -W --promoted", 64),
+        ("crm_resource -r vip -U --lifetime PT1M", 64),
+        ("crm_resource -r vip -W -B", 64),
+        ("crm_resource -r vip -z -p cpu", 64),
+        ("crm_resource -r vip -B -N n1 --promoted", 1),
+        *(
+            (f"crm_resource -r vip -B -N n1 -u {each}", 64)
+            for each in (
+                "10m",
+                "P",
+                "PT0S",
+                "PT5",
+                "PT1S1H",
+                "P-1D",
+                "P" + "9" * 400 + "D",
+            )
+        ),
+        ("crm_resource -r vip -F -N n3", 1),
+        ("crm_attribute -n a -v 1 -l sometimes", 64),
+        ("crm_attribute -t rsc_defaults -n resource-stickiness -v 1", 3),
+        ("crm_failcount -r vip -D -n start", 3),
+        ("crm_failcount -r vip -v 5", 3),
+        ("crm_mon --output-as=json", 3),
+        ("crm_ticket -t web", 64),
+        ("crm_ticket -t web -S owner", 64),
+        ("crm_ticket -t web -s", 3),
+    ],
+)
+def test_option_that_cannot_work_is_refused(
+    line: str, status: int, tmp_path: Path
+) -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    before = backend.replicated
+
+    assert call(tmp_path, line, backend=backend)[0] == status
+    assert backend.replicated is before
+
+
+def test_cib_file_never_falls_back_on_the_live_cluster(tmp_path: Path) -> None:
+    ended = run("crm_standby", ["-v", "on"], {"CIB_file": "x"}, str(tmp_path / "none"))
+
+    assert ended[0] == 3
+
+
+def test_ticket_attribute_is_set_in_any_spelling(tmp_path: Path) -> None:
+    lines = ("crm_ticket -t web --set-attr=term -v3", "crm_ticket -t web -G term")
+
+    assert call(tmp_path, *lines)[:2] == (0, "3\n")
+
+
+def test_crm_mon_filters_by_node_and_resource(tmp_path: Path) -> None:
+    by_node = call(tmp_path, "crm_mon -1 --node n2")[1]
+    by_resource = call(tmp_path, "crm_mon -1 --resource vip")[1]
+
+    assert "Online: [ n2 ]" in by_node
+    assert ("haproxy" in by_node, "vip" in by_node) == (True, False)
+    assert ("haproxy" in by_resource, "vip" in by_resource) == (False, True)
+
+
+def test_crmadmin_reaches_only_online_nodes(tmp_path: Path) -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.lose("n3")
+
+    reached = call(tmp_path, "crmadmin -t 3600ms -S n2", backend=backend)
+
+    assert reached[:2] == (0, "Controller on n2 in state S_NOT_DC: ok\n")
+    assert call(tmp_path, "crmadmin -S n3", backend=backend)[0] == 102

@@ -206,5 +206,26 @@ def test_long_node_name_drbd_and_granted_ticket_ask_for_review() -> None:
     )
 
     assert "--name n1.example.org" in notes
-    assert "crm-fence-peer" in notes
+    assert "PATH=/var/lib/clusterd/tools" in notes
     assert "clusterctl ticket grant site" in notes
+
+
+@pytest.mark.parametrize(("allowed", "kept"), [("n1", 1), ("n1 n2", 0)])
+def test_drbd_fence_constraint_is_dropped_only_if_it_allows_every_node(
+    allowed: str, kept: int
+) -> None:
+    tests = "".join(
+        f'<expression id="e{each}" attribute="#uname" operation="ne" value="{each}"/>'
+        for each in allowed.split()
+    )
+    text = text_of(
+        nodes='<node id="1" uname="n1"/><node id="2" uname="n2"/>',
+        resources='<primitive id="d" class="ocf" provider="linbit" type="drbd"/>',
+        constraints='<rsc_location id="drbd-fence-by-handler-r0-d" rsc="d">'
+        f'<rule id="r" role="Master" score="-INFINITY">{tests}</rule></rsc_location>',
+    )
+
+    result = import_cib(text)
+
+    assert len(result.configuration.constraints) == kept
+    assert any("drbd-fence-by-handler" in each.text for each in result.report)

@@ -1,6 +1,6 @@
 """Derive the servers of a load balancer, and its `ProxySpec`, from the state."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from ipaddress import ip_address
 
@@ -90,7 +90,7 @@ def iter_servers(
     hosts = state.hosts
     for index, member in enumerate(pool.members):
         for node, address, mode in _places(known, member, hosts):
-            name = f"{node or member.address}:{member.port}"
+            name = server_name(member, node)
             is_held = name in held or member.resource in held
             final = mode
             if mode is not ServerMode.OFF and has_standbys and name != writer:
@@ -106,6 +106,21 @@ def iter_servers(
                 mode=final,
                 is_held=is_held,
             )
+
+
+def server_name(member: PoolMember, node: NodeName | None) -> str:
+    """Return `NODE:PORT`, or `IP:PORT` for a fixed address."""
+    return f"{node or member.address}:{member.port}"
+
+
+def has_usable_server(
+    state: Replicated, known: BalancerState, pool: Pool, failing: Collection[str] = ()
+) -> bool:
+    """Tell whether a server takes new clients and is not in `failing` (`POOL/NAME`)."""
+    return any(
+        can_serve(each) and f"{pool.name}/{each.name}" not in failing
+        for each in iter_servers(state, known, pool)
+    )
 
 
 def can_serve(server: PoolServer) -> bool:

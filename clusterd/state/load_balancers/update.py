@@ -29,7 +29,7 @@ from clusterd.state.load_balancers.followed import (
     running_proxy,
 )
 from clusterd.state.load_balancers.servers import pool_servers
-from clusterd.state.load_balancers.writers import choose_writers
+from clusterd.state.load_balancers.writers import choose_writers, failing_servers
 from clusterd.state.replicated import Replicated
 
 _VALUE_MAX = 64
@@ -50,16 +50,29 @@ def update_balancers(
         new = _follow(before, state, command, index, old, wall)
         if new is not before.balancers.get(name):
             new = _drop_outdated(state, index.balancer, new)
-            writers, changes = choose_writers(state, index.balancer, new, wall)
-            if writers != new.writers:
-                new = replace(new, writers=writers, revision=state.index)
-            events += changes
+            if _may_change_writers(before, state, index.balancer, new):
+                writers, changes = choose_writers(state, index.balancer, new, wall)
+                if writers != new.writers:
+                    new = replace(new, writers=writers, revision=state.index)
+                events += changes
         balancers[name] = new
     if len(balancers) == len(state.balancers) and all(
         each is state.balancers.get(name) for name, each in balancers.items()
     ):
         return state
     return append_history(replace(state, balancers=balancers), *events)
+
+
+def _may_change_writers(
+    before: Replicated, state: Replicated, balancer: LoadBalancer, known: BalancerState
+) -> bool:
+    old = before.balancers.get(balancer.name)
+    return (
+        old is None
+        or old.revision != known.revision
+        or failing_servers(before, balancer, old)
+        != failing_servers(state, balancer, known)
+    )
 
 
 def _follow(

@@ -4,14 +4,13 @@ The node that runs the operation keeps the time; `status` shows the same decisio
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from clusterd.model.balancer_state import BalancerState
 from clusterd.model.configuration import Configuration
-from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.load_balancer import Algorithm, LoadBalancer
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.proxy import ServerMode
 from clusterd.model.resource import Clone, primitives_of
 from clusterd.model.status import NodeHistory, Operation
 from clusterd.model.stop_plan import needed_by, prerequisites
@@ -25,7 +24,7 @@ from clusterd.state.load_balancers.followed import (
     proxy_nodes,
     running_proxy,
 )
-from clusterd.state.load_balancers.servers import can_serve, pool_servers
+from clusterd.state.load_balancers.servers import has_usable_server, server_name
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import wants_promotion
 
@@ -39,6 +38,17 @@ class DrainWait:
     limit: float
     since_wall: float
     """When the draining began; 0 if that is unknown."""
+
+
+@dataclass(slots=True, kw_only=True)
+class _Draining:
+    """The servers (`POOL/NAME`) that have been draining since log index `since`."""
+
+    since: int
+    since_wall: float = 0.0
+    servers: set[str] = field(default_factory=set)
+    is_last: bool = False
+    """One of their pools has no other server that takes clients."""
 
 
 class DrainWaits:
@@ -104,7 +114,7 @@ class DrainWaits:
         index: BalancerIndex,
         known: BalancerState,
         operation: Operation,
-    ) -> "_Draining | None":
+    ) -> _Draining | None:
         name = history_name(operation.instance)
         if name in known.removed:
             history = state.status.of(operation.node, name)
@@ -126,7 +136,7 @@ class DrainWaits:
         return _Draining(
             since=max([each.since for each in parts]),
             since_wall=max([each.since_wall for each in parts]),
-            servers=frozenset([one for each in parts for one in each.servers]),
+            servers={one for each in parts for one in each.servers},
             is_last=any(each.is_last for each in parts),
         )
 
@@ -142,39 +152,30 @@ class DrainWaits:
         return any(_is_unavailable(state, each, operation.node) for each in needed)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Draining:
-    """The servers (`POOL/NAME`) that have been draining since log index `since`."""
-
-    since: int
-    since_wall: float = 0.0
-    servers: frozenset[str] = frozenset()
-    is_last: bool = False
-    """One of their pools has no other server that takes clients."""
-
-
 def _draining_instances(
     state: Replicated, balancer: LoadBalancer, known: BalancerState
 ) -> dict[str, _Draining]:
     """Return the draining members by `instance_key`."""
     found: dict[str, _Draining] = {}
+    hosts = [each.name for each in state.hosts]
     for pool in balancer.pools:
-        servers = pool_servers(state, known, pool)
-        is_empty = not any(can_serve(each) for each in servers)
-        for server in servers:
-            if server.node is None or server.member.resource is None:
+        is_single = pool.algorithm is Algorithm.SINGLE
+        is_empty = not has_usable_server(state, known, pool)
+        for member in pool.members:
+            if member.resource is None:
                 continue
-            key = instance_key(server.node, server.member.resource, server.member.role)
-            instance = known.instances.get(key)
-            if instance is None or not instance.is_draining:
-                continue
-            old = found.get(key) or _Draining(since=instance.since)
-            found[key] = _Draining(
-                since=instance.since,
-                since_wall=instance.draining_wall,
-                servers=old.servers | {f"{pool.name}/{server.name}"},
-                is_last=old.is_last or (is_empty and server.mode is ServerMode.DRAIN),
-            )
+            for node in hosts:
+                key = instance_key(node, member.resource, member.role)
+                instance = known.instances.get(key)
+                if instance is None or not instance.is_draining:
+                    continue
+                name = server_name(member, node)
+                has_clients = not is_single or name == known.writers.get(pool.name)
+                old = found.get(key) or _Draining(since=instance.since)
+                old.servers.add(f"{pool.name}/{name}")
+                old.is_last = old.is_last or (is_empty and has_clients)
+                old.since_wall = instance.draining_wall
+                found[key] = old
     return found
 
 

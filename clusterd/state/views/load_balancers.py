@@ -12,8 +12,8 @@ from clusterd.state.documents import HoldDocument, ProblemDocument, Severity
 from clusterd.state.load_balancers.followed import instance_key, proxy_nodes
 from clusterd.state.load_balancers.servers import (
     PoolServer,
-    can_serve,
     canonical_ip,
+    has_usable_server,
     iter_servers,
 )
 from clusterd.state.load_balancers.waits import DrainWaits
@@ -74,8 +74,8 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
         failing = failing_servers(state, balancer, known)
         used = {each.pool for each in balancer.listeners}
         used |= {route.pool for each in balancer.listeners for route in each.routes}
-        for pool in balancer.pools:
-            if pool.name in used and not _is_served(state, known, pool, failing):
+        for pool in [each for each in balancer.pools if each.name in used]:
+            if not has_usable_server(state, known, pool, failing):
                 text = f"pool {balancer.name}/{pool.name} has no member that can serve"
                 cause = _why_unserved(state, known, pool)
                 found.append(_problem("error", balancer, text, cause))
@@ -83,15 +83,6 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
             text = f"server {balancer.name}/{server} fails its health check"
             found.append(_problem("warning", balancer, text))
     return found
-
-
-def _is_served(
-    state: Replicated, known: BalancerState, pool: Pool, failing: tuple[str, ...]
-) -> bool:
-    for server in iter_servers(state, known, pool):
-        if can_serve(server) and f"{pool.name}/{server.name}" not in failing:
-            return True
-    return False
 
 
 def _why_unserved(state: Replicated, known: BalancerState, pool: Pool) -> str:

@@ -16,7 +16,8 @@ from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
 from clusterd.host.clock import boot_time, is_synchronised, wall_time
 from clusterd.host.path_mtu import PingUnavailableError, find_dropped_packet_size
-from clusterd.host.secret_files import PREFIX, missing_secrets
+from clusterd.host.secret_files import PREFIX as SECRET_PREFIX
+from clusterd.host.secret_files import missing_secrets
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params
@@ -134,7 +135,7 @@ def _values(configuration: Configuration) -> Iterator[str]:
     for each in configuration.primitives():
         yield from plain_params(configuration, each).values()
     for balancer in configuration.load_balancers:
-        yield from (PREFIX + name for name in balancer.secrets)
+        yield from (SECRET_PREFIX + name for name in balancer.secrets)
 
 
 def _link_error(known: PeerStatistics | None) -> str:

@@ -88,7 +88,7 @@ def test_new_address_in_a_list_leaves_the_others_running():
     assert nodes(world, "web-2001-db8--10") == nodes(world, "web-192.0.2.10")
 
 
-def test_single_address_is_stopped_before_it_starts_as_part_of_a_list():
+def test_single_address_can_become_a_list_and_back():
     world = apply(three(), WEB)
 
     apply(world, balancer("web", "[192.0.2.10, 192.0.2.11]"))

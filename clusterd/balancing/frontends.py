@@ -110,8 +110,8 @@ def _add_routes(file: ConfigFile, listener: Listener, site: Site) -> None:
     for index, route in enumerate(listener.routes):
         here = (*path, "routes", str(index))
         conditions = [*unrouted, *_add_acls(file, route, f"route{index + 1}", here)]
-        condition = f" if {' '.join(conditions)}" if conditions else ""
-        file.add(f"http-request {_action(route)}{condition}", here)
+        condition = " ".join(conditions) or "TRUE"
+        file.add(f"http-request {_action(route)} if {condition}", here)
         if route.pool and not unrouted:
             file.add("acl routed var(txn.pool) -m found", path)
             unrouted = ["!routed"]

@@ -459,3 +459,12 @@ def test_reload_without_a_listener_keeps_the_old_configuration(balancer, port, t
     assert outcome.code == 190
     assert "no listener" in outcome.reason
     assert get(port) == "one"
+
+
+def test_start_without_a_listener_is_refused_every_time(balancer: Resource) -> None:
+    write(balancer, "global\n    maxconn 200\n")
+
+    outcomes = [balancer.run("start") for _ in range(2)]
+
+    assert [each.code for each in outcomes] == [2, 2]
+    assert "has no listener" in outcomes[1].reason

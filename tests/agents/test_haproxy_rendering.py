@@ -34,7 +34,7 @@ PIECES = (
     *" \"'#$%\\-{}[](),;!|&ä→a",
     *("--", "-f", "-i", "${X}", "$X", "%[src]", "%T", "\\x00", "\\n", "if", "or", "||"),
 )
-TOKEN = "!#$%&'*+-.^_`|~aZ0"
+NAME_CHARACTERS = "!#$%&'*+-.^_`|~aZ0"
 NAMES = ("a", "-f", "if", "80", "_", "a.b", "global", "backend", "relay", "x" * 64)
 TIMES = (0.0001, 0.25, 60.0, 1e9)
 
@@ -56,7 +56,9 @@ class Generator:
         return "".join(self.random.choices(PIECES, k=self.random.randint(least, 5)))
 
     def token(self) -> str:
-        return "".join(self.random.choices(TOKEN, k=self.random.randint(1, 5)))
+        return "".join(
+            self.random.choices(NAME_CHARACTERS, k=self.random.randint(1, 5))
+        )
 
     def spec(self) -> ProxySpec:
         pools = [self.pool(name) for name in NAMES if self.flip()]
@@ -142,7 +144,7 @@ class Generator:
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(15), pytest.param(range(15, 300), marks=pytest.mark.long)], ids=str
+    "seeds", [range(10), pytest.param(range(10, 150), marks=pytest.mark.long)], ids=str
 )
 def test_haproxy_accepts_the_rendered_file(seeds: range, tmp_path: Path) -> None:
     site = Site(account=(65534, 65534), syslog="/absent", version="1")

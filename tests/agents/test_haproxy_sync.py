@@ -2,13 +2,17 @@
 
 import http.client
 import os
+import shutil
 import signal
 import socket
+import subprocess
+import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
+from subprocess import PIPE
 from typing import Any
 
 import pytest
@@ -34,12 +38,19 @@ from tests.agents.declared_proxy import (
     new_proxy,
     read_response,
 )
+from tests.agents.namespaces import machine
 
 pytestmark = [pytest.mark.process, needs_haproxy]
 
 PORT = 8000
 READY, DRAIN, STANDBY, OFF = ServerMode
 SINGLE = {"algorithm": Algorithm.SINGLE, "protocol": ListenerProtocol.TCP}
+IDLE_CLIENT = """
+import socket, sys
+connection = socket.create_connection((sys.argv[1], int(sys.argv[2])))
+print(flush=True)
+sys.stdin.read()
+"""
 BAD_LINE = RawLines(backend=("option tcpka", "bogus-keyword"))
 
 
@@ -137,6 +148,7 @@ def test_old_worker_follows_modes_and_members_of_the_current_one(
     assert slow.sock.recv(12) in (b"", b"HTTP/1.1 502")
 
 
+@pytest.mark.long
 def test_old_worker_uses_its_own_servers_for_a_renamed_pool(
     proxy: Proxy, a: Member
 ) -> None:
@@ -272,6 +284,7 @@ def test_check_names_the_keys_that_cause_errors(proxy: Proxy, a: Member) -> None
     assert list(proxy.resource.directory.iterdir()) == []
 
 
+@pytest.mark.long
 def test_check_reports_missing_secret_reference_and_program(
     proxy: Proxy, a: Member
 ) -> None:
@@ -301,6 +314,7 @@ def test_start_waits_for_the_spec_and_binds_an_absent_address(
     assert proxy.resource.run("monitor", level=10).code == 0
 
 
+@pytest.mark.long
 def test_actions_fail_clearly_without_a_proxy_or_a_loadable_spec(
     proxy: Proxy, a: Member
 ) -> None:
@@ -327,10 +341,57 @@ def test_stop_lets_a_request_to_a_local_address_finish(proxy: Proxy, a: Member) 
         stopped.result()
 
 
+@pytest.mark.lab
+@pytest.mark.parametrize(
+    "address", ["192.0.2.77", pytest.param("2001:db8::77", marks=pytest.mark.long)]
+)
+def test_stop_does_not_wait_for_clients_of_an_address_that_has_left(
+    proxy: Proxy, address: str
+) -> None:
+    proxy.ip = address
+    proxy.write(proxy.spec([Listener(name="in", port=PORT, timeout=3600.0)], []))
+    with machine() as node, ThreadPoolExecutor() as pool:
+        node.run("ip", "link", "set", "lo", "up")
+        node.run("ip", "address", "add", address, "dev", "lo", "nodad")
+        resource = replace(proxy.resource, inside=node.inside).having(
+            drain_timeout="1h"
+        )
+        assert resource.run("start").code == 0
+        command = [*node.inside, sys.executable, "-c", IDLE_CLIENT, address, str(PORT)]
+        with subprocess.Popen(command, stdin=PIPE, stdout=PIPE) as idle:
+            assert idle.stdout is not None
+            idle.stdout.readline()
+            stopped = pool.submit(resource.run, "stop", timeout=120)
+            log = proxy.file("log")
+            wait_until("a soft stop", lambda: "stopped" in log.read_text())
+            assert not stopped.done()
+
+            node.run("ip", "address", "flush", "dev", "lo", "scope", "global")
+
+            assert stopped.result(30).code == 0
+
+
+@pytest.mark.long
+def test_deleted_files_are_restored_and_keys_go_with_the_load_balancer(
+    proxy: Proxy, a: Member
+) -> None:
+    proxy.secret("site")
+    proxy.run("start", spec_of(proxy, {a: READY}, {"tls": ("site",)}))
+    shutil.rmtree(proxy.file("versions"))
+
+    assert proxy.sync() == SyncResult()
+    assert len(list(proxy.resource.directory.rglob("*.pem"))) == 1
+
+    (proxy.directory / "balancers" / "web.json").unlink()
+    proxy.run("stop")
+
+    assert list(proxy.resource.directory.rglob("*.pem")) == []
+
+
 @pytest.mark.parametrize(
     "persistence",
     [
-        Persistence.SOURCE,
+        pytest.param(Persistence.SOURCE, marks=pytest.mark.long),
         pytest.param(Persistence.APP_COOKIE, marks=pytest.mark.long),
         Persistence.COOKIE,
     ],

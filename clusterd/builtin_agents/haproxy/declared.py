@@ -6,6 +6,7 @@ reload gives the same result. The worker itself reports which version it runs.
 
 import os
 import pwd
+import shutil
 import stat
 import tempfile
 import time
@@ -121,10 +122,13 @@ class DeclaredProxy:
             error = ""
             try:
                 version = self._store.build(spec)
-                if force or version.name != self._workers.version():
+                is_running = version.name == self._workers.version()
+                if force or not is_running or not self._store.has(version.name):
                     self._reload(version, reload)
             except (NotLoadableError, NotInstalled) as failure:
-                error, version = str(failure), self._running(spec)
+                if (running := self._running(spec)) is None:
+                    raise Failed(str(failure)) from None
+                error, version = str(failure), running
             self._write(version)
             self._store.keep_only(version)
             return replace(apply_modes(self._workers, version.spec), error=error)
@@ -166,7 +170,7 @@ class DeclaredProxy:
 
     def _reload(self, version: Version, reload: Callable[[], None]) -> None:
         """Replace the running version. Raises NotLoadableError if that one remains."""
-        running = self._running(version.spec)
+        running = self._running(version.spec) or version
         _require_free_ports(version.spec, running.spec)
         self._verify(version)
         retire_writers(self._workers, running.spec)
@@ -185,11 +189,14 @@ class DeclaredProxy:
         self._workers.await_handover()
         log_info(f"haproxy loaded version {version.name}")
 
-    def _running(self, wanted: ProxySpec) -> Version:
-        """Return the version of the current worker, with the modes of `wanted`."""
+    def _running(self, wanted: ProxySpec) -> Version | None:
+        """Return the version of the current worker, with the modes of `wanted`.
+
+        None if it was deleted, because its reload ended after the action that began it.
+        """
         version = self._store.load(self._workers.version())
         if version is None:
-            raise Failed("the files of the running configuration are gone; restart it")
+            return None
         return replace(version, spec=with_modes_of(wanted, version.spec))
 
     def _verify(self, version: Version) -> None:
@@ -240,7 +247,7 @@ class DeclaredProxy:
         return self._call.remaining(reserve=min(2.0, self._call.timeout / 4))
 
 
-def stop_proxy(call: Call, drain_timeout: float) -> None:
+def stop_proxy(call: Call, balancer: str, drain_timeout: float) -> None:
     """Stop the proxy, waiting only for clients of addresses that are on this node."""
     service = Service(call)
     until = time.monotonic() + min(drain_timeout, call.timeout / 2)
@@ -252,6 +259,9 @@ def stop_proxy(call: Call, drain_timeout: float) -> None:
                 _drain(process, last.spec, until)
         service.stop(polite=(("TERM", 2.0),), kill_after=2.0)
         remove(call.file("relay.sock"))
+        with suppress(OSError):
+            if not Path(spec_path(call, balancer)).exists():  # It was deleted.
+                shutil.rmtree(call.file("versions"), ignore_errors=True)
 
 
 def _drain(process: Process, spec: ProxySpec, until: float) -> None:

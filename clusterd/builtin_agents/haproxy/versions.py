@@ -100,6 +100,10 @@ class VersionStore:
                 *find_problems(result.output, config, balancer, version.site)
             )
 
+    def has(self, name: str) -> bool:
+        """Return whether a version is stored."""
+        return (self._directory / name / "spec.json").exists()
+
     def load(self, name: str) -> Version | None:
         """Return a stored version; None if it is missing or unreadable."""
         directory = self._directory / name

@@ -97,8 +97,8 @@ def test_server_ids_are_unique_and_independent_of_order() -> None:
 def dump(address: str = "192.0.2.1", state: str = "0 0", health: int = 0) -> str:
     return (
         "1\n# be_id be_name ...\n"
-        f"3 p 7 192.0.2.1:8080 {address} {state} 0 5 9 8 2 {health} 6 0 0 1 - 81 - 1 9200"
-        " - - 0\n"
+        f"3 p 7 192.0.2.1:8080 {address} {state} 0 5 9 8 2 {health} 6 0 0 1 - 81"
+        " - 1 9200 - - 0\n"
     )
 
 

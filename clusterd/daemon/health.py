@@ -126,11 +126,13 @@ async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
         outdated=engine.outdated_helpers(),
         enabled_units=await asyncio.to_thread(enabled_units, state.configuration),
         missing_agents=tuple(sorted(missing)),
-        missing_secrets=missing_secrets(paths.secrets, _values(state.configuration)),
+        missing_secrets=missing_secrets(
+            paths.secrets, possible_secret_references(state.configuration)
+        ),
     )
 
 
-def _values(configuration: Configuration) -> Iterator[str]:
+def possible_secret_references(configuration: Configuration) -> Iterator[str]:
     """Yield the values that can refer to a secret."""
     for each in configuration.primitives():
         yield from plain_params(configuration, each).values()

@@ -68,7 +68,7 @@ def failover_condition(state: Replicated, name: ResourceName, node: NodeName) ->
         how = (
             f"if you are certain that {node} is off: clusterctl node confirm-off {node}"
         )
-    return f"release class {release.value}: {how}"
+    return how
 
 
 def failover_conditions(state: Replicated) -> dict[tuple[str, str], str]:

@@ -1,9 +1,5 @@
-"""Golden tests for error messages, produced through the real API server.
+"""Golden tests for error messages, produced through the real API server."""
 
-`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates the expected output.
-"""
-
-import os
 from collections.abc import Callable
 from pathlib import Path
 
@@ -66,7 +62,7 @@ SCENARIOS: dict[str, tuple[Callable[[FakeBackend], None], tuple[str, ...]]] = {
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_error_output_matches_golden(name: str, tmp_path: Path) -> None:
+def test_error_output_matches_golden(golden, name: str, tmp_path: Path) -> None:
     prepare, lines = SCENARIOS[name]
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     prepare(backend)
@@ -77,8 +73,4 @@ def test_error_output_matches_golden(name: str, tmp_path: Path) -> None:
         f"$ clusterctl {line}\n{each.stderr}"
         for line, each in zip(lines, results, strict=True)
     )
-    golden = CASES / f"{name}.txt"
-    if os.environ.get("CLUSTERD_ACCEPT"):
-        golden.parent.mkdir(exist_ok=True)
-        golden.write_text(shown)
-    assert golden.read_text() == shown
+    golden(CASES / f"{name}.txt", shown)

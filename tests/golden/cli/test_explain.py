@@ -1,9 +1,5 @@
-"""Golden tests for `explain` and `simulate`.
+"""Golden tests for `explain` and `simulate`."""
 
-`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates the expected output.
-"""
-
-import os
 import time
 from pathlib import Path
 
@@ -24,13 +20,6 @@ from clusterd.state.views.failover import failover_conditions
 from tests.fakes.backend import FakeBackend
 
 CASES = Path(__file__).parent / "cases"
-
-
-def _is_golden(output: str, name: str) -> bool:
-    golden = CASES / f"{name}.txt"
-    if os.environ.get("CLUSTERD_ACCEPT"):
-        golden.write_text(f"{output}\n")
-    return golden.read_text() == f"{output}\n"
 
 
 def _backend() -> FakeBackend:
@@ -79,32 +68,32 @@ SCENARIOS = {"well": _healthy, "banned": _banned, "lost": _lost, "failed": _fail
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_explain_matches_golden(name: str) -> None:
+def test_explain_matches_golden(golden, name: str) -> None:
     backend = _backend()
     SCENARIOS[name](backend)
 
     found = explain_resource(_scenario(backend), "vip", None, with_what_if=True)
 
     output = plain_text(render_explanation(found, None, time.gmtime, 80))
-    assert _is_golden(output, f"explain_{name}")
+    golden(CASES / f"explain_{name}.txt", output + "\n")
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_why_not_matches_golden(name: str) -> None:
+def test_why_not_matches_golden(golden, name: str) -> None:
     backend = _backend()
     SCENARIOS[name](backend)
 
     found = explain_resource(_scenario(backend), "vip", "n2", with_what_if=False)
 
     output = plain_text(render_why_not(found.why_not, 80, is_live=True))
-    assert _is_golden(output, f"why_not_{name}")
+    golden(CASES / f"why_not_{name}.txt", output + "\n")
 
 
 @pytest.mark.parametrize("lost", [["n1"], ["n1", "n2"], ["n3"], []])
-def test_simulate_matches_golden(lost: list[str]) -> None:
+def test_simulate_matches_golden(golden, lost: list[str]) -> None:
     events = [NodeEvent(change=NodeChange.FAIL, node=each) for each in lost]
 
     found = simulation_document(run_simulation(_scenario(_backend()), events))
 
     name = "_".join(["simulate", *lost])
-    assert _is_golden(plain_text(render_simulation(found, 80)), name)
+    golden(CASES / f"{name}.txt", plain_text(render_simulation(found, 80)) + "\n")

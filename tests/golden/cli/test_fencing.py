@@ -19,7 +19,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.state.fencing_documents import FencingDocument
 from tests.fakes.backend import FakeBackend
-from tests.golden.cli.test_status import CASES, _is_golden
+from tests.golden.cli.test_status import CASES
 
 PAGE = Path(__file__).parents[3] / "docs/howto/fence-with-ipmi.md"
 SITE = """\
@@ -69,7 +69,7 @@ def _fencing(number: int, ended: float, backend: FakeBackend) -> Fencing:
     )
 
 
-def test_levels_watchdog_and_unfenceable_node_match_golden() -> None:
+def test_levels_watchdog_and_unfenceable_node_match_golden(golden) -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3", "n4", text=SITE)
     members = [
         replace(each, watchdog=6.0 if each.name == "n3" else 0.0)
@@ -80,7 +80,7 @@ def test_levels_watchdog_and_unfenceable_node_match_golden() -> None:
         backend.replicated, members=tuple(members), fencings=fencings
     )
 
-    assert _is_golden(_render(backend), CASES / "fencing_status.txt")
+    golden(CASES / "fencing_status.txt", _render(backend) + "\n")
 
 
 def test_ipmi_howto_matches_actual_output() -> None:

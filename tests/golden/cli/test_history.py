@@ -1,10 +1,6 @@
-"""Golden test for `history`, from a recorded move, standby, kill and link failure.
-
-`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates the expected output.
-"""
+"""Golden test for `history`, from a recorded move, standby, kill and link failure."""
 
 import json
-import os
 import time
 from pathlib import Path
 
@@ -15,7 +11,7 @@ from clusterd.state.views.incidents import incident_concerns, incidents
 CASES = Path(__file__).parent / "cases" / "history"
 
 
-def test_incident_list_and_detail_match_golden() -> None:
+def test_incident_list_and_detail_match_golden(golden) -> None:
     entries = json.loads((CASES / "failover.json").read_text())
     found = incidents(entries)
     now = found[-1]["at_wall"] + 60
@@ -28,8 +24,5 @@ def test_incident_list_and_detail_match_golden() -> None:
     whole = render_incident(lost, time.gmtime, 80)
 
     output = plain_text((*listed, BLANK_LINE, *of_vip, BLANK_LINE, *whole)) + "\n"
-    golden = CASES / "failover.txt"
-    if os.environ.get("CLUSTERD_ACCEPT"):
-        golden.write_text(output)
-    assert golden.read_text() == output
+    golden(CASES / "failover.txt", output)
     assert max(map(len, output.splitlines())) <= 80

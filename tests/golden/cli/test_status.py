@@ -1,13 +1,11 @@
 """Golden tests for `status`, `cluster health` and the reference page.
 
 The `*.json` cases are fixed documents that cover the whole layout; the scenarios below
-go through the real state and views. `CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates
-the expected output.
+go through the real state and views.
 """
 
 import asyncio
 import json
-import os
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -34,12 +32,6 @@ CASES = Path(__file__).parent / "cases"
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "cli.md"
 
 
-def _is_golden(output: str, golden: Path) -> bool:
-    if os.environ.get("CLUSTERD_ACCEPT"):
-        golden.write_text(f"{output}\n")
-    return golden.read_text() == f"{output}\n"
-
-
 def _render(document: StatusDocument) -> str:
     nagios, code = nagios_result(document)
     lines = render_status(document, StatusLayout(calendar=time.gmtime))
@@ -47,12 +39,12 @@ def _render(document: StatusDocument) -> str:
 
 
 @pytest.mark.parametrize("case", sorted(CASES.glob("*.json")), ids=lambda c: c.stem)
-def test_fixed_document_matches_golden(case: Path) -> None:
+def test_fixed_document_matches_golden(golden, case: Path) -> None:
     document = cast("StatusDocument", json.loads(case.read_text()))
 
     output = _render(document)
 
-    assert _is_golden(output, case.with_suffix(".txt"))
+    golden(case.with_suffix(".txt"), output + "\n")
 
 
 def _all_well(backend: FakeBackend) -> None:
@@ -117,13 +109,13 @@ SCENARIOS = {
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_scenario_status_matches_golden(name: str) -> None:
+def test_scenario_status_matches_golden(golden, name: str) -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     SCENARIOS[name](backend)
 
     document = status_document(backend.state(), backend.live(), backend.now_wall())
 
-    assert _is_golden(_render(document), CASES / f"story_{name}.txt")
+    golden(CASES / f"story_{name}.txt", _render(document) + "\n")
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
@@ -140,7 +132,7 @@ def test_status_fits_80_columns(name: str, by: Grouping) -> None:
     assert max(map(len, output.splitlines())) <= 80
 
 
-def test_wide_status_and_history_match_golden() -> None:
+def test_wide_status_and_history_match_golden(golden) -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     document = status_document(backend.state(), backend.live(), backend.now_wall() + 90)
 
@@ -151,10 +143,10 @@ def test_wide_status_and_history_match_golden() -> None:
     history = render_history(history_since(backend.state()), time.gmtime)
 
     output = plain_text((*wide, BLANK_LINE, *by_node, BLANK_LINE, *history))
-    assert _is_golden(output, CASES / "wide_and_history.txt")
+    golden(CASES / "wide_and_history.txt", output + "\n")
 
 
-def test_health_matches_golden() -> None:
+def test_health_matches_golden(golden) -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     well = asyncio.run(backend.collect_vitals())
     sick = backend.vitals(NodeName("n2"))
@@ -170,8 +162,8 @@ def test_health_matches_golden() -> None:
         for each in found
     ]
 
-    assert _is_golden("\n\n".join(outputs), CASES / "health.txt")
+    golden(CASES / "health.txt", "\n\n".join(outputs) + "\n")
 
 
-def test_reference_page_is_up_to_date() -> None:
-    assert _is_golden(reference_page().rstrip("\n"), PAGE)
+def test_reference_page_is_up_to_date(golden) -> None:
+    golden(PAGE, reference_page().rstrip("\n") + "\n")

@@ -1,9 +1,5 @@
-"""Golden tests: YAML above the `----` line, expected diagnostics below it.
+"""Golden tests: YAML above the `----` line, expected diagnostics below it."""
 
-`CLUSTERD_ACCEPT=1 pytest tests/golden/config` updates the files; review the diff.
-"""
-
-import os
 from pathlib import Path
 
 import pytest
@@ -20,15 +16,13 @@ NO_DIAGNOSTICS = "no diagnostics"
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.stem)
-def test_diagnostics_match_golden_file(case: Path) -> None:
-    text, _, expected = case.read_text().partition(LINE)
+def test_diagnostics_match_golden_file(golden, case: Path) -> None:
+    text = case.read_text().partition(LINE)[0]
 
     loaded = load(text, file="cluster.yaml", metadata=METADATA)
 
     actual = render_all(loaded.diagnostics) or NO_DIAGNOSTICS
-    if os.environ.get("CLUSTERD_ACCEPT"):
-        case.write_text(f"{text}{LINE}{actual}\n")
-    assert f"{actual}\n" == expected
+    golden(case, f"{text}{LINE}{actual}\n")
 
 
 def test_cases_exist() -> None:

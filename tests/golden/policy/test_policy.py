@@ -10,10 +10,8 @@ CASES = sorted((Path(__file__).parent / "cases").glob("*.txt"))
 
 
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_scenario_output_matches_case(path: Path) -> None:
-    text = path.read_text()
-
-    assert expected_of(text) == text
+def test_scenario_output_matches_case(golden, path: Path) -> None:
+    golden(path, expected_of(path.read_text()))
 
 
 def test_case_directory_is_not_empty() -> None:

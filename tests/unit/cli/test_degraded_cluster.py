@@ -51,7 +51,7 @@ def test_explain_names_the_same_way_out_as_status(
 
     for each in console(server.path, tmp_path, "status", "explain vip"):
         assert (
-            "lost node n1; release class fence: if you are certain that n1 is off:"
+            "lost node n1; if you are certain that n1 is off:"
             " clusterctl node confirm-off n1"
         ) in " ".join(each.stdout.split())
 

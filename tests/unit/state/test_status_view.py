@@ -160,7 +160,7 @@ def test_lost_node_is_reported_during_and_after_the_failover() -> None:
     assert after["resources"][0]["nodes"] == ["n2"]
     causes = [each["cause"] for each in waiting["problems"]]
     assert (
-        "it may still be running on lost node n1; release class kernel: it fails over"
+        "it may still be running on lost node n1; it fails over"
         " automatically after the lost node's lease (permission to run resources) has"
         " expired"
     ) in causes

@@ -3,7 +3,6 @@
 CONTAINER_COMMANDS = (
     "attrd_updater",
     "cibadmin",
-    "clusterd_alerts",
     "crm_attribute",
     "crm_failcount",
     "crm_master",
@@ -18,5 +17,5 @@ CONTAINER_COMMANDS = (
     "stonith_admin",
 )
 """The commands that an agent in a container may run on the host."""
-CLUSTER_COMMANDS = (*CONTAINER_COMMANDS, "crm_diff")
-"""All commands; `crm_diff` would show a container the host's files."""
+CLUSTER_COMMANDS = (*CONTAINER_COMMANDS, "clusterd_alerts", "crm_diff")
+"""All commands. The last two would give a container the host's programs and files."""

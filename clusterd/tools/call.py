@@ -32,6 +32,8 @@ class Call:
         """The agent is stopping its resource because the node lost its lease."""
         timeout = TEARDOWN_TIMEOUT if self.is_teardown else REQUEST_TIMEOUT
         self.api = ApiClient(path, self.agent, timeout)
+        self.is_from_container = "CLUSTERD_CONTAINER" in environment
+        """The caller is in a container and may not name host files or programs."""
         self.cib_file = environment.get("CIB_file", "")
         """A file to use instead of the live cluster, or empty."""
         self.lines: list[str] = []

@@ -41,6 +41,10 @@ def crm_mon(call: Call) -> None:
         options |= {"as": "html", "file": options["html"]}
     if "simple" in options or options.get("as", "text") not in ("text", "xml", "html"):
         raise ToolError(UNIMPLEMENTED, "the output formats are text, xml and html")
+    uses_host = options.keys() & {"daemon", "pid", "program"}
+    if call.is_from_container and (uses_host or options.get("file", "-") != "-"):
+        message = "in a container, crm_mon can only print to standard output"
+        raise ToolError(UNIMPLEMENTED, message)
     if "daemon" in options:
         _run_daemon(call, options)
     elif options.get("file", "-") != "-":

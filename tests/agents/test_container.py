@@ -190,6 +190,7 @@ SERVING = {"sh /run/clusterd/idle", "sleep 86400", "sleep 100000"}
 """What runs in a container that serves: its main process, and the service."""
 TOOL = """#!/bin/sh
 echo "$OCF_RESOURCE_INSTANCE $*" >>"$HA_RSCTMP/asked"
+echo "$CLUSTERD_CONTAINER" >"$HA_RSCTMP/container"
 """
 
 
@@ -213,6 +214,7 @@ def test_inner_agent_manages_the_service_in_both_roles(inhabited: Resource) -> N
     assert codes == [7, 0, 0, 0, 0, 8, 0, 0, 0, 0, 7]
     asked = (inhabited.directory / "asked").read_text().splitlines()
     assert asked == ["r1 --promotion=r1 -v 7", "r1 -p -D"]
+    assert (inhabited.directory / "container").read_text().strip()
 
 
 @pytest.mark.parametrize(("instance", "rated"), [("db", "db"), ("db:1", "r1")])

@@ -254,7 +254,11 @@ class InnerAgent:
             try:
                 done = subprocess.run(  # noqa: S603  # One of our own commands.
                     argv,
-                    env={**self._call.environment, "OCF_RESOURCE_INSTANCE": name},
+                    env={
+                        **self._call.environment,
+                        "OCF_RESOURCE_INSTANCE": name,
+                        "CLUSTERD_CONTAINER": self._container,
+                    },
                     stdin=subprocess.DEVNULL,
                     stdout=stdout,
                     stderr=stderr,

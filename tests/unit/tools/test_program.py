@@ -337,3 +337,17 @@ def test_crmadmin_reaches_only_online_nodes(tmp_path: Path) -> None:
 
     assert reached[:2] == (0, "Controller on n2 in state S_NOT_DC: ok\n")
     assert call(tmp_path, "crmadmin -S n3", backend=backend)[0] == 102
+
+
+@pytest.mark.parametrize(
+    "options",
+    ["--output-to={}", "-h {}", "-d --output-to={}", "-d -E /bin/true", "-1 -p {}"],
+)
+def test_crm_mon_in_a_container_cannot_use_host_files_or_programs(tmp_path, options):
+    words = options.format(tmp_path / "written").split()
+    environment = {"CLUSTERD_CONTAINER": "web"}
+
+    status, _, error = run("crm_mon", words, environment, str(tmp_path / "api.sock"))
+
+    assert (status, list(tmp_path.iterdir())) == (3, [])
+    assert "in a container" in error

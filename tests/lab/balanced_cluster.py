@@ -20,8 +20,8 @@ from scripts.lab.waiting import wait_until
 from tests.agents.certificates import certificate
 
 TIMEOUT = 90.0
-OUTSIDE_RATE, NODE_RATE = 52.0, 13.0
-"""Requests per second. With the idle and slow clients, that is about 100 in all."""
+OUTSIDE_RATE, NODE_RATE = 60.0, 15.0
+"""Requests per second. Keep-alive clients wait in a move, which leaves about 100."""
 IPV6_NETWORK = "2001:db8:"
 
 

@@ -26,6 +26,19 @@ def test_move_standby_and_rolling_restart_lose_no_request() -> None:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "limit"), [("move", "move-pause"), ("restart-members", "drain-timeout")]
+)
+def test_clients_see_failures_if_the_wait_is_too_short(name: str, limit: str) -> None:
+    with balanced_cluster() as balanced:
+        balanced.document["load-balancers"]["web"][limit] = "10ms"
+        balanced.apply()
+        with balanced.traffic(slow=3.0) as results:
+            SCENARIOS[name][1](balanced)
+        assert any(each.error for each in results if each.kind == "slow")
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("name", [each for each in SCENARIOS if each not in COMMON])
 def test_other_planned_work_loses_no_request(name: str) -> None:
     assert_lossless(name)

@@ -19,7 +19,9 @@ def measure(names: list[str], times: int) -> Iterator[str]:
             for name in group:
                 working = 0.0
                 with balanced.traffic(slow=SLOW_REQUEST) as results:
-                    for _ in range(times):
+                    for number in range(times):
+                        # Begin at another point of the slow request each time.
+                        time.sleep(SLOW_REQUEST * number / times)
                         began = time.monotonic()
                         SCENARIOS[name][1](balanced)
                         working += time.monotonic() - began

@@ -141,14 +141,17 @@ class DrainWaits:
         )
 
     def _delays_recovery(self, state: Replicated, operation: Operation) -> bool:
-        """Tell whether something that the resource needs has failed or is lost.
+        """Tell whether its clone, or something that it needs, has failed or is lost.
 
         Its recovery waits for this operation, although the resource itself is healthy.
         """
+        name = history_name(operation.instance)
+        if _is_clone_recovering(state, name, operation.node):
+            return True
         if state.configuration is not self._configuration:
             self._configuration = state.configuration
             self._graph = prerequisites(state.configuration)
-        needed = needed_by(history_name(operation.instance), self._graph)
+        needed = needed_by(name, self._graph)
         return any(_is_unavailable(state, each, operation.node) for each in needed)
 
 
@@ -185,6 +188,25 @@ def _has_drained(known: BalancerState, node: NodeName, draining: _Draining) -> b
         report is not None
         and report.applied >= draining.since
         and draining.servers.isdisjoint(report.busy)
+    )
+
+
+def _is_clone_recovering(state: Replicated, name: ResourceName, node: NodeName) -> bool:
+    """Tell whether the primitive's clone restarts an instance or lacks a promoted one.
+
+    A clone starts and promotes only after all of its stops.
+    """
+    top = state.configuration.top_of(name)
+    if not isinstance(top, Clone):
+        return False
+    if top.promotable and _is_unavailable(state, name, node):
+        return True
+    return any(
+        history.failure is not None
+        and any(each.operation in DRAINED_ACTIONS for each in history.pending)
+        for member in state.members
+        for primitive in primitives_of(top)
+        if (history := state.status.of(member.name, primitive.name)) is not None
     )
 
 

@@ -152,6 +152,44 @@ def test_recovery_of_a_prerequisite_does_not_wait_for_a_healthy_member():
     assert cluster.world.computers[N3].runs_of("stop")
 
 
+def test_restart_of_a_failed_instance_does_not_wait_for_the_drain_of_another():
+    cluster = draining(text())
+    computer = cluster.world.computers[N2]
+    starts = len(computer.runs_of("start"))
+
+    computer.faults["app", "monitor"] = AgentExited(run="", status=1)
+    cluster.world.run(1.5)
+
+    assert len(computer.runs_of("start")) > starts
+
+
+def test_promotion_after_a_node_loss_does_not_wait_for_the_drain_of_a_replica():
+    cluster = Cluster(text(resources=PROMOTABLE))
+    cluster.promote(N1)
+    cluster.promote(N2)
+    cluster.proxy(N1).connections["http/n3:80"] = 1
+    cluster.standby(N3)
+    assert N3 in cluster.where("app")
+
+    cluster.power_cut(N2)
+    cluster.world.until(lambda: cluster.state.member(N2).evicted_at)
+    cluster.world.run(0.1)
+
+    assert N3 not in cluster.where("app")
+
+
+def test_switchover_does_not_wait_for_the_demoted_instance_as_a_replica():
+    pool = "members: [{resource: app-clone, role: unpromoted}]"
+    cluster = Cluster(text(pool, PROMOTABLE))
+    cluster.promote(N2)
+    cluster.promote(N3)
+    cluster.proxy(N1).connections["http/n3:80"] = 1
+
+    cluster.standby(N3)
+
+    assert cluster.world.computers[N2].promoted
+
+
 def test_wait_continues_after_a_daemon_restart_and_the_stop_runs_once():
     cluster = draining(text())
 

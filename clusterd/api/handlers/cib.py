@@ -41,12 +41,13 @@ async def get_cib_sections(context: RequestContext) -> Json:
     }
 
 
-@methods.change("constraint-set", Role.ADMIN, args="name element? base?")
+@methods.change("constraint-set", Role.ADMIN, args="name element? base? resource?")
 def set_constraint(request: Request, state: Replicated, now_wall: float) -> Change:
     """Set a runtime location constraint, or delete it if `element` is null.
 
     It is kept outside the configuration, whose constraints this cannot change. Refused
-    with `E-CONFLICT` if it has changed since `base`.
+    with `E-CONFLICT` if it has changed since `base`. With `resource`, only a constraint
+    on that resource is deleted.
     """
     arguments = Arguments(request.args)
     name, base = arguments.text("name"), arguments.integer("base")
@@ -71,6 +72,10 @@ def set_constraint(request: Request, state: Replicated, now_wall: float) -> Chan
         )
     elif name not in constraint_holds(state.status):
         return Change(summary=(f"there is no constraint {name}",))
+    elif (given := arguments.optional_text("resource")) is not None:
+        resource = known_resource(given, state)
+        if constraint_holds(state.status)[name].resource != resource:
+            return Change(summary=(f"{resource} has no runtime constraint {name}",))
     command = SetConstraint(
         name=name,
         hold=hold,

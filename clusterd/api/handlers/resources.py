@@ -22,7 +22,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone
 from clusterd.model.result import NOTICED, ExitCode, OperationResult
-from clusterd.model.status import Hold, HoldKind, Move, Operation, constraint_holds
+from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import Role
 from clusterd.state.activity import is_active
 from clusterd.state.command import (
@@ -30,7 +30,6 @@ from clusterd.state.command import (
     ClearHold,
     Record,
     Restart,
-    SetConstraint,
     SetHold,
     StartMove,
 )
@@ -257,27 +256,13 @@ def ban(request: Request, state: Replicated, now_wall: float) -> Change:
     return _set_hold(HoldKind.BAN, request, state, now_wall)
 
 
-@methods.change("unban", Role.OPERATE, args="resource node? promoted? constraint?")
+@methods.change("unban", Role.OPERATE, args="resource node? promoted?")
 def unban(request: Request, state: Replicated, now_wall: float) -> Change:
     """Remove the ban of a resource from one node or from all nodes.
 
-    With `promoted`, only bans of the promoted role are removed. With `constraint`, the
-    runtime constraint with that id is removed instead.
+    With `promoted`, only bans of the promoted role are removed.
     """
-    arguments = Arguments(request.args)
-    name = arguments.optional_text("constraint")
-    if name is None:
-        return _clear_holds(HoldKind.BAN, request, state, now_wall)
-    if arguments.optional_text("node") or arguments.flag("promoted"):
-        raise usage_error("a constraint is removed as a whole, not for a node or role")
-    resource = known_resource(arguments.text("resource"), state)
-    hold = constraint_holds(state.status).get(name)
-    if hold is None or hold.resource != resource:
-        return Change(summary=(f"{resource} has no runtime constraint {name}",))
-    command = SetConstraint(
-        name=name, hold=None, base=hold.index, author=request.author, wall=now_wall
-    )
-    return Change(commands=(command,), summary=(f"constraint {name} deleted",))
+    return _clear_holds(HoldKind.BAN, request, state, now_wall)
 
 
 @methods.change("pin", Role.OPERATE, args="resource node message? until_wall?")

@@ -7,6 +7,7 @@ import click
 from clusterd.api.protocol import Json
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (
     change_command,
     complete_nodes,
@@ -79,7 +80,8 @@ pin = _hold_command(
 @click.option(
     "--constraint",
     metavar="ID",
-    help="Remove this constraint, which a tool created with `cibadmin`, instead.",
+    help="Remove this constraint, which a tool created with `cibadmin`, instead."
+    " Requires role `admin`.",
 )
 @change_command
 def unban(
@@ -94,10 +96,12 @@ def unban(
     Examples:
       clusterctl resource unban db node1
     """
-    args: dict[str, Json] = {"resource": name, "node": node}
-    if constraint is not None:
-        args["constraint"] = constraint
-    return run_change(session, "unban", args, mode)
+    if constraint is None:
+        return run_change(session, "unban", {"resource": name, "node": node}, mode)
+    if node is not None:
+        raise CommandLineError("a constraint is removed as a whole, not for one node")
+    args: dict[str, Json] = {"name": constraint, "resource": name}
+    return run_change(session, "constraint-set", args, mode)
 
 
 @click.command(cls=Command)

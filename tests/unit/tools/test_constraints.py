@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.api.handlers import METHODS
+from clusterd.api.protocol import Request
 from clusterd.api.switchover import promoted_nodes
 from clusterd.config.loader import load
 from clusterd.model.names import ResourceName
@@ -16,7 +18,9 @@ from clusterd.state.command import Configure, Intend
 from clusterd.state.formats import FORMAT_1
 from clusterd.state.reply import Accepted, Refused, Reply
 from clusterd.tools.program import run
+from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
+from tests.fakes.console import console
 from tests.unit.tools.test_program import call
 
 TEXT = """\
@@ -95,6 +99,25 @@ def test_constrained_resource_cannot_be_renamed(
 
     assert isinstance(reply, Refused)
     assert reply.hint == "clusterctl resource unban ms --constraint fence"
+
+
+def test_unban_deletes_a_constraint_only_through_the_admin_method(
+    backend: FakeBackend, tmp_path: Path
+) -> None:
+    configure(backend, TEXT.replace("clones:", '  x: {agent: "test:Echo"}\nclones:'))
+    call(tmp_path, f"{CREATE} {only_on('n3')}", backend=backend)
+    socket = str(tmp_path / "api.sock")
+
+    with ApiServerThread(backend, socket).serving():
+        unban = METHODS["unban"].build
+        assert unban is not None
+        request = Request(verb="unban", args={"resource": "ms", "constraint": "fence"})
+        assert unban(request, backend.replicated, 0.0).commands == ()
+
+        console(socket, tmp_path, "resource unban x --constraint fence")
+        assert len(backend.replicated.status.holds) == 1
+        console(socket, tmp_path, "resource unban ms --constraint fence")
+        assert backend.replicated.status.holds == ()
 
 
 def test_patches_create_widen_and_narrow_a_constraint(

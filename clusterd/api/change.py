@@ -18,7 +18,8 @@ from clusterd.api.preview import (
     state_after_move,
 )
 from clusterd.api.protocol import Json, Request
-from clusterd.state.command import Command, StartMove
+from clusterd.model.transition import ActionKind
+from clusterd.state.command import Command, Forget, StartMove
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import to_data
 
@@ -99,7 +100,20 @@ async def _preview(
         return await _preview_move(context, first, simulated)
     if not required and not context.arguments.flag("preview"):
         return None
-    return plan_lines(await context.plan(simulated))
+    return await preview_lines(context, simulated)
+
+
+async def preview_lines(context: RequestContext, simulated: Replicated) -> list[str]:
+    """Return the plan for a state, including the starts that cleared failures allow."""
+    transition = await context.plan(simulated)
+    cleared = [
+        Forget(node=each.node, instance=each.instance)
+        for each in transition.actions
+        if each.kind is ActionKind.FORGET and each.instance is not None
+    ]
+    if cleared:
+        transition = await context.plan(simulate_commands(simulated, cleared))
+    return plan_lines(transition)
 
 
 async def _preview_move(

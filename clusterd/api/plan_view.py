@@ -1,9 +1,12 @@
 """Format a scheduler transition as text lines or as JSON."""
 
+from collections.abc import Iterator
+
 from clusterd.api.protocol import Json
-from clusterd.model.names import history_name
+from clusterd.model.names import InstanceName, history_name
 from clusterd.model.reason import NodeScore, Placement, Reason, ScorePart
 from clusterd.model.resource import names_within
+from clusterd.model.rollout import RolloutPhase
 from clusterd.model.score import score_text
 from clusterd.model.transition import Action, Summary, Transition, Verb
 from clusterd.state.replicated import Replicated
@@ -12,8 +15,35 @@ _MOVING = (Verb.MOVE, Verb.MIGRATE, Verb.RECOVER)
 
 
 def plan_lines(transition: Transition) -> list[str]:
-    """Return one line for each resource that the transition affects."""
-    return [summary_line(each) for each in transition.summary]
+    """Return one line for each resource that the transition affects.
+
+    The later steps of rollouts follow.
+    """
+    return [summary_line(e) for e in (*transition.summary, *_later_steps(transition))]
+
+
+def _later_steps(transition: Transition) -> Iterator[Summary]:
+    """Yield the waiting instances, except those that stop now for another reason."""
+    stopping = {
+        (each.source, history_name(InstanceName(each.subject)))
+        for each in transition.summary
+        if each.verb not in (Verb.PROMOTE, Verb.DEMOTE)
+    }
+    for rollout in transition.rollouts:
+        total = len(rollout.outdated)
+        for number, each in enumerate(rollout.outdated, 1):
+            if each is rollout.current or each.place in stopping:
+                continue
+            verb = Verb.RELOAD if each.is_reload else Verb.RESTART
+            text = f"step {number} of {total} in the rollout of {rollout.clone}"
+            if rollout.phase in (RolloutPhase.HALTED, RolloutPhase.PAUSED):
+                verb, text = Verb.BLOCKED, rollout.wait_reason
+            yield Summary(
+                verb=verb,
+                subject=each.instance,
+                source=each.node,
+                reasons=(Reason(text=text),),
+            )
 
 
 def summary_line(summary: Summary) -> str:

@@ -174,8 +174,7 @@ def _report_result(
         session.write(waited.summary())
     if undo and response["changed"] and not session.is_data_output:
         session.inform(f"To undo: {undo}")
-    failed = waited is not None and bool(waited.failures())
-    return Exit.REFUSED if failed else Exit.DONE
+    return Exit.DONE if waited is None else waited.exit_code
 
 
 def _result_document(

@@ -204,5 +204,4 @@ def _report_result(
             session.inform(f"To undo: clusterctl config rollback {response['base']}")
     else:
         session.write(f"Configuration v{response['version']} is unchanged.")
-    failed = waited is not None and bool(waited.failures())
-    return Exit.REFUSED if failed else Exit.DONE
+    return Exit.DONE if waited is None else waited.exit_code

@@ -6,12 +6,20 @@ from typing import cast
 from clusterd.api.protocol import Json
 from clusterd.cli.config_files import ConfigFile
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.preview_documents import ComparisonDocument, OutlookDocument
+from clusterd.cli.forecast import forecast
+from clusterd.cli.preview_documents import (
+    BreakDocument,
+    ComparisonDocument,
+    OutlookDocument,
+    RolloutDocument,
+)
 from clusterd.cli.render.config import format_diagnostics
-from clusterd.cli.scenario import LiveScenario, Scenario, live_scenario
+from clusterd.cli.scenario import LiveScenario, live_scenario
 from clusterd.cli.session import Session
-from clusterd.cli.simulation import run_simulation, simulation_document
+from clusterd.cli.simulation import simulation_document
 from clusterd.model.configuration import Configuration
+from clusterd.model.rollout import Rollout
+from clusterd.state.fail_counts import end_pauses
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data
 
@@ -41,8 +49,11 @@ def with_config_text(
 
 
 def _with_configuration(scenario: LiveScenario, configuration: Json) -> LiveScenario:
+    """Return the scenario after a commit, which also ends all backoff pauses."""
     parsed = from_data(Configuration, configuration)
-    return replace(scenario, state=replace(scenario.state, configuration=parsed))
+    status = end_pauses(Replicated(status=scenario.state.status)).status
+    state = replace(scenario.state, configuration=parsed, status=status)
+    return replace(scenario, state=state)
 
 
 def preview_state(session: Session, state: Json) -> OutlookDocument:
@@ -54,6 +65,41 @@ def preview_state(session: Session, state: Json) -> OutlookDocument:
     return _preview(replace(scenario, state=view))
 
 
-def _preview(scenario: Scenario) -> OutlookDocument:
-    document = simulation_document(run_simulation(scenario, ()))
-    return {"steps": len(document["steps"]), "interruptions": document["interruptions"]}
+def _preview(scenario: LiveScenario) -> OutlookDocument:
+    steps = 0
+    interruptions: dict[str, BreakDocument] = {}
+    rollouts: dict[str, RolloutDocument] = {}
+    for simulation, transition, repeated_steps in forecast(scenario):
+        document = simulation_document(simulation)
+        steps += len(document["steps"]) + repeated_steps
+        for each in document["interruptions"]:
+            before = interruptions.get(each["resource"])
+            interruptions[each["resource"]] = _merge(before, each) if before else each
+        for rollout in transition.rollouts:
+            rollouts.setdefault(rollout.clone, _rollout_document(rollout))
+    return {
+        "steps": steps,
+        "interruptions": list(interruptions.values()),
+        "rollouts": list(rollouts.values()),
+    }
+
+
+def _merge(first: BreakDocument, then: BreakDocument) -> BreakDocument:
+    """Return the worse interruption of a clone, or the sum for another resource."""
+    if first["copies"]:
+        return min(first, then, key=lambda each: each["staying"])
+    if first["seconds"] is None or then["seconds"] is None:
+        return then
+    return {
+        **then,
+        "seconds": first["seconds"] + then["seconds"],
+        "measured": first["measured"] and then["measured"],
+        "outage": first["outage"] or then["outage"],
+    }
+
+
+def _rollout_document(rollout: Rollout) -> RolloutDocument:
+    return {
+        "resource": rollout.clone,
+        "instances": [[each.instance, each.node] for each in rollout.outdated],
+    }

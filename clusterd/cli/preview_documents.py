@@ -10,7 +10,9 @@ class BreakDocument(TypedDict):
     """An interruption of a resource.
 
     `seconds` is null if the resource stays stopped, and a lower bound if `measured` is
-    false. For a clone, `staying` of its `copies` instances keep running.
+    false. For a clone, `staying` of its `copies` instances keep running; if
+    `promoted`, only promoted instances are counted. `outage`: for a while or for good,
+    nothing provides the service.
     """
 
     resource: str
@@ -18,13 +20,26 @@ class BreakDocument(TypedDict):
     measured: bool
     staying: int
     copies: int
+    promoted: bool
+    outage: bool
+
+
+class RolloutDocument(TypedDict):
+    """The outdated instances of a clone as [instance, node], in order of update."""
+
+    resource: str
+    instances: list[list[str]]
 
 
 class OutlookDocument(TypedDict):
-    """The preview of a change: its number of steps and its interruptions."""
+    """The preview of a change: its number of steps and its interruptions.
+
+    For a rollout of more than five instances, `steps` is extrapolated.
+    """
 
     steps: int
     interruptions: list[BreakDocument]
+    rollouts: NotRequired[list[RolloutDocument]]
 
 
 class ComparisonDocument(responses.ComparisonDocument):

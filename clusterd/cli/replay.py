@@ -20,7 +20,7 @@ from clusterd.host.transition_store import (
     UnknownTransitionError,
     transition_digest,
 )
-from clusterd.policy.live.transition import to_transition
+from clusterd.policy.plan import plan
 
 
 class SavedInputDocument(TypedDict):
@@ -53,7 +53,7 @@ def replay(name: str, directory: str | None) -> Replay:
     """Run the scheduler on a saved input. Raises ApiError."""
     saved = load_saved_input(name, directory)
     scenario = LiveScenario(title=f"input of transition {name}", state=saved.state)
-    transition = to_transition(saved.state, scenario.decide_unchanged())
+    transition = plan(saved.state)
     document = ReplayDocument(
         **_document(saved.header),
         replayed_by=__version__,

@@ -12,7 +12,7 @@ from clusterd.model.fencing import FencingState
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
-from clusterd.policy.decide import Decision, decide, execution_date
+from clusterd.policy.decide import decide, execution_date
 from clusterd.policy.events import Event
 from clusterd.policy.explain.describer import CibDescriber
 from clusterd.policy.explain.durations import (
@@ -29,7 +29,7 @@ from clusterd.policy.explain.hypothetical import (
 from clusterd.policy.explain.live_describer import LiveDescriber
 from clusterd.policy.explain.what_if import HypotheticalDecision
 from clusterd.policy.inject import inject
-from clusterd.policy.live.cib import to_cib
+from clusterd.policy.live.rollouts import advance_rollouts
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import parse_timing
 from clusterd.state.held_resources import leased_resources, release_bound
@@ -44,6 +44,8 @@ class ScenarioResult:
 
     hypothetical: HypotheticalDecision
     votes: Votes | None
+    state: ClusterState | None = None
+    """The live state that the decision is about, with its rollouts up to date."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -96,14 +98,15 @@ class LiveScenario:
         """Inject `events` and run the scheduler. Raises UnknownObjectError."""
         state, cib = apply_events(self.state, events, self.witnesses)
         decision = decide(cib, self.state.now_wall, scores=scores)
+        if (advanced := advance_rollouts(state, decision)) is not state:
+            status = replace(self.state.status, rollouts=advanced.status.rollouts)
+            base = replace(self.state, status=status)
+            state, cib = apply_events(base, events, self.witnesses)
+            decision = decide(cib, self.state.now_wall, scores=scores)
         describer = LiveDescriber(state, decision, self.conditions)
         found = HypotheticalDecision(decision=decision, describer=describer)
         votes = votes_of(state, witnesses_after(self.witnesses, events))
-        return ScenarioResult(hypothetical=found, votes=votes)
-
-    def decide_unchanged(self) -> Decision:
-        """Run the scheduler on the unmodified state, as the coordinator does."""
-        return decide(to_cib(self.state), self.state.now_wall, scores=False)
+        return ScenarioResult(hypothetical=found, votes=votes, state=state)
 
 
 Scenario = CibScenario | LiveScenario

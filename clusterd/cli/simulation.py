@@ -211,6 +211,8 @@ def _interruption(found: Interruption, describer: Describer) -> BreakDocument:
         measured=found.is_known,
         staying=found.staying,
         copies=found.copies,
+        promoted=found.counts_promoted,
+        outage=found.is_outage,
     )
 
 

@@ -11,7 +11,7 @@ from clusterd.api.responses import Reached
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.render.history import progress_line
 from clusterd.cli.session import Session, inform, inform_lines
-from clusterd.state.documents import HistoryDocument
+from clusterd.state.documents import HistoryDocument, ProblemDocument
 
 WAIT_TIMEOUT = 600.0
 """Default seconds to wait; a database may take minutes to stop."""
@@ -27,6 +27,16 @@ class WaitResult(NamedTuple):
     def failures(self) -> list[HistoryDocument]:
         """Return the operations that failed during the wait."""
         return [each for each in self.events if each["kind"] == "failed"]
+
+    def halts(self) -> list[ProblemDocument]:
+        """Return the rollouts that halted during the wait and are still halted."""
+        texts = tuple(e["text"] for e in self.events if e["kind"] == "rollout-halted")
+        return [e for e in self.response["problems"] if e["text"].startswith(texts)]
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code of the command that made the change."""
+        return Exit.REFUSED if self.failures() or self.halts() else Exit.DONE
 
     def summary(self) -> str:
         """Return the outcome, with a command to run if an operation failed."""
@@ -61,7 +71,10 @@ def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> WaitRe
             if not (error.fault.is_unknown and remaining):
                 raise
         else:
-            return WaitResult(response, events, time.monotonic() - started)
+            waited = WaitResult(response, events, time.monotonic() - started)
+            for each in waited.halts():
+                inform(f"{each['text']}\n  {each['cause']}\n  hint: {each['next']}")
+            return waited
 
 
 def _show_progress(session: Session, stream: Stream) -> Iterator[HistoryDocument]:

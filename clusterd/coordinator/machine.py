@@ -19,6 +19,7 @@ from clusterd.coordinator.membership import (
 )
 from clusterd.coordinator.notifications import PostNotifications, PreNotifications
 from clusterd.coordinator.progress import TransitionProgress, summary_lines
+from clusterd.coordinator.rollouts import RolloutTracker
 from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
@@ -42,6 +43,7 @@ from clusterd.state.command import (
     ReportProxy,
     SetAttributes,
     SetDrain,
+    SetRollouts,
     StartFencing,
     TakeOver,
 )
@@ -83,6 +85,7 @@ class CoordinatorMachine:
         self._not_before = 0.0
         self._attributes = AttributeDebouncer()
         self._backoff = BackoffTimers()
+        self._rollouts = RolloutTracker()
 
     @property
     def is_in_charge(self) -> bool:
@@ -118,6 +121,7 @@ class CoordinatorMachine:
         self._recheck_wall = None
         self._wake = None
         self._refused = 0
+        self._rollouts = RolloutTracker()
 
     def deadline(self) -> float | None:
         """Return when `tick` must be called next, or None."""
@@ -147,7 +151,8 @@ class CoordinatorMachine:
             self._pre_notifications.record_results(command.results)
             due = self._post_notifications.pop_due()
             effects = self._dispatch_unplanned(due, context)
-        if self._needs_new_plan(command, context):
+        self._rollouts.applied(command)
+        if self._needs_new_plan(command, context) or self._rollouts.needs_plan:
             self._dirty = True
         return [*effects, *self._advance(context)]
 
@@ -172,8 +177,16 @@ class CoordinatorMachine:
         if correlation_id != self._planning:
             return []
         self._planning = None
+        self._dirty |= self._rollouts.is_outdated(transition)
         if self._dirty:
             return self._advance(context)
+        committed = self._rollouts.adopt(transition, context.state, context.wall)
+        effects: list[Effect] = [Propose(command=committed)] if committed else []
+        return [*effects, *self._execute(correlation_id, transition, context)]
+
+    def _execute(
+        self, correlation_id: int, transition: Transition, context: Context
+    ) -> list[Effect]:
         self._recheck_wall = transition.recheck_wall
         progress = TransitionProgress(f"{self._term}-{correlation_id}", transition)
         for action in self._pre_notifications.already_delivered(transition):
@@ -252,6 +265,8 @@ class CoordinatorMachine:
                 return is_unexpected or _ends_a_timeout(context.state, results)
             case Release() | EndFencing():
                 return self._is_unexpected_release(command)
+            case SetRollouts():
+                return False
             case SetAttributes(agent=agent):
                 return self._attributes.needs_plan(context.state, agent, context.now)
             case Forget() | IssueToken() | TakeOver() | AddMember() | StartFencing():
@@ -317,6 +332,7 @@ class CoordinatorMachine:
     def _plan(self, context: Context) -> Plan:
         self._plan_id += 1
         self._planning = self._plan_id
+        self._rollouts.plan_requested()
         view = self._attributes.state_for_planning(context.state).view(
             has_quorum=True, now_wall=context.wall
         )

@@ -25,3 +25,5 @@ class ClusterState:
     now_wall: float
     can_lose_one: bool = True
     """The cluster keeps quorum if one more online member is lost."""
+    log_format: int = 0
+    """The log format version; 0 if the daemon is too old to say."""

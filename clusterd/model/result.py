@@ -84,6 +84,11 @@ class OperationResult:
         return self.operation == "monitor" and not self.interval and not is_event
 
     @property
+    def is_degraded(self) -> bool:
+        """Tell whether the agent reported that the resource runs, but not well."""
+        return self.code in (ExitCode.DEGRADED, ExitCode.PROMOTED_DEGRADED)
+
+    @property
     def is_failure(self) -> bool:
         """Tell whether the result is unexpected; degraded counts as running."""
         if self.outcome in (Outcome.PENDING, Outcome.CANCELLED):

@@ -9,6 +9,7 @@ from clusterd.model.cib import CibConstraint, Expression
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection
 from clusterd.model.result import FailCount, OperationResult
+from clusterd.model.rollout import Rollout
 
 
 class HoldKind(Enum):
@@ -190,6 +191,8 @@ class Status:
     moves: tuple[Move, ...] = ()
     attributes: tuple[NodeAttribute, ...] = ()
     """Sorted by node, name and kind."""
+    rollouts: tuple[Rollout, ...] = ()
+    """Sorted by clone (log format 2)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""

@@ -6,6 +6,7 @@ from enum import Enum
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.reason import Placement, Reason
 from clusterd.model.result import FailCount
+from clusterd.model.rollout import Rollout
 from clusterd.model.status import Operation
 
 
@@ -100,3 +101,5 @@ class Transition:
     """The fail counts whose bans are to be lifted for another attempt."""
     probes: tuple[Operation, ...] = ()
     """Probes to repeat where software was missing; no action waits for them."""
+    rollouts: tuple[Rollout, ...] = ()
+    """The rollouts that the actions are based on, to be committed before them."""

@@ -2,9 +2,8 @@
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
-from clusterd.policy.decide import decide
-from clusterd.policy.live.cib import to_cib
-from clusterd.policy.live.transition import to_transition
+from clusterd.policy.live.rollouts import decide_with_rollouts
+from clusterd.policy.live.transition import build_transition
 
 
 def plan(state: ClusterState) -> Transition:
@@ -13,4 +12,4 @@ def plan(state: ClusterState) -> Transition:
     A transition without actions means that there is nothing to do until the state
     changes or `recheck_wall` is reached.
     """
-    return to_transition(state, decide(to_cib(state), state.now_wall))
+    return build_transition(decide_with_rollouts(state))

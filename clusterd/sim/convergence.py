@@ -66,6 +66,8 @@ def _plan(state: Replicated, wall: float) -> Iterator[str]:
     wanted = plan(state.view(has_quorum=True, now_wall=wall))
     for action in wanted.actions:
         yield f"still to do: {action.kind.value} {action.instance} on {action.node}"
+    for each in (*wanted.rollouts, *state.status.rollouts):
+        yield f"the rollout of {each.clone} is {each.phase.value}: {each.cause}"
 
 
 def _resources(

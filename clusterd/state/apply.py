@@ -23,6 +23,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.state.restart import restart
 from clusterd.state.results import clean_up, forget, record
+from clusterd.state.rollouts import set_rollouts
 from clusterd.state.runtime_constraints import set_constraint
 from clusterd.state.users import remove_user, set_user
 
@@ -77,6 +78,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return forget(state, command)
         case commands.Backoff():
             return advance_backoff(state, command)
+        case commands.SetRollouts():
+            return set_rollouts(state, command)
         case commands.SetAttributes():
             return set_attributes(state, command)
         case commands.Found():

@@ -15,6 +15,7 @@ from clusterd.model.membership import Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import FailCount, OperationResult
+from clusterd.model.rollout import Rollout
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import User
 
@@ -176,6 +177,14 @@ class Backoff:
 
     expired: tuple[FailCount, ...] = ()
     retried: tuple[FailCount, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetRollouts:
+    """Replace the rollouts by those of the latest plan (log format 2)."""
+
+    rollouts: tuple[Rollout, ...] = ()
+    wall: float = 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -445,6 +454,7 @@ Command: TypeAlias = (
     | ReportProxy
     | SetDrain
     | SetConstraint
+    | SetRollouts
 )
 
 

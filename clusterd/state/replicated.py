@@ -118,6 +118,7 @@ class Replicated:
             has_quorum=has_quorum,
             now_wall=now_wall,
             can_lose_one=self.can_lose_one,
+            log_format=self.format,
         )
 
 

@@ -59,6 +59,7 @@ from clusterd.state.command import (
     RemoveMember,
     ReportProxy,
     SetAttributes,
+    SetRollouts,
     TakeOver,
 )
 from clusterd.state.formats import FORMAT
@@ -213,7 +214,10 @@ class FakeBackend:
         """Plan and execute transitions until the cluster has converged."""
         for _ in range(ROUNDS_MAX):
             view = self.replicated.view(has_quorum=True, now_wall=self.wall)
-            actions = plan(view).actions
+            transition = plan(view)
+            if transition.rollouts != view.status.rollouts:
+                self.commit(SetRollouts(rollouts=transition.rollouts, wall=self.wall))
+            actions = transition.actions
             if not actions:
                 self.report_proxies()
                 return

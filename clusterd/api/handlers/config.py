@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import cast
 
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
+from clusterd.api.change import preview_lines
 from clusterd.api.config_checks import (
     check_addresses,
     check_agent_names,
@@ -18,7 +19,6 @@ from clusterd.api.config_checks import (
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.api.member_names import match_members
-from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.registry import MethodGroup
@@ -278,7 +278,7 @@ async def _preview(
     planned = _keep_secrets(state.configuration, new, secret) if secret else new
     simulated = simulate_commands(state, [Configure(text="", configuration=planned)])
     try:
-        plan: list[str] | None = plan_lines(await context.plan(simulated))
+        plan: list[str] | None = await preview_lines(context, simulated)
     except RequestRefusedError:
         plan = None  # The diff is useful even without a plan.
     pair = (state.configuration, planned)

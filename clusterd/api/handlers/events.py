@@ -16,6 +16,7 @@ from clusterd.api.errors import (
 from clusterd.api.protocol import Json
 from clusterd.api.registry import Emit, MethodGroup
 from clusterd.model.history import HistoryEntry
+from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.user import Role
 from clusterd.state.documents import NodeStateName, ResourceStateName, StatusDocument
 from clusterd.state.replicated import Replicated
@@ -87,9 +88,9 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
     """Wait until the cluster has converged, or a resource or node is in `state`.
 
     Streams history entries meanwhile. The cluster has converged when it has quorum, no
-    operation is in progress, the scheduler plans no action, and every running proxy of
-    a load balancer serves the current state. If a proxy cannot, the wait fails with
-    `E-BALANCER`.
+    operation is in progress, the scheduler plans no action, no rollout is waiting for a
+    monitor, and every running proxy of a load balancer serves the current state. If a
+    proxy cannot, the wait fails with `E-BALANCER`.
     """
     state = context.state()
     reached = _parse_condition(context, state)
@@ -145,7 +146,11 @@ def _converged(context: RequestContext) -> Condition:
             planned = await context.plan(state)
         except RequestRefusedError:
             return False
-        if planned.actions:
+        if any(each.phase is RolloutPhase.WAITING for each in planned.rollouts):
+            return False
+        # The status and the history must show a halt before the wait ends.
+        is_recorded = _phases(planned.rollouts) == _phases(state.status.rollouts)
+        if planned.actions or not is_recorded:
             return False
         if errors := proxy_errors(state):
             text = "; ".join(f"{each['text']}: {each['cause']}" for each in errors)
@@ -154,6 +159,10 @@ def _converged(context: RequestContext) -> Condition:
         return True
 
     return reached
+
+
+def _phases(rollouts: tuple[Rollout, ...]) -> list[tuple[str, RolloutPhase]]:
+    return [(each.clone, each.phase) for each in rollouts]
 
 
 def _resource_in_state(name: str, wanted: str) -> Condition:

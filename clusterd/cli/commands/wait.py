@@ -44,6 +44,7 @@ def wait(
 ) -> int:
     """Wait until no operations are pending, or node or resource NAME reaches a state.
 
+    The exit code is 1 if a rollout halts meanwhile.
     For this command, `--timeout` is the same as `--wait`.
 
     Examples:
@@ -62,7 +63,7 @@ def wait(
     session.print_result(
         ReachedDocument, document, f"{reached} after {took}; health {health}"
     )
-    return Exit.DONE
+    return Exit.REFUSED if waited.halts() else Exit.DONE
 
 
 def _goal(

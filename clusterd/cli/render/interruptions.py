@@ -9,17 +9,25 @@ def render_interruptions(document: OutlookDocument | None) -> Lines:
     """Render one line per interrupted resource."""
     found = document["interruptions"] if document is not None else []
     return tuple(
-        line("  ", Span(_format_interruption(each), Style.WARN)) for each in found
+        line(
+            "  ",
+            Span("outage: " if each["outage"] else "", Style.BAD),
+            Span(_format_interruption(each), Style.WARN),
+        )
+        for each in found
     )
 
 
 def _format_interruption(interruption: BreakDocument) -> str:
     name, seconds = interruption["resource"], interruption["seconds"]
     if interruption["copies"]:
-        return (
-            f"{name}: {interruption['staying']} of {interruption['copies']} instances"
-            " keep running"
-        )
+        role = "promoted" if interruption["promoted"] else "running"
+        if interruption["outage"]:
+            return f"{name} will have no {role} instance"
+        share = f"{interruption['staying']} of {interruption['copies']}"
+        if interruption["promoted"]:
+            return f"{name}: {share} promoted instances stay promoted"
+        return f"{name}: {share} instances keep running"
     if seconds is None:
         return f"{name} stops and is not restarted"
     if not interruption["measured"]:

@@ -48,6 +48,10 @@ class Interruption:
     is_known: bool
     staying: int = 0
     copies: int = 0
+    counts_promoted: bool = False
+    """Only the promoted instances are counted."""
+    is_outage: bool = True
+    """Nothing provides the service meanwhile."""
 
 
 Timeline = dict[Action, Span]
@@ -119,7 +123,7 @@ def _of_leaf(
         each for each in actions if each.task in ("stop", "demote") and not each.pseudo
     ]
     if any(each.task == "migrate_from" for each in actions):
-        return Interruption(resource=leaf, seconds=0.0, is_known=True)
+        return Interruption(resource=leaf, seconds=0.0, is_known=True, is_outage=False)
     if all(_is_lost(node) for node in after[leaf]):
         return Interruption(resource=leaf, seconds=None, is_known=True)
     begin = min((times[each].begin for each in downs), default=0.0)
@@ -136,8 +140,13 @@ def _of_clone(
 ) -> Interruption:
     """Count the instances that keep running in their role throughout."""
     counted = _counted_id(clone, before)
-    copies = (leaf for leaf in clone.leaves() if leaf.base_id == counted)
-    served = [leaf for leaf in copies if _serves(leaf, before)]
+    running = [
+        leaf
+        for leaf in clone.leaves()
+        if (leaf.base_id == counted or leaf.parent is clone) and before.get(leaf)
+    ]
+    promoted = [leaf for leaf in running if Role.PROMOTED in before[leaf].values()]
+    served = promoted or running
     staying = [
         leaf
         for leaf in served
@@ -150,6 +159,8 @@ def _of_clone(
         is_known=True,
         staying=len(staying),
         copies=len(served),
+        counts_promoted=bool(promoted),
+        is_outage=not staying,
     )
 
 
@@ -157,13 +168,6 @@ def _counted_id(clone: Resource, places: Locations) -> str:
     """Return the primitive to count: for a cloned group, its last member."""
     ids = [leaf.base_id for leaf in clone.leaves() if leaf in places]
     return ids[-1] if ids else ""
-
-
-def _serves(leaf: Resource, places: Locations) -> bool:
-    """Tell whether an instance provides service; if promotable, only when promoted."""
-    if leaf.promotable:
-        return Role.PROMOTED in places[leaf].values()
-    return bool(places[leaf])
 
 
 def _is_lost(node: Node) -> bool:

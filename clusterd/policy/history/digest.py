@@ -99,7 +99,7 @@ def compare_digests(
     if recorded is not None and now.restart not in {None, recorded}:
         return DigestMatch.RESTART
     if history_op.recorded is not None:
-        return _compare_live(w, resource, node, history_op.recorded, task, interval_ms)
+        return compare_live(w, resource, node, history_op.recorded, task, interval_ms)
     main = history_op.get("op-digest")
     if main is None:
         return DigestMatch.UNKNOWN
@@ -110,7 +110,7 @@ def compare_digests(
     return DigestMatch.MISMATCH
 
 
-def _compare_live(
+def compare_live(
     w: World,
     resource: Resource,
     node: Node,

@@ -38,6 +38,10 @@ from clusterd.policy.live.cib_history import (
     recorded_operation,
 )
 from clusterd.policy.live.cib_operations import operation_defaults
+from clusterd.policy.live.cib_rollouts import (
+    with_local_parameter_errors,
+    without_waiting_changes,
+)
 from clusterd.policy.live.fencing import is_surely_stopped, may_fence
 from clusterd.policy.live.holds import maintenance, settings_of, standby
 from clusterd.policy.live.notation import Pair, block, blocks, boolean, score
@@ -58,6 +62,7 @@ _PRESENCE = {
 def to_cib(state: ClusterState) -> Cib:
     """Return the CIB for `state`. Equal input gives an equal CIB."""
     state = without_deferred_timeouts(state)
+    state = without_waiting_changes(with_local_parameter_errors(state))
     names = [NodeName(each) for each in node_names(state)]
     return Cib(
         attributes={

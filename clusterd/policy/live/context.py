@@ -8,6 +8,7 @@ from clusterd.model.exclusive import LeaseLossPolicy, lease_loss_policies
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, Primitive, primitives_of
+from clusterd.model.rollout import Rollout, primitive_places
 from clusterd.model.status import NodeHistory
 from clusterd.policy.decide import Decision
 from clusterd.policy.digest import resolve_primitive
@@ -41,6 +42,8 @@ class DecisionContext:
     clones: dict[ResourceName, Clone] = field(init=False)
     """The clone that contains each cloned primitive."""
     loss_policies: dict[ResourceName, LeaseLossPolicy | None] = field(init=False)
+    rollouts: dict[tuple[NodeName, ResourceName], Rollout] = field(init=False)
+    """The rollout of each outdated primitive, by node and name."""
     _proofs: dict[tuple[ResourceName, str], bool] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -49,6 +52,11 @@ class DecisionContext:
         self.members = {each.name: each for each in self.state.members}
         self.primitives = {p.name: p for top in tops for p in primitives_of(top)}
         self.loss_policies = lease_loss_policies(self.state.configuration)
+        self.rollouts = {
+            place: each
+            for each in self.state.status.rollouts
+            for place in primitive_places(each.outdated)
+        }
         self.clones = {
             p.name: top
             for top in tops
@@ -107,6 +115,10 @@ class DecisionContext:
     def history(self, resource: Resource, node: Node) -> NodeHistory | None:
         """Return a primitive's operation history on a node."""
         return self.state.status.of(NodeName(node.name), base_name(resource))
+
+    def rollout(self, resource: Resource, node: Node) -> Rollout | None:
+        """Return the rollout in which a primitive on a node is still outdated."""
+        return self.rollouts.get((NodeName(node.name), base_name(resource)))
 
     def awaits_proof(self, resource: Resource, node: Node) -> bool:
         """Tell whether anything in `resource` has to wait for `node`'s fencing."""

@@ -13,7 +13,9 @@ from clusterd.policy.incremental.decide import IncrementalDecision, decide_incre
 from clusterd.policy.live.address_conflicts import outdated_primitives
 from clusterd.policy.live.cib import to_cib
 from clusterd.policy.live.context import DecisionContext
+from clusterd.policy.live.outdated import outdated_clones
 from clusterd.policy.live.placements import as_configured
+from clusterd.policy.live.rollouts import decide_with_rollouts
 from clusterd.policy.live.transition import build_transition
 
 
@@ -40,6 +42,9 @@ def plan_incrementally(state: ClusterState, before: Planned | None) -> Planned:
         if kept is None:
             found = decide_incrementally(cib, state.now_wall, None)
     context = DecisionContext(state=state, decision=found.decision)
+    if state.status.rollouts or outdated_clones(context):
+        transition = build_transition(decide_with_rollouts(state))
+        return Planned(state=state, transition=transition, memory=None)
     transition = build_transition(context)
     if kept is not None:
         placements = as_configured(state, (*kept, *transition.placements))

@@ -4,14 +4,14 @@ Parameters, options and timeouts are the scheduler's resolved values (INP-85, IN
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from clusterd.model.agent import RELOAD
+from clusterd.model.agent import RELOAD, AgentName
 from clusterd.model.cib import Op
 from clusterd.model.exclusive import ORPHAN_POLICY
 from clusterd.model.names import NodeName
 from clusterd.model.replicas import numbered_name
-from clusterd.model.resource import Clone
+from clusterd.model.resource import Clone, Primitive
 from clusterd.model.status import RELOAD_ASKED, NodeHistory, Operation, monitor_key
 from clusterd.policy.digest import digest_of, resolve_operation
 from clusterd.policy.live.cib_history import recorded_operation
@@ -24,6 +24,7 @@ from clusterd.policy.world.resource import Resource
 
 _EXPECTED = "op_target_rc"
 _NOTIFIED_TASKS = ("notify", "start", "stop", "promote", "demote")
+_UPDATING_TASKS = ("start", "migrate_from", RELOAD)
 
 
 def build_operation(context: DecisionContext, action: Action) -> Operation | None:
@@ -55,7 +56,7 @@ class _OperationBuilder:
         context, action, name = self.context, self.action, base_name(self.resource)
         loss_policy = context.loss_policies.get(name, ORPHAN_POLICY)
         exclusive = loss_policy is not None and loss_policy.is_leased
-        resolved = context.resolved(self.resource, self.node)
+        resolved = self._primitive()
         spec = resolve_operation(
             context.world, self.resource, self.node, action.task, action.interval
         )
@@ -85,6 +86,40 @@ class _OperationBuilder:
             watch=is_true(self.resource.meta.get("events", "true")),
             digest=digest_of(resolved, counted) if resolved else "",
             private=described.private if described else (),
+        )
+
+    def _primitive(self) -> Primitive | None:
+        """Return the agent and parameters to use; None if the resource was removed.
+
+        An instance in a rollout keeps its old ones until it is started or reloaded.
+        """
+        context, history = self.context, self.history
+        resolved = context.resolved(self.resource, self.node)
+        started = history.started if history is not None else None
+        is_outdated = context.rollout(self.resource, self.node) is not None
+        if not (resolved and started and is_outdated) or self._follows_update():
+            return resolved
+        own = resolve_operation(
+            context.world, self.resource, self.node, started.operation, 0
+        ).params
+        params = {
+            name: value
+            for name, value in started.params.items()
+            if name not in own or name in resolved.params
+        }
+        return replace(resolved, agent=AgentName.parse(started.agent), params=params)
+
+    def _follows_update(self) -> bool:
+        """Tell whether the action is a start or reload, or runs after one."""
+        action = self.action
+        task = (
+            action.meta["notify_operation"] if action.task == "notify" else action.task
+        )
+        if task in ("stop", "demote") or action.is_probe:
+            return False
+        return any(
+            each.task in _UPDATING_TASKS and each.in_graph and each.node is self.node
+            for each in self.resource.actions
         )
 
     def cancelled(self) -> Operation | None:

@@ -7,11 +7,12 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.reason import NodeScore, Placement, Reason, ScorePart
 from clusterd.model.resource import primitives_of
+from clusterd.model.rollout import primitive_places
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.live.action_order import ActionOrder
 from clusterd.policy.live.action_reasons import ActionReasons
-from clusterd.policy.live.context import DecisionContext, leaves
+from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
@@ -92,7 +93,16 @@ class _Placer:
         waits = [
             w for each in leaf.actions if (w := self.action_order.waiting.get(each))
         ]
-        return [self._chosen(leaf, node), *waits, *notes], node
+        outdated = self._rollout(leaf, node)
+        return [self._chosen(leaf, node), *waits, *outdated, *notes], node
+
+    def _rollout(self, leaf: Resource, node: Node) -> list[Reason]:
+        """Return why an instance keeps its old parameters, if it does."""
+        rollout = self.context.rollout(leaf, node)
+        place = (NodeName(node.name), base_name(leaf))
+        if rollout is None or place not in primitive_places(rollout.waiting):
+            return []
+        return [Reason(text=f"it keeps its old parameters: {rollout.wait_reason}")]
 
     def _chosen(self, leaf: Resource, node: Node) -> Reason:
         """Return why this node was chosen (PLC-33, PLC-37)."""

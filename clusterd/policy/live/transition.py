@@ -48,6 +48,7 @@ def build_transition(context: DecisionContext) -> Transition:
         recheck_wall=_recheck(context),
         retries=due_retries(context),
         probes=due_probes(context),
+        rollouts=context.state.status.rollouts,
     )
 
 

@@ -30,6 +30,7 @@ from clusterd.state.views.failures import (
 )
 from clusterd.state.views.load_balancers import balancer_problems
 from clusterd.state.views.resources import lacks_promoted, presence_by_node
+from clusterd.state.views.rollouts import rollout_problems
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 LOSSY = 0.1
@@ -69,6 +70,7 @@ def problems(
         *_refused_reloads(state),
     ]
     found += _other_failures(state, failed, {e["what"]: e["cause"] for e in found})
+    found += [*rollout_problems(state), *_degraded(state)]
     found += [
         _problem(
             "warning", e.resource, f"{e.resource} cannot fail over", e.cause, e.hint
@@ -288,6 +290,22 @@ def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
         text = f"the last reload of {name} failed on {nodes}; a restart may fail too"
         cause = last.reason or f"exit {last.code.value}"
         hint = f"correct the cause, then: clusterctl resource reload {name}"
+        yield _problem("warning", name, text, cause, hint, last.finished_wall)
+
+
+def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
+    """Report each resource whose monitor says that it runs, but is degraded."""
+    online = {each.name for each in state.members if each.state is MemberState.ONLINE}
+    degraded: dict[ResourceName, list[OperationResult]] = {}
+    for history in state.status.history.values():
+        for result in history.monitors.values():
+            if result.is_degraded and history.node in online:
+                degraded.setdefault(history_name(history.instance), []).append(result)
+    for name, results in sorted(degraded.items()):
+        nodes = ", ".join(sorted({each.node for each in results}))
+        last = max(results, key=lambda each: each.finished_wall)
+        text, hint = f"{name} is degraded on {nodes}", f"clusterctl explain {name}"
+        cause = last.reason or f"its {last.operation} returned {last.code.value}"
         yield _problem("warning", name, text, cause, hint, last.finished_wall)
 
 

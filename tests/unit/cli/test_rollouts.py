@@ -1,0 +1,127 @@
+"""Previews of rollouts and outages, and waiting for a rollout, on a fake cluster."""
+
+import json
+
+from tests.fakes.console import console
+
+CONFIGURATION = """\
+resources:
+  web:
+    agent: clusterd:Dummy
+    params: {state: /old}
+    operations: {monitor: {interval: 10s}}
+  app: {agent: clusterd:Dummy}
+clones:
+  webs: {resource: web, OPTIONS}
+  apps: {resource: app, interleave: false}
+"""
+UPDATE = "resource update web state=/new"
+
+
+def configure(server, tmp_path, options="max: 3", more=""):
+    file = tmp_path / "site.yaml"
+    file.write_text(CONFIGURATION.replace("OPTIONS", options) + more)
+    (applied,) = console(server.path, tmp_path, f"config apply {file} --wait")
+    assert applied.code == 0, applied
+
+
+def outages(server, tmp_path):
+    (planned,) = console(server.path, tmp_path, f"{UPDATE} --dry-run")
+    return [e.strip() for e in planned.stdout.splitlines() if "outage" in e]
+
+
+def test_preview_lists_every_step_of_a_rollout(server, tmp_path):
+    configure(server, tmp_path)
+
+    text, data = console(
+        server.path, tmp_path, f"{UPDATE} --dry-run", f"{UPDATE} --dry-run -o json"
+    )
+
+    document = json.loads(data.stdout)
+    assert document["summary"] == [
+        "restart web:0 on n1: its definition changed",
+        "restart web:1 on n2: step 2 of 3 in the rollout of webs",
+        "restart web:2 on n3: step 3 of 3 in the rollout of webs",
+    ]
+    assert document["foreseen"]["steps"] == 9
+    assert document["foreseen"]["rollouts"] == [
+        {
+            "resource": "webs",
+            "instances": [["web:0", "n1"], ["web:1", "n2"], ["web:2", "n3"]],
+        }
+    ]
+    assert "webs: 2 of 3 instances keep running" in text.stdout
+    assert "outage" not in text.stdout
+
+
+def test_preview_of_a_long_rollout_counts_every_replica(server, tmp_path):
+    file = tmp_path / "site.yaml"
+    text = "bundles: {web: {engine: podman, image: old, replicas: 7,"
+    text += " replicas-per-host: 3}}"
+    file.write_text(text)
+    console(server.path, tmp_path, f"config apply {file} --wait")
+    file.write_text(text.replace("old", "new"))
+
+    (planned,) = console(server.path, tmp_path, f"config apply {file} --dry-run")
+
+    assert "step 7 of 7 in the rollout of web" in planned.stdout
+    assert "web: 6 of 7 instances keep running" in planned.stdout
+    assert "; 21 steps, 1 interruption." in planned.stdout
+
+
+def test_preview_warns_of_the_outage_of_a_single_instance(server, tmp_path):
+    configure(server, tmp_path, "max: 1")
+
+    assert outages(server, tmp_path) == ["outage: webs will have no running instance"]
+
+
+def test_preview_warns_of_a_dependent_that_is_not_interleaved(server, tmp_path):
+    configure(
+        server, tmp_path, more="constraints: {order: [{first: webs, then: apps}]}"
+    )
+
+    assert outages(server, tmp_path) == ["outage: apps will have no running instance"]
+
+
+def test_preview_warns_of_the_last_step_of_a_promotable_clone(server, tmp_path):
+    configure(server, tmp_path, "promotable: true")
+    server.backend.rate("web", n1=10, n2=5, n3=5)
+
+    assert outages(server, tmp_path) == ["outage: webs will have no promoted instance"]
+
+
+def test_halt_fails_the_wait_and_is_explained_until_it_is_corrected(server, tmp_path):
+    configure(server, tmp_path)
+    server.backend.failing.add(("n1", "web", "start"))
+
+    halted, status, explained = console(
+        server.path, tmp_path, f"{UPDATE} --wait", "status", "explain webs"
+    )
+    server.backend.failing.clear()
+    correct = "resource update web state=/right"
+    planned, corrected = console(
+        server.path, tmp_path, f"{correct} --dry-run", f"{correct} --wait"
+    )
+
+    assert halted.code == 1
+    for output in (halted.stderr, status.stdout):
+        assert "rollout of webs halted; old parameters: web:1 on n2, web:2" in output
+    assert "it keeps its old parameters: the rollout is halted" in explained.stdout
+    assert "  start web:0 on n1" in planned.stdout
+    assert "webs: 2 of 3 instances keep running" in planned.stdout
+    assert (corrected.code, server.backend.replicated.status.rollouts) == (0, ())
+
+
+def test_preview_shows_the_start_after_a_failed_start_is_corrected(server, tmp_path):
+    server.backend.failing |= {(node, "db", "start") for node in ("n1", "n2", "n3")}
+
+    _, planned = console(
+        server.path,
+        tmp_path,
+        "resource create db clusterd:Dummy state=/wrong --wait",
+        "resource update db state=/right --dry-run -o json",
+    )
+
+    document = json.loads(planned.stdout)
+    assert [each.split()[:2] for each in document["summary"]] == [["start", "db"]]
+    assert document["foreseen"]["steps"] >= 1

@@ -11,7 +11,8 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -62,10 +63,11 @@ def main() -> None:
         ]
         try:
             declared.run("start", _spec(declared, members.ip, listeners=1, size=2))
-            _compare("requests per CPU second", _load, by_hand, declared)
-            _compare(
-                "restart after SIGKILL, ms", _restart, started[1], declared.resource
-            )
+            with ThreadPoolExecutor() as pool:  # At once, under the same conditions.
+                loads = partial(pool.map, _load, (by_hand, declared))
+                _compare("requests per CPU second", loads)
+            restarts = partial(map, _restart, (started[1], declared.resource))
+            _compare("restart after SIGKILL, ms", restarts)
             _measure_sync(declared, _spec(declared, members.ip, listeners=100, size=10))
         finally:
             for each in started:
@@ -89,8 +91,8 @@ def _spec(proxy: Proxy, ip: str, *, listeners: int, size: int) -> ProxySpec:
     )
 
 
-def _compare(what: str, measure: Callable[..., float], *subjects: object) -> None:
-    rounds = [[measure(each) for each in subjects] for _ in range(ROUNDS)]
+def _compare(what: str, measure: Callable[[], Iterable[float]]) -> None:
+    rounds = [list(measure()) for _ in range(ROUNDS)]
     by_hand, declared = (median(each) for each in zip(*rounds, strict=True))
     ratios = sorted(second / first for first, second in rounds)
     _print(
@@ -103,7 +105,7 @@ def _load(proxy: Proxy) -> float:
     admin = str(proxy.file("admin.sock"))
     worker = HAProxyClient(admin=admin, master="", patience=5).worker_pid()
     before = _cpu_seconds(worker)
-    command = ["wrk", "-t1", "-c64", "-d1s", f"http://{proxy.ip}:{PORT}/"]
+    command = ["wrk", "-t1", "-c64", "-d2s", f"http://{proxy.ip}:{PORT}/"]
     output = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     assert "Non-2xx" not in output
     return int(re.findall(r"(\d+) requests", output)[0]) / (

@@ -11,7 +11,7 @@ PARAMETER_ROLE = Role.OPERATE
 """The lowest role that may see agent parameters, which can contain passwords."""
 
 _AUDITED_ARGUMENTS = (
-    *("node", "nodes", "resource", "name", "server", "state"),
+    *("node", "nodes", "resource", "name", "balancer", "server", "state"),
     *("if_version", "dry_run", "message", "request_id"),
 )
 """The arguments that are logged; others may be long or secret."""

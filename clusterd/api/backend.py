@@ -11,8 +11,9 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.proxy import ProxySpec
 from clusterd.model.transition import Transition
-from clusterd.state.balancers import Balancer
+from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.command import Command
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
@@ -110,8 +111,11 @@ class Backend(Protocol):
     async def agents(self) -> tuple[AgentMetadata, ...]:
         """Return the metadata of the agents installed on this node."""
 
-    async def metrics(self) -> bytes:
-        """Return the metrics in the Prometheus text format."""
+    async def metrics(self, proxy_timeout: float) -> bytes:
+        """Return the metrics in the Prometheus text format.
+
+        Proxies that do not respond within `proxy_timeout` seconds are left out.
+        """
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from every member; this node comes first."""
@@ -130,6 +134,14 @@ class Backend(Protocol):
         With `server` (`backend/name`), set that server to `state` instead: `ready`,
         `drain` or `maint`.
         """
+
+    async def check_proxy(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
+        """Run `haproxy -c` for a spec on its node; None if that is unreachable."""
+
+    async def proxy_statistics(
+        self, node: NodeName, balancer: ResourceName
+    ) -> ProxyStatistics:
+        """Return the statistics of a declared load balancer's proxy on `node`."""
 
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
         """Return the IP addresses of the host names in members' addresses."""

@@ -319,7 +319,7 @@ def warn_non_members(
     A node may be configured before it joins. It is suspect if a member has the same
     short host name, or if no configured node is a member.
     """
-    if loaded.configuration is None:
+    if loaded.configuration is None or not members:
         return loaded
     nodes = [e.name for e in loaded.configuration.nodes if e.kind is NodeKind.MEMBER]
     unlisted = {short_name(each): each for each in members if each not in nodes}

@@ -36,7 +36,7 @@ OTHER_COMMANDS = {
     "secret": ("secret:secret", "Store passwords outside the configuration."),
     "ticket": ("ticket:ticket", "Grant and revoke multi-site tickets."),
     "property": ("property:property_", "Show and set cluster properties."),
-    "lb": ("lb:lb", "Inspect HAProxy and drain its servers."),
+    "lb": ("lb:lb", "Create, inspect and drain load balancers."),
     "fencing": ("fencing:fencing", "Inspect, test and configure fencing."),
     "agent": ("agent:agent", "List, run, check and create resource agents."),
     "user": ("user:user", "Manage users for remote access."),

@@ -11,7 +11,13 @@ from clusterd.api.responses import ChangeAnswer
 from clusterd.cli.preview_documents import OutlookDocument
 from clusterd.cli.render.interruptions import render_interruptions
 from clusterd.cli.session import Session
-from clusterd.cli.waiting import WaitResult, report_interrupt, wait_settled
+from clusterd.cli.waiting import (
+    WAIT_TIMEOUT,
+    WaitResult,
+    report_interrupt,
+    wait_goal,
+    wait_settled,
+)
 from clusterd.state.documents import Health, HistoryDocument
 
 
@@ -59,11 +65,14 @@ def run_change(
     options: ChangeOptions,
     undo: str = "",
     summarize: Callable[[], str] = str,
+    *,
+    goal: dict[str, Json] | None = None,
 ) -> int:
     """Request a change and return the exit code. Raises ApiError, click.Abort.
 
     `undo` is the command that reverts it. `summarize` returns a final message, which is
-    printed once the cluster has settled.
+    printed once the cluster has settled. With a `goal` of the `wait` method, that is
+    awaited instead, even if nothing had to be changed.
     """
     args = {**args, "request_id": options["request_id"]}
     if options["dry_run"]:
@@ -81,8 +90,8 @@ def run_change(
         _print_plan(session, response)
     waited: WaitResult | None = None
     try:
-        if response["changed"]:
-            waited = wait_after_change(session, response["index"], options)
+        if response["changed"] or goal:
+            waited = wait_after_change(session, response["index"], options, goal)
     except KeyboardInterrupt:
         return report_interrupt()
     code = _report_result(session, response, waited, undo)
@@ -94,12 +103,18 @@ def run_change(
 
 
 def wait_after_change(
-    session: Session, index: int, options: ChangeOptions
+    session: Session,
+    index: int,
+    options: ChangeOptions,
+    goal: dict[str, Json] | None = None,
 ) -> WaitResult | None:
-    """Wait for the cluster to settle if on a terminal or with `--wait`."""
+    """On a terminal or with `--wait`, wait for `goal` or for the cluster to settle."""
     is_wanted = options["wait_for"] is not None or session.is_interactive
     if options["no_wait"] or not is_wanted:
         return None
+    if goal:
+        seconds = options["wait_for"] or WAIT_TIMEOUT
+        return wait_goal(session, {**goal, "since_index": index}, seconds)
     return wait_settled(session, index, options["wait_for"])
 
 

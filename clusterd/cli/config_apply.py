@@ -72,7 +72,9 @@ class _ApplyRequest:
 
     def _send(self, *, dry_run: bool) -> ApplyAnswer:
         args = {**self._args, "dry_run": dry_run, "with_configuration": dry_run}
-        response = cast("ApplyAnswer", self._session.change("config-apply", args))
+        response = cast(
+            "ApplyAnswer", self._session.send_configuration("config-apply", args)
+        )
         if self._file is not None:
             response["diagnostics"] = self._file.relocate(response["diagnostics"])
         add_preview(self._session, response)

@@ -155,7 +155,9 @@ def update_draft(
 def diff_config(session: Session, text: str, name: str) -> ComparisonDocument:
     """Print a text's diagnostics and differences. Raises ApiError."""
     args: dict[str, Json] = {"text": text, "file": name, "with_configuration": True}
-    response = cast("ComparisonDocument", session.change("config-diff", args))
+    response = cast(
+        "ComparisonDocument", session.send_configuration("config-diff", args)
+    )
     add_preview(session, response)
     show_comparison(session, response)
     return response

@@ -201,6 +201,7 @@ def _cluster_names(ctx: click.Context, *kinds: str) -> list[str]:
 
 complete_nodes = completer(lambda ctx: _cluster_names(ctx, "nodes"))
 complete_resources = completer(lambda ctx: _cluster_names(ctx, "resources"))
+complete_balancers = completer(lambda ctx: _cluster_names(ctx, "load_balancers"))
 complete_names = completer(lambda ctx: _cluster_names(ctx, "nodes", "resources"))
 
 

@@ -37,7 +37,9 @@ def with_config_text(
     Raises ApiError or CommandLineError.
     """
     args: dict[str, Json] = {**file.request, "with_configuration": True}
-    response = cast("ComparisonDocument", session.change("config-diff", args))
+    response = cast(
+        "ComparisonDocument", session.send_configuration("config-diff", args)
+    )
     if "configuration" not in response:
         raise CommandLineError(
             format_diagnostics(file.relocate(response["diagnostics"]))

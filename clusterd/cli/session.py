@@ -37,6 +37,8 @@ _NAME_KEYS = ("name", "names", "id", "resource", "node", "version", "target", "o
 """`-o name` prints the first of these keys that a document has."""
 CHANGE_TIMEOUT = 5.0
 """Seconds to wait for a commit; long enough for a leader election."""
+PROXY_CHECK_TIMEOUT = 30.0
+"""Seconds to wait for a configuration that HAProxy may have to check on all nodes."""
 
 
 class OutputClosedError(Exception):
@@ -99,6 +101,15 @@ class Session:
     ) -> Json:
         """Like `query`, but wait long enough for a commit."""
         return self.query(method, args, timeout)
+
+    def send_configuration(
+        self, method: str, args: Mapping[str, Json], timeout: float = CHANGE_TIMEOUT
+    ) -> Json:
+        """Like `change`, but wait longer if the `text` may have load balancers."""
+        has_balancers = "load-balancers" in str(args.get("text"))
+        return self.query(
+            method, args, PROXY_CHECK_TIMEOUT if has_balancers else timeout
+        )
 
     def query_list(
         self, method: str, key: str, args: Mapping[str, Json] | None = None

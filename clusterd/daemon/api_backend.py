@@ -21,6 +21,7 @@ from clusterd.daemon.health import enabled_unit_warnings
 from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.machine_facts import collect_facts
 from clusterd.daemon.metrics import Metrics
+from clusterd.daemon.proxy_metrics import proxy_metrics
 from clusterd.daemon.usage import collect_usage
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
@@ -30,10 +31,11 @@ from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.proxy import ProxySpec
 from clusterd.model.transition import Transition
 from clusterd.net.statistics import LinkStatistics
 from clusterd.node.facts import Facts, local_view
-from clusterd.state.balancers import Balancer
+from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.command import Command
 from clusterd.state.documents import StatusDocument
 from clusterd.state.local_view import Link, LocalView
@@ -42,6 +44,9 @@ from clusterd.state.reply import Refusal, Refused, Reply
 from clusterd.state.usage import Usage
 from clusterd.state.views.status import status_document
 from clusterd.state.vitals import VitalsResponse
+
+SCRAPE_PROXY_TIMEOUT = 2.0
+"""Seconds that a Prometheus scrape waits for HAProxy."""
 
 
 def _enforcement(facts: Facts, own: Member | None) -> str:
@@ -161,10 +166,15 @@ class DaemonBackend:
         found = (await engine.agents.read(engine.agents.installed())).agents
         return tuple(found[name] for name in sorted(found))
 
-    async def metrics(self) -> bytes:
+    async def metrics(self, proxy_timeout: float = SCRAPE_PROXY_TIMEOUT) -> bytes:
         """Return the metrics in the Prometheus text format."""
-        usage = () if self._engine is None else await self._engine.usage()
-        return self._metrics.text(usage)
+        if (engine := self._engine) is None:
+            return self._metrics.text()
+        node, read = engine.identity.name, self.proxy_statistics
+        usage, proxies = await asyncio.gather(
+            engine.usage(), proxy_metrics(engine.state(), node, read, proxy_timeout)
+        )
+        return self._metrics.text(usage) + proxies
 
     def status(self) -> StatusDocument | None:
         """Return the status document, or None outside a cluster."""
@@ -193,6 +203,20 @@ class DaemonBackend:
             return ()
         query = Wanted(resources=resources, server=server, state=state)
         return await query_balancers(self._engine, query)
+
+    async def check_proxy(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
+        """Run `haproxy -c` for a spec on its node; None if that is unreachable."""
+        calls = self._lifecycle.proxy_calls
+        return None if calls is None else await calls.check(spec, seconds)
+
+    async def proxy_statistics(
+        self, node: NodeName, balancer: ResourceName
+    ) -> ProxyStatistics:
+        """Return the statistics of a declared load balancer's proxy on `node`."""
+        calls = self._lifecycle.proxy_calls
+        if calls is None:
+            return ProxyStatistics(trouble="this node has left the cluster")
+        return await calls.statistics(node, balancer)
 
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
         """Return the IP addresses of the host names in members' addresses."""

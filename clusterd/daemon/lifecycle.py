@@ -34,6 +34,7 @@ from clusterd.daemon.join import JoinHandler
 from clusterd.daemon.leave import leave_cluster, release_lease, step_down
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peer_rpc import PeerRpcDispatcher
+from clusterd.daemon.proxy_calls import ProxyCalls
 from clusterd.daemon.raft_storage import FIRST_RAFT_ID, create_log
 from clusterd.daemon.retry_trigger import trigger_retries
 from clusterd.host.clock import wall_time
@@ -128,6 +129,7 @@ class Lifecycle:
         self._destruction: DestroyProtocol | None = None
         self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
         self.engine: Engine | None = None
+        self.proxy_calls: ProxyCalls | None = None
 
     @property
     def member_engine(self) -> Engine:
@@ -306,7 +308,7 @@ class Lifecycle:
         """Stop the engine and helpers, and delete the identity, keys and log."""
         engine.stop_helpers()
         await self._stop_membership()
-        self.engine = None
+        self.engine = self.proxy_calls = None
         paths = self._paths
         self._delete(_all_files(paths.transitions))
         paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
@@ -375,7 +377,7 @@ class Lifecycle:
             engine, self._paths, certificates, destruction, self._log
         )
         await engine.start()
-        self.engine = engine
+        self.engine, self.proxy_calls = engine, dispatcher.proxy_calls
         join_handler = JoinHandler(engine, self._paths.keys)
         self._join_server = JoinServer(
             load_credentials(self._paths.keys),

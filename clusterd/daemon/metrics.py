@@ -48,7 +48,7 @@ class Metrics(Collector):
     def collect(self) -> Iterable[Metric]:
         """Yield all metric families."""
         version = [({"version": __version__}, 1)]
-        yield _family(
+        yield metric_family(
             "build_info",
             "The clusterd version, as a label; the value is always 1.",
             version,
@@ -83,7 +83,7 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     nodes = [({"node": each["name"]}, each["state"]) for each in status["nodes"]]
     yield _states("node_state", "State of a node", NodeStateName, nodes)
     heard = [({"node": e["name"]}, e["reachable"]) for e in status["nodes"]]
-    yield _family(
+    yield metric_family(
         "node_reachable",
         "1 if this node receives heartbeats from the labelled node.",
         heard,
@@ -98,7 +98,7 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
         (e["kind"], e["node"] or "", e["resource"] or "") for e in status["holds"]
     )
     holds = [({"kind": k, "node": n, "resource": r}, 1) for k, n, r in labels]
-    yield _family(
+    yield metric_family(
         "hold",
         "1 for each active operator override, such as standby, maintenance, ban or"
         " pin.",
@@ -106,7 +106,9 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     )
     found: list[str] = [each["severity"] for each in status["problems"]]
     counts = [({"severity": e}, found.count(e)) for e in ("error", "warning")]
-    yield _family("problems", "Number of problems shown by clusterctl status.", counts)
+    yield metric_family(
+        "problems", "Number of problems shown by clusterctl status.", counts
+    )
 
 
 def _resource_metrics(status: StatusDocument) -> Iterable[Metric]:
@@ -114,11 +116,11 @@ def _resource_metrics(status: StatusDocument) -> Iterable[Metric]:
     states = [(labels, each["state"]) for labels, each in resources]
     yield _states("resource_state", "State of a resource", ResourceStateName, states)
     running = [(labels, each["running"]) for labels, each in resources]
-    yield _family(
+    yield metric_family(
         "resource_running", "Number of running instances of the resource.", running
     )
     expected = [(labels, each["expected"]) for labels, each in resources]
-    yield _family(
+    yield metric_family(
         "resource_expected",
         "Number of instances of the resource that should be running.",
         expected,
@@ -127,7 +129,9 @@ def _resource_metrics(status: StatusDocument) -> Iterable[Metric]:
         ({"resource": each["resource"], "node": each["node"]}, each["count"])
         for each in status["failures"]
     ]
-    yield _family("resource_failures", "Fail count of a resource on a node.", failures)
+    yield metric_family(
+        "resource_failures", "Fail count of a resource on a node.", failures
+    )
 
 
 def _node_metrics(engine: Engine) -> Iterable[Metric]:
@@ -150,9 +154,9 @@ def _node_metrics(engine: Engine) -> Iterable[Metric]:
     )
     peers = [({"peer": name}, e) for name, e in engine.network.statistics().items()]
     connected = [(labels, each.connected) for labels, each in peers]
-    yield _family("peer_connected", "1 if the peer is connected.", connected)
+    yield metric_family("peer_connected", "1 if the peer is connected.", connected)
     rtt = [(labels, each.rtt) for labels, each in peers if each.rtt is not None]
-    yield _family(
+    yield metric_family(
         "peer_rtt_seconds", "Round-trip time of the last ping to the peer.", rtt
     )
     sent = [(labels, each.sent) for labels, each in peers]
@@ -166,12 +170,15 @@ def _usage_metrics(usage: Sequence[Usage]) -> Iterable[Metric]:
     cpu = [({"resource": each.instance}, each.cpu) for each in usage]
     yield _counter("resource_cpu_seconds", f"CPU time used by {of}", cpu)
     memory = [({"resource": each.instance}, each.memory) for each in usage]
-    yield _family("resource_memory_bytes", f"Memory used by {of}", memory)
+    yield metric_family("resource_memory_bytes", f"Memory used by {of}", memory)
     processes = [({"resource": each.instance}, len(each.pids)) for each in usage]
-    yield _family("resource_processes", f"Number of processes of {of}", processes)
+    yield metric_family("resource_processes", f"Number of processes of {of}", processes)
 
 
-def _family(name: str, text: str, samples: _Samples, kind: str = "gauge") -> Metric:
+def metric_family(
+    name: str, text: str, samples: _Samples, kind: str = "gauge"
+) -> Metric:
+    """Return the family `clusterd_NAME`; `samples` are labels and values."""
     family = Metric(f"clusterd_{name}", text, kind)
     series = f"{family.name}_total" if kind == "counter" else family.name
     for labels, value in samples:
@@ -180,11 +187,11 @@ def _family(name: str, text: str, samples: _Samples, kind: str = "gauge") -> Met
 
 
 def _counter(name: str, text: str, samples: _Samples) -> Metric:
-    return _family(name, text, samples, "counter")
+    return metric_family(name, text, samples, "counter")
 
 
 def _gauge(name: str, text: str, value: float) -> Metric:
-    return _family(name, text, [({}, value)])
+    return metric_family(name, text, [({}, value)])
 
 
 def _states(
@@ -199,6 +206,6 @@ def _states(
         for labels, current in found
         for state in get_args(states)
     ]
-    return _family(
+    return metric_family(
         name, f"{subject}: 1 for the current state, 0 for the others.", samples
     )

@@ -16,6 +16,7 @@ from clusterd.daemon import (
     health,
     machine_facts,
     peer_commands,
+    proxy_calls,
     usage,
 )
 from clusterd.daemon.certificates import CertificateManager
@@ -35,6 +36,7 @@ _SERVED_WITHOUT_LEADER = (
     machine_facts.PREFIX,
     health.PREFIX,
     balancers.PREFIX,
+    proxy_calls.STATISTICS,
     destroy.APPLIED,
     peer_commands.CAMPAIGN,
     # Recovery must not wait until the node that runs an agent has caught up.
@@ -61,11 +63,14 @@ class PeerRpcDispatcher:
         self._engine = engine
         self._paths = paths
         self._log = log
+        self.proxy_calls = proxies = proxy_calls.ProxyCalls(engine, paths)
         self._handlers: dict[bytes, Handler] = {
             usage.PREFIX: lambda *_: usage.serve(engine),
             machine_facts.PREFIX: lambda *_: machine_facts.serve(),
             health.PREFIX: lambda _, body: health.serve(engine, paths, body),
             balancers.PREFIX: lambda _, body: balancers.serve(engine, body),
+            proxy_calls.CHECK: lambda _, body: proxies.serve_check(body),
+            proxy_calls.STATISTICS: lambda _, body: proxies.serve_statistics(body),
             fence_calls.PREFIX: lambda _, body: engine.fencing.serve(body),
             peer_commands.CAMPAIGN: lambda _, body: peer_commands.serve(engine, body),
             peer_commands.CANCEL: lambda _, body: peer_commands.serve(engine, body),

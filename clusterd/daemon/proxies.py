@@ -110,7 +110,7 @@ class ProxyAdapter:
         try:
             synced = replace(synced, unresolved=await self._write(effect.spec))
             if effect.call is not None:
-                output = await self._call(effect.call)
+                output = await self.call(effect.call)
                 synced = replace(synced, result=_RESULT.decode(output.encode()))
         except (OSError, CertificateError) as error:
             synced = replace(synced, error=f"cannot write the proxy's files: {error}")
@@ -140,21 +140,34 @@ class ProxyAdapter:
             spec, peer_certificate=certificate, secrets=str(self._paths.secrets)
         )
         ca_changes = self._ca_changes
-        await asyncio.to_thread(self._write_files, spec)
+        await asyncio.to_thread(self._write_files, spec, self._spec_file(name))
         if not unresolved and ca_changes == self._ca_changes:
             self._written[name] = wanted
         return unresolved
 
-    def _write_files(self, spec: ProxySpec) -> None:
+    async def write_draft(self, wanted: ProxySpec, directory: Path) -> Path:
+        """Write an uncommitted spec for the agent's `check`, and return its file.
+
+        Raises OSError or CertificateError.
+        """
+        spec, _ = await self._hosts.resolve(wanted)
+        certificate, file = directory / "peer.pem", directory / "spec.json"
+        spec = replace(
+            spec, peer_certificate=str(certificate), secrets=str(self._paths.secrets)
+        )
+        await asyncio.to_thread(self._write_files, spec, file)
+        return file
+
+    def _write_files(self, spec: ProxySpec, file: Path) -> None:
         name = spec.balancer.name
         pem = derive_proxy_certificate(load_ca(self._paths.keys).key, name)
-        _write_if_changed(self._certificate_file(name), pem)
-        _write_if_changed(self._spec_file(name), _SPEC.encode(spec))
+        _write_if_changed(Path(spec.peer_certificate), pem)
+        _write_if_changed(file, _SPEC.encode(spec))
 
     async def _gate(self, effect: CallGate) -> None:
         has_failed = False
         try:
-            output = await self._call(effect.call)
+            output = await self.call(effect.call)
         except ProxyCallError as error:
             has_failed = True
             self._warn(effect.balancer, str(error))
@@ -174,7 +187,7 @@ class ProxyAdapter:
             level = Level.WARNING if done["cut"] or done["warnings"] else Level.INFO
             self._log(Note(name="gate", level=level, text="; ".join(parts)))
 
-    async def _call(self, call: Operation) -> str:
+    async def call(self, call: Operation) -> str:
         """Run an action of the agent and return its output. Raises ProxyCallError."""
         late = f"`{call.operation}` did not finish within {call.timeout:g} s"
         try:

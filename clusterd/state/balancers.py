@@ -1,8 +1,10 @@
-"""HAProxy statistics, as exchanged between nodes for `clusterctl lb`."""
+"""HAProxy statistics and check results, as exchanged between nodes."""
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.proxy import ProxyProblem
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,3 +31,43 @@ class Balancer:
     resource: ResourceName
     servers: tuple[Server, ...] = ()
     trouble: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProxyRow:
+    """A frontend (`name` is `FRONTEND`) or a server of a declared load balancer.
+
+    Counters start at 0 with each reload. `since` is in seconds.
+    """
+
+    proxy: str
+    name: str
+    status: str
+    reason: str = ""
+    since: int = 0
+    sessions: int = 0
+    total_sessions: int = 0
+    requests: int = 0
+    bytes_in: int = 0
+    bytes_out: int = 0
+    errors: int = 0
+    responses_5xx: int = 0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProxyStatistics:
+    """The output of the agent's `statistics`; `trouble` is the error if it failed."""
+
+    rows: tuple[ProxyRow, ...] = ()
+    certificates: Mapping[str, float] = field(default_factory=dict)
+    """The Unix time at which each loaded certificate expires, by secret name."""
+    trouble: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProxyCheck:
+    """The outcome of the agent's `check` on a node that responded."""
+
+    problems: tuple[ProxyProblem, ...] = ()
+    trouble: str = ""
+    """Why the check itself failed."""

@@ -6,6 +6,8 @@ has the contract. Fields named `wall` are Unix time; ages and durations are seco
 
 from typing import Literal, NotRequired, TypedDict
 
+from clusterd.state.balancer_documents import LoadBalancerSummary
+
 Health = Literal["OK", "DEGRADED", "FAILED", "UNKNOWN"]
 NodeStateName = Literal[
     "online", "lost", "offline", "pending", "standby", "maintenance", "witness"
@@ -176,12 +178,17 @@ class ServerDocument(TypedDict):
 
 
 class BalancerDocument(TypedDict):
-    """A load balancer on a node; `trouble` is the error if the query failed."""
+    """A load balancer on a node; `trouble` is the error if the query failed.
+
+    An entry of `load-balancers` has `declared` instead of `servers`. Its `node` holds
+    the address, and is empty if none does.
+    """
 
     node: str
     resource: str
     servers: list[ServerDocument]
     trouble: str
+    declared: NotRequired[LoadBalancerSummary]
 
 
 class ProblemDocument(TypedDict):

@@ -55,3 +55,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the coordinator changes frequently: check node load and the network"
+      - alert: LoadBalancerPoolDown
+        expr: clusterd_lb_pool_usable_members == 0 and on (instance, balancer) clusterd_lb_proxy_active == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "pool {{ $labels.pool }} has no usable member: clusterctl lb show {{ $labels.balancer }}"
+      - alert: LoadBalancerMemberFailing
+        expr: max by (balancer, pool, member) (clusterd_lb_member_failing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pool }}/{{ $labels.member }} fails its health check: clusterctl lb show {{ $labels.balancer }}"
+      - alert: LoadBalancerProxyUnhealthy
+        expr: clusterd_lb_proxy_outdated == 1 or clusterd_lb_proxy_responding == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the proxy on {{ $labels.instance }} is outdated or does not respond: clusterctl lb show {{ $labels.balancer }}"
+      - alert: LoadBalancerCertificateExpires
+        expr: min by (balancer, secret) (clusterd_lb_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "a certificate of {{ $labels.balancer }} expires within 14 days: clusterctl secret set {{ $labels.secret }}"

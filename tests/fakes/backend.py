@@ -29,6 +29,7 @@ from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import MemberState, Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.proxy import ProxySpec
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition
@@ -41,7 +42,7 @@ from clusterd.net.tls import (
 from clusterd.node.recovery import without_others
 from clusterd.policy.plan import plan
 from clusterd.state.apply import apply
-from clusterd.state.balancers import Balancer, Server
+from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics, Server
 from clusterd.state.command import (
     AddMember,
     Admit,
@@ -69,6 +70,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import Vitals, VitalsResponse
+from tests.fakes.proxy_fleet import FakeProxies
 
 START_WALL = 1_700_000_000.0
 ROUNDS_MAX = 100
@@ -144,6 +146,8 @@ class FakeBackend:
     """The server states set on load balancers."""
     proxy_errors: dict[str, str] = field(default_factory=dict)
     """Why the proxies on a node cannot load their configuration."""
+    proxies: FakeProxies = field(default_factory=FakeProxies)
+    """The proxies of declared load balancers."""
     candidates: list[NodeName] = field(default_factory=list)
     """The nodes that were asked to take over as leader."""
     replicated: Replicated = field(default_factory=Replicated)
@@ -244,6 +248,7 @@ class FakeBackend:
                     applied=known.revision,
                     version=old.version if error and old else known.version,
                     error=error,
+                    busy=self.proxies.busy,
                 )
                 if report != old:
                     name, wall = balancer.name, self.wall
@@ -305,7 +310,7 @@ class FakeBackend:
     async def agents(self) -> tuple[AgentMetadata, ...]:
         return (VIP,)
 
-    async def metrics(self) -> bytes:
+    async def metrics(self, proxy_timeout: float) -> bytes:
         return b"clusterd_quorum 1.0\n"
 
     async def balancers(
@@ -339,6 +344,14 @@ class FakeBackend:
         ]
         front = Server(proxy="public", name="", status="OPEN", sessions=6)
         return Balancer(node=node, resource=resource, servers=(front, *servers))
+
+    async def check_proxy(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
+        return await self.proxies.check(spec, seconds)
+
+    async def proxy_statistics(
+        self, node: NodeName, balancer: ResourceName
+    ) -> ProxyStatistics:
+        return await self.proxies.statistics(self.replicated, node, balancer)
 
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
         """Resolve no names."""

@@ -10,7 +10,7 @@ from clusterd.model.user import Role
 from clusterd.state.balancers import Balancer
 from clusterd.state.resource_state import parts_of
 
-methods = MethodGroup("Load balancers")
+methods = MethodGroup("HAProxy resources with their own configuration")
 
 SERVER_STATES = ("ready", "drain", "maint")
 
@@ -58,5 +58,11 @@ async def _query_balancers(
     tops = known.configuration.resources if resource is None else ()
     names = [resource] if resource is not None else [each.name for each in tops]
     parts = tuple(part for name in names for part in parts_of(name, known))
+    declared = {each.proxy: each.name for each in known.configuration.load_balancers}
+    owner = next((declared[each] for each in parts if each in declared), None)
+    if resource is not None and owner is not None:
+        text = f"{resource} belongs to the declared load balancer {owner}"
+        raise request_error("E-BALANCER", text, f"clusterctl lb show {owner}")
+    parts = tuple(each for each in parts if each not in declared)
     query = context.backend.balancers(parts, server, state)
     return await context.await_read(query, "no load balancer responded")

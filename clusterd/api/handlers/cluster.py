@@ -20,6 +20,7 @@ from clusterd.api.preconditions import (
 )
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.registry import MethodGroup
+from clusterd.api.secret_checks import check_secret
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
@@ -171,20 +172,25 @@ async def destroy(context: RequestContext) -> Json:
     return {"cluster": state.cluster, "missed": [str(each) for each in missed]}
 
 
-@methods.request("secret-set", Role.ADMIN, args="name value?", result="name missed")
+@methods.request(
+    "secret-set", Role.ADMIN, args="name value?", result="name missed warnings?"
+)
 async def set_secret(context: RequestContext) -> Json:
     """Store the value of `secret:NAME` on every member; a null value deletes it.
 
-    Requires quorum. `missed` lists the members that did not confirm.
+    Requires quorum. `missed` lists the members that did not confirm. A secret that a
+    load balancer uses cannot be deleted, and must remain a usable certificate.
     """
-    context.state()
+    configuration = context.state().configuration
     name = context.arguments.name("name")
     if name is None:
         raise usage_error("`name` is missing")
     value = context.arguments.optional_text("value")
+    warnings = check_secret(configuration, name, value, context.backend.now_wall())
     await _audit(context, f"secret {'delete' if value is None else 'set'} {name}")
     missed = await context.await_change(context.backend.set_secret(name, value))
-    return {"name": name, "missed": [str(each) for each in missed]}
+    result: dict[str, Json] = {"name": name, "missed": [str(each) for each in missed]}
+    return {**result, "warnings": [*warnings]} if warnings else result
 
 
 @methods.request("rotate-keys", Role.ADMIN, result="fingerprint users")

@@ -21,6 +21,7 @@ from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.api.member_names import match_members
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.proxy_checks import check_proxies
 from clusterd.api.registry import MethodGroup
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
@@ -91,7 +92,11 @@ def _find_version(number: int, state: Replicated) -> ConfigVersion:
     "config-validate", Role.READ, args="text file?", result="ok diagnostics"
 )
 async def validate_config(context: RequestContext) -> Json:
-    """Validate a configuration against the agents installed on this node."""
+    """Validate a configuration against the agents installed on this node.
+
+    For role `admin`, new and changed load balancers are also checked with HAProxy on
+    the nodes that would run them, as in `config-diff` and `config-apply`.
+    """
     loaded = await _load_request(context)
     return {"ok": loaded.configuration is not None, **_diagnostics(loaded)}
 
@@ -231,7 +236,8 @@ async def _load_request(context: RequestContext) -> Loaded:
     if text is None:
         raise usage_error("`text` is missing")
     file = context.arguments.optional_text("file") or "configuration"
-    return await _load_text(context, text, file)
+    loaded = await _load_text(context, text, file)
+    return await check_proxies(context, loaded, text, file)
 
 
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
@@ -251,7 +257,8 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = check_agent_names(checked, text, file, backend.state().format)
-    checked = check_load_balancers(checked, text, file, backend.state().format)
+    if backend.state().cluster:  # A new cluster begins with the current log format.
+        checked = check_load_balancers(checked, text, file, backend.state().format)
     checked = warn_non_members(checked, text, file, nodes)
     checked = with_live_clones(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)

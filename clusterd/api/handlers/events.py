@@ -7,6 +7,7 @@ from typing import TypeAlias, cast, get_args
 
 from clusterd.api.arguments import Arguments
 from clusterd.api.context import RequestContext
+from clusterd.api.drain_targets import drain_target, is_drained
 from clusterd.api.errors import (
     RequestRefusedError,
     request_error,
@@ -81,7 +82,7 @@ def _matches_filters(entry: HistoryEntry, arguments: Arguments) -> bool:
 @methods.stream(
     "wait",
     Role.READ,
-    args="resource? node? state? since_index?",
+    args="resource? node? state? balancer? server? since_index?",
     result="reached index health problems",
 )
 async def wait(context: RequestContext, emit: Emit) -> Json:
@@ -91,6 +92,9 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
     operation is in progress, the scheduler plans no action, no rollout is waiting for a
     monitor, and every running proxy of a load balancer serves the current state. If a
     proxy cannot, the wait fails with `E-BALANCER`.
+
+    With `balancer` and `server`, it waits until the members that `lb-drain` has drained
+    have no connections.
     """
     state = context.state()
     reached = _parse_condition(context, state)
@@ -131,7 +135,16 @@ def _parse_condition(context: RequestContext, state: Replicated) -> Condition:
         return _resource_in_state(resource, arguments.text("state"))
     if node is not None:
         return _node_in_state(node, arguments.text("state"))
+    if arguments.optional_text("balancer") is not None:
+        return _drained(arguments)
     return _converged(context)
+
+
+def _drained(arguments: Arguments) -> Condition:
+    async def reached(state: Replicated, _: StatusDocument) -> bool:
+        return is_drained(drain_target(arguments, state), state)
+
+    return reached
 
 
 def _converged(context: RequestContext) -> Condition:

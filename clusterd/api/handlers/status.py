@@ -70,13 +70,14 @@ async def get_history(context: RequestContext) -> Json:
     return cast("Json", {"entries": entries})
 
 
-@methods.request("names", Role.READ, result="nodes resources")
+@methods.request("names", Role.READ, result="nodes resources load_balancers")
 async def list_names(context: RequestContext) -> Json:
-    """List node and resource names for shell completion; empty without a cluster."""
+    """List the names of objects for shell completion; empty without a cluster."""
     state = context.backend.state()
     return {
         "nodes": [str(each.name) for each in state.members],
         "resources": [str(each) for each in all_names(state)],
+        "load_balancers": [str(e.name) for e in state.configuration.load_balancers],
     }
 
 
@@ -109,8 +110,9 @@ async def check_health(context: RequestContext) -> Json:
 @methods.request("metrics", Role.READ, result="text")
 async def get_metrics(context: RequestContext) -> Json:
     """Return the Prometheus metrics, even if `--metrics` is not set."""
+    collecting = context.backend.metrics(context.request.timeout / 2)
     found = await context.await_read(
-        context.backend.metrics(), "collecting the metrics did not finish"
+        collecting, "collecting the metrics did not finish"
     )
     return {"text": found.decode()}
 

@@ -7,7 +7,7 @@ from typing import TypedDict, Unpack, cast
 import click
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import TIMEOUT, Exit, Json
 from clusterd.api.responses import (
     ConfigurationAnswer,
     ConfigVersionDocument,
@@ -143,7 +143,7 @@ def _validate_offline(session: Session, file: ConfigFile) -> ValidationAnswer:
 def _validate_online(session: Session, file: ConfigFile) -> ValidationAnswer | None:
     """Return the daemon's result, or None if it is unreachable or denies access."""
     try:
-        response = session.query("config-validate", file.request)
+        response = session.send_configuration("config-validate", file.request, TIMEOUT)
     except ApiError as error:
         if error.fault.exit in (Exit.UNREACHABLE, Exit.FORBIDDEN):
             return None
@@ -168,7 +168,9 @@ def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) 
     """
     file = read_config_file(options) if version is None else None
     args: dict[str, Json] = {"version": version, **(file.request if file else {})}
-    response = cast("ComparisonDocument", session.change("config-diff", args))
+    response = cast(
+        "ComparisonDocument", session.send_configuration("config-diff", args)
+    )
     if file is not None:
         response["diagnostics"] = file.relocate(response["diagnostics"])
     if session.is_data_output:

@@ -1,15 +1,41 @@
-"""`clusterctl lb`: inspect HAProxy load balancers and drain their servers."""
+"""`clusterctl lb`: inspect load balancers and drain their members.
 
-from typing import TypedDict, cast
+A name is that of a declared load balancer, or else of an HAProxy resource with its own
+configuration file. The two kinds have different API methods.
+"""
+
+from typing import TypedDict, Unpack, cast
 
 import click
 
-from clusterd.api.protocol import Exit
+from clusterd.api.protocol import Exit, Json
+from clusterd.cli.balancer_completion import complete_pools, complete_servers
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
-from clusterd.cli.options import FORMATS, complete_resources, session_options
+from clusterd.cli.errors import CommandLineError, api_error
+from clusterd.cli.layout import BLANK_LINE
+from clusterd.cli.options import (
+    FORMATS,
+    change_command,
+    combine,
+    complete_balancers,
+    complete_nodes,
+    complete_resources,
+    message_option,
+    session_options,
+)
 from clusterd.cli.render.balancers import render_balancers, render_servers
-from clusterd.cli.session import Session
+from clusterd.cli.render.load_balancers import render_load_balancer, render_summaries
+from clusterd.cli.session import Session, now_wall
+from clusterd.state.balancer_documents import (
+    LoadBalancerDocument,
+    LoadBalancerSummary,
+    ProxyConfigurationAnswer,
+)
 from clusterd.state.documents import BalancerDocument
+
+STATISTICS_TIMEOUT = 6.0
+"""Seconds; long enough for the daemon to report a proxy that does not respond."""
 
 
 class ServerStateDocument(TypedDict):
@@ -20,52 +46,158 @@ class ServerStateDocument(TypedDict):
     nodes: list[str]
 
 
+class DrainOptions(ChangeOptions):
+    """The options of `drain` and `enable`, as click passes them."""
+
+    message: str
+
+
 @click.group(cls=Group)
 def lb() -> None:
-    """Inspect HAProxy and drain its servers, on all nodes at once.
+    """Create, inspect and drain load balancers.
 
-    Applies to resources with the agent `clusterd:HAProxy`.
+    These are the entries of `load-balancers` in the configuration. `list`, `show`,
+    `drain` and `enable` also apply to `clusterd:HAProxy` resources that have their own
+    haproxy.cfg.
 
     Examples:
-      clusterctl lb list
-      clusterctl lb show haproxy
-      clusterctl lb drain haproxy api/node1
+      clusterctl lb create web --address 192.0.2.10 --port 80 --member 192.0.2.21:8080
+      clusterctl lb show web
+      clusterctl lb drain web 192.0.2.21:8080 --wait
     """
+
+
+lb.add_lazy_commands(
+    "lb_edit", "create", "remove", "listener", "member", set="set_keys"
+)
+
+
+def _complete_name(ctx: click.Context, param: click.Parameter, word: str) -> list[str]:
+    names = complete_balancers(ctx, param, word) + complete_resources(ctx, param, word)
+    return list(dict.fromkeys(names))
+
+
+_NAME = click.argument("name", shell_complete=_complete_name)
+
+
+def _declared_names(session: Session) -> list[str]:
+    names = cast("dict[str, list[str]]", session.query("names"))
+    return names.get("load_balancers", [])  # Older daemons lack the key.
 
 
 def _fetch_balancers(session: Session, resource: str | None) -> list[BalancerDocument]:
     return session.query_list("balancers", "balancers", {"resource": resource})
 
 
+def _refuse_options(name: str, given: dict[str, object]) -> None:
+    for option, value in given.items():
+        if value:
+            raise CommandLineError(
+                f"{option} needs a declared load balancer, and {name} is not listed"
+                " under `load-balancers`"
+            )
+
+
 @lb.command("list")
 @session_options(*FORMATS)
 def list_balancers(session: Session) -> None:
-    """List the load balancers and how many of their servers are up.
+    """List the load balancers and how many of their members are up.
 
     Examples:
       clusterctl lb list
     """
+    declared: list[LoadBalancerSummary] = []
+    if _declared_names(session):
+        response = session.query("lb-list", timeout=STATISTICS_TIMEOUT)
+        lists = cast("dict[str, list[LoadBalancerSummary]]", response)
+        declared = lists["load_balancers"]
     found = _fetch_balancers(session, None)
     if session.is_data_output:
-        session.print_list(BalancerDocument, found)
-    elif found:
-        session.print_lines(render_balancers(found, session.width))
+        session.print_list(BalancerDocument, [*map(_as_balancer, declared), *found])
+    elif declared or found:
+        first = render_summaries(declared, session.table_width) if declared else ()
+        second = render_balancers(found, session.width) if found else ()
+        gap = (BLANK_LINE,) if first and second else ()
+        session.print_lines((*first, *gap, *second))
     else:
-        session.inform("no clusterd:HAProxy resource is running")
+        session.inform(
+            "no load balancer is declared, and no clusterd:HAProxy resource is running"
+        )
+
+
+def _as_balancer(summary: LoadBalancerSummary) -> BalancerDocument:
+    return {
+        "node": summary["holder"] or "",
+        "resource": summary["name"],
+        "servers": [],
+        "trouble": "".join(each["trouble"] for each in summary["proxies"]),
+        "declared": summary,
+    }
 
 
 @lb.command()
-@click.argument("resource", shell_complete=complete_resources)
+@_NAME
+@click.option(
+    "--pool", metavar="POOL", shell_complete=complete_pools,
+    help="Show only this pool, with all of its members.",
+)  # fmt: skip
+@click.option(
+    "--all", "is_full", is_flag=True, help="Do not shorten the tables of a large one."
+)
 @session_options(*FORMATS)
-def show(session: Session, resource: str) -> int:
-    """Show the frontends, backends and servers of RESOURCE as seen by each node.
+def show(session: Session, name: str, pool: str | None, *, is_full: bool) -> int:
+    """Show the listeners, pools and members of NAME, with health and traffic.
 
-    Exits with 2 if a backend has no usable server on some node.
+    The figures are those of the node that holds the address; other nodes are mentioned
+    if they disagree. OPEN counts sessions, and TOTAL requests or TCP connections. For
+    an HAProxy resource, it shows the servers as each node sees them.
+
+    Exits with 2 if a pool or backend cannot serve, and with 3 if that is unknown.
 
     Examples:
+      clusterctl lb show web
+      clusterctl lb show web --pool api -o json
       clusterctl lb show haproxy
-      clusterctl lb show haproxy -o json
     """
+    if name not in _declared_names(session):
+        _refuse_options(name, {"--pool": pool})
+        return _show_resource(session, name)
+    response = session.query("lb-show", {"balancer": name}, STATISTICS_TIMEOUT)
+    document = cast("LoadBalancerDocument", response)
+    if pool is not None:
+        document = _only_pool(document, pool)
+    if session.output == "tsv":
+        session.print_tsv(
+            [
+                {"pool": each["name"], **member, **(member["traffic"] or {})}
+                for each in document["pools"]
+                for member in each["members"]
+            ]
+        )
+    else:
+        is_full = is_full or pool is not None or session.output == "wide"
+        width = session.table_width
+        lines = render_load_balancer(document, now_wall(), width, is_full=is_full)
+        session.print_result(LoadBalancerDocument, document, lines)
+    if document["state"] == "unknown":
+        return Exit.UNKNOWN
+    pools = [each["members"] for each in document["pools"] if each["used"]]
+    is_served = all(any(each["usable"] for each in members) for members in pools)
+    is_up = document["state"] in ("serving", "degraded")
+    return Exit.DONE if is_up and is_served else Exit.NO
+
+
+def _only_pool(document: LoadBalancerDocument, name: str) -> LoadBalancerDocument:
+    pools = [each for each in document["pools"] if each["name"] == name]
+    if not pools:
+        text = f'load balancer {document["name"]} has no pool "{name}"'
+        hint = f"clusterctl lb show {document['name']} --all"
+        raise api_error("E-UNKNOWN", text, hint, Exit.NOT_FOUND)
+    listeners = [each for each in document["listeners"] if name in each["pools"]]
+    return {**document, "listeners": listeners, "pools": pools}
+
+
+def _show_resource(session: Session, resource: str) -> int:
     found = _fetch_balancers(session, resource)
     if session.is_data_output:
         session.print_list(BalancerDocument, found)
@@ -81,35 +213,90 @@ def show(session: Session, resource: str) -> int:
 
 
 @lb.command()
-@click.argument("resource", shell_complete=complete_resources)
-@click.argument("server", metavar="BACKEND/SERVER")
+@click.argument("name", shell_complete=complete_balancers)
+@click.option(
+    "--node", metavar="NODE", shell_complete=complete_nodes,
+    help="Node whose configuration to print; by default the address's.",
+)  # fmt: skip
 @session_options()
-def drain(session: Session, resource: str, server: str) -> int:
-    """Stop sending new connections to a server; existing ones may finish.
+def render(session: Session, name: str, node: str | None) -> None:
+    """Print the HAProxy configuration that is generated for load balancer NAME.
 
-    Applies to all instances of RESOURCE, until `enable` is run or HAProxy reloads its
-    configuration.
+    File names are placeholders, and keys are left out. It needs the same role as
+    `config show`.
 
     Examples:
-      clusterctl lb drain haproxy api/node1
+      clusterctl lb render web
     """
-    return _set_server_state(session, resource, server, "drain")
+    args: dict[str, Json] = {"balancer": name, "node": node}
+    response = session.query("lb-render", args, STATISTICS_TIMEOUT)
+    answer = cast("ProxyConfigurationAnswer", response)
+    session.print_result(ProxyConfigurationAnswer, answer, answer["text"].rstrip("\n"))
+
+
+_drain_command = combine(
+    _NAME,
+    click.argument("server", metavar="[POOL/]MEMBER", shell_complete=complete_servers),
+    message_option,
+    change_command,
+)
 
 
 @lb.command()
-@click.argument("resource", shell_complete=complete_resources)
-@click.argument("server", metavar="BACKEND/SERVER")
-@session_options()
-def enable(session: Session, resource: str, server: str) -> int:
-    """Resume sending connections to a server.
+@_drain_command
+def drain(
+    session: Session, name: str, server: str, **options: Unpack[DrainOptions]
+) -> int:
+    """Stop sending new connections to a member; existing ones may finish.
+
+    MEMBER is as in `lb show`, or a followed resource, or a node or IP address for all
+    of its ports. Without POOL, it is drained in every pool. The drain is a hold: it is
+    listed in `status`, and lasts until `enable`, also across reloads and failovers.
+    --wait returns when no proxy has a connection to the member.
+
+    For an HAProxy resource, write BACKEND/SERVER. That drain applies to all instances,
+    until `enable` is run or HAProxy reloads its configuration.
 
     Examples:
+      clusterctl lb drain web http/192.0.2.21:8080 --wait -m "disk swap"
+      clusterctl lb drain web node1
+      clusterctl lb drain haproxy api/node1
+    """
+    if name not in _declared_names(session):
+        return _set_server_state(session, name, server, "drain", options)
+    target: dict[str, Json] = {"balancer": name, "server": server}
+    args = {**target, "message": options["message"]}
+    undo = f"clusterctl lb enable {name} {server}"
+    return run_change(session, "lb-drain", args, options, undo, goal=target)
+
+
+@lb.command()
+@_drain_command
+def enable(
+    session: Session, name: str, server: str, **options: Unpack[DrainOptions]
+) -> int:
+    """Resume sending connections to a member that `drain` has taken out.
+
+    Examples:
+      clusterctl lb enable web http/192.0.2.21:8080
       clusterctl lb enable haproxy api/node1
     """
-    return _set_server_state(session, resource, server, "ready")
+    if name not in _declared_names(session):
+        return _set_server_state(session, name, server, "ready", options)
+    args = {"balancer": name, "server": server, "message": options["message"]}
+    return run_change(session, "lb-enable", args, options)
 
 
-def _set_server_state(session: Session, resource: str, server: str, state: str) -> int:
+def _set_server_state(
+    session: Session, resource: str, server: str, state: str, options: DrainOptions
+) -> int:
+    given: dict[str, object] = {
+        "--dry-run": options["dry_run"],
+        "--wait": options["wait_for"] is not None,
+        "--message": options["message"],
+        "--request-id": options["request_id"],
+    }
+    _refuse_options(resource, given)
     args = {"resource": resource, "server": server, "state": state}
     response = cast("ServerStateDocument", session.change("server-state", args))
     effect = "connections again" if state == "ready" else "no new connections"

@@ -1,7 +1,7 @@
 """`clusterctl secret`: store agent passwords outside the configuration."""
 
 import sys
-from typing import TypedDict, cast
+from typing import NotRequired, TypedDict, cast
 
 import click
 
@@ -17,6 +17,7 @@ class SecretDocument(TypedDict):
 
     name: str
     missed: list[str]
+    warnings: NotRequired[list[str]]
 
 
 @click.group(cls=Group)
@@ -38,11 +39,13 @@ def secret() -> None:
 def set_secret(session: Session, name: str) -> int:
     """Store secret NAME on all nodes, reading it from a prompt or stdin.
 
-    It takes effect at the next agent call.
+    It takes effect at the next agent call. A load balancer that uses the secret loads
+    it at once, so a value that it cannot use is refused.
 
     Examples:
       clusterctl secret set ipmi
       clusterctl secret set galera < password
+      cat chain.pem key.pem | clusterctl secret set web-pem
     """
     if session.is_interactive:
         value = click.prompt(f"Secret {name}", hide_input=True, err=True)
@@ -60,7 +63,7 @@ def set_secret(session: Session, name: str) -> int:
 @click.argument("name")
 @session_options()
 def delete(session: Session, name: str) -> int:
-    """Delete secret NAME from all nodes.
+    """Delete secret NAME from all nodes, unless a load balancer uses it.
 
     Examples:
       clusterctl secret delete ipmi
@@ -79,6 +82,8 @@ def _set(session: Session, name: str, value: str | None) -> int:
         session.write(
             f"{name} {action} on all nodes{' except ' * bool(missed)}{missed}"
         )
+        for each in response.get("warnings", ()):
+            session.inform(f"warning: {each}")
         if missed:
             session.inform("Repeat this command when all nodes are reachable again.")
     return Exit.REFUSED if response["missed"] else Exit.DONE

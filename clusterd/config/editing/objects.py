@@ -69,6 +69,7 @@ def path_of(text: str, name: str, *sections: str) -> Path:
     known = tuple(name for names in found.values() for name in names)
     known += () if sections else names_in(text, LOAD_BALANCERS)
     noun = asked[0].removesuffix("s") if len(asked) == 1 else "resource"
+    noun = noun.replace("-", " ")
     raise UnknownObjectError(noun, name, known)
 
 

@@ -20,13 +20,13 @@ ROOT = Path(__file__).parents[3]
 ROLES = {
     Role.READ: """
         agents attributes balancers config-diff config-log config-validate events
-        fencing health history links members metrics names plan status upgrade usage
-        version wait whoami
+        fencing health history lb-list lb-show links members metrics names plan status
+        upgrade usage version wait whoami
     """,
     Role.OPERATE: """
-        ban cib-sections cleanup config-show fail hand-over maintenance move online
-        operation-cancel pin reload restart server-state settings standby state unban
-        unpin
+        ban cib-sections cleanup config-show fail hand-over lb-drain lb-enable lb-render
+        maintenance move online operation-cancel pin reload restart server-state
+        settings standby state unban unpin
     """,
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave

@@ -1,21 +1,91 @@
 """Prometheus metrics and the shipped alert rules."""
 
+import asyncio
 import re
 from pathlib import Path
 
 import yaml
+from prometheus_client.parser import text_string_to_metric_families
 
 from clusterd.daemon.metrics import Metrics
+from clusterd.daemon.proxy_metrics import proxy_metrics
 from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
+from tests.fakes.proxy_fleet import EXPIRES_WALL
 
 RULES = Path(__file__).parents[3] / "packaging/prometheus/clusterd.rules.yaml"
 ENGINE_METRICS = {"clusterd_peer_connected", "clusterd_raft_term"}
+BALANCER = """
+load-balancers:
+  web:
+    address: 192.0.2.10
+    listeners:
+      https: {port: 443, tls: secret:pem, members: [192.0.2.21, 192.0.2.22]}
+"""
 
 
 def _text(backend: FakeBackend) -> str:
     status = status_document(backend.state(), backend.live(), backend.now_wall())
     return Metrics(lambda: status, lambda: None).text().decode()
+
+
+def _proxy_samples(backend: FakeBackend, seconds: float = 10.0) -> dict[str, float]:
+    """Return the values by `NAME LABEL-VALUES`."""
+    reading = proxy_metrics(
+        backend.state(), backend.node, backend.proxy_statistics, seconds
+    )
+    return {
+        " ".join([each.name, *each.labels.values()]): each.value
+        for family in text_string_to_metric_families(asyncio.run(reading).decode())
+        for each in family.samples
+    }
+
+
+def test_proxy_metrics_describe_listeners_and_members_of_this_node() -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", text=BALANCER)
+    backend.proxies.down = {
+        ("n1", "https/192.0.2.22:443"),
+        ("n2", "https/192.0.2.21:443"),
+    }
+    expected = {
+        "clusterd_lb_proxy_active web": 1,
+        "clusterd_lb_listener_open_sessions web https": 5,
+        "clusterd_lb_certificate_expiry_timestamp_seconds web https pem": EXPIRES_WALL,
+        "clusterd_lb_pool_usable_members web https": 1,
+        "clusterd_lb_member_up web 192.0.2.21:443 https": 1,
+        "clusterd_lb_member_up web 192.0.2.22:443 https": 0,
+        "clusterd_lb_member_failing web 192.0.2.22:443 https": 1,
+        "clusterd_lb_member_requests_total web 192.0.2.21:443 https": 40,
+        "clusterd_lb_member_request_bytes_total web 192.0.2.21:443 https": 2048,
+    }
+
+    found = _proxy_samples(backend)
+
+    assert {key: found.get(key) for key in expected} == expected
+
+
+def test_large_family_has_one_header_and_every_member() -> None:
+    members = ", ".join(f"10.1.{n // 100}.{n % 100 + 1}" for n in range(450))
+    text = BALANCER.replace("192.0.2.21, 192.0.2.22", members)
+    backend = FakeBackend.with_nodes("n1", text=text)
+
+    page = asyncio.run(
+        proxy_metrics(backend.state(), backend.node, backend.proxy_statistics, 10.0)
+    )
+
+    assert page.count(b"# TYPE clusterd_lb_member_up ") == 1
+    assert page.count(b"\nclusterd_lb_member_up{") == 450
+
+
+def test_hung_proxy_is_reported_without_failing_the_scrape() -> None:
+    backend = FakeBackend.with_nodes("n1", text=BALANCER)
+    backend.proxies.hung = {"n1"}
+
+    assert _proxy_samples(backend, 0.01) == {
+        "clusterd_lb_proxy_responding web": 0,
+        "clusterd_lb_proxy_outdated web": 0,
+        "clusterd_lb_proxy_active web": 1,
+    }
 
 
 def test_every_state_has_a_series_before_and_after_a_failure() -> None:
@@ -36,6 +106,8 @@ def test_alert_rules_use_only_exported_metrics() -> None:
     recorded = set(
         re.findall(r"^# TYPE (\w+)", _text(FakeBackend.with_nodes("n1")), re.M)
     )
+    proxies = _proxy_samples(FakeBackend.with_nodes("n1", text=BALANCER))
+    recorded |= {each.split()[0] for each in proxies}
 
     read = {
         name for each in rules for name in re.findall(r"clusterd_\w+", each["expr"])

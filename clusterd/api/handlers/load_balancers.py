@@ -1,0 +1,193 @@
+"""API methods for declared load balancers: list, show, render and drain."""
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import cast
+
+from clusterd.api.arguments import Arguments
+from clusterd.api.authorization import PARAMETER_ROLE
+from clusterd.api.balancer_view import balancer_document, summary_of
+from clusterd.api.change import Change
+from clusterd.api.context import RequestContext
+from clusterd.api.drain_targets import DrainTarget, drain_target, known_balancer
+from clusterd.api.errors import request_error
+from clusterd.api.preview import simulate_commands
+from clusterd.api.protocol import Json, Request
+from clusterd.api.registry import MethodGroup
+from clusterd.balancing.haproxy_config import render
+from clusterd.balancing.site import PEER_FILE
+from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.names import NodeName
+from clusterd.model.user import Role
+from clusterd.state.balancer_documents import LoadBalancerDocument
+from clusterd.state.balancers import ProxyStatistics
+from clusterd.state.command import SetDrain
+from clusterd.state.load_balancers.followed import address_holder, proxy_nodes
+from clusterd.state.load_balancers.servers import can_serve, iter_servers, proxy_spec
+from clusterd.state.replicated import Replicated
+
+methods = MethodGroup("Declared load balancers")
+
+TIME_SHARE = 0.6
+"""The part of a request's time for which it waits for statistics."""
+_LISTED_MAX = 6
+
+
+@methods.request("lb-list", Role.READ, result="load_balancers")
+async def list_load_balancers(context: RequestContext) -> Json:
+    """Summarize each declared load balancer, as the holder of its address sees it."""
+    state = context.state()
+
+    async def summarize(balancer: LoadBalancer) -> Json:
+        known = state.balancers[balancer.name]
+        holder = address_holder(state, balancer, known)
+        nodes = [e for e in proxy_nodes(state, balancer, known) if e == holder]
+        document = await _describe(context, state, balancer, nodes)
+        return cast("Json", summary_of(document))
+
+    found = await asyncio.gather(*map(summarize, state.configuration.load_balancers))
+    return {"load_balancers": list(found)}
+
+
+@methods.request(
+    "lb-show", Role.READ, args="balancer offline?", result="LoadBalancerDocument"
+)
+async def show_load_balancer(context: RequestContext) -> Json:
+    """Return a load balancer's listeners, pools and members, with health and traffic.
+
+    With `offline`, the proxies are not asked. Raw lines and routes are not included.
+    """
+    state = context.state()
+    balancer = known_balancer(context.arguments.text("balancer"), state)
+    nodes = proxy_nodes(state, balancer, state.balancers[balancer.name])
+    asked = [] if context.arguments.flag("offline") else nodes
+    return cast("Json", await _describe(context, state, balancer, asked))
+
+
+async def _describe(
+    context: RequestContext,
+    state: Replicated,
+    balancer: LoadBalancer,
+    nodes: Sequence[NodeName],
+) -> LoadBalancerDocument:
+    seconds = context.request.timeout * TIME_SHARE
+    late = ProxyStatistics(trouble=f"no response within {seconds:g} s")
+    found = dict.fromkeys(nodes, late)
+
+    async def ask(node: NodeName) -> None:
+        found[node] = await context.backend.proxy_statistics(node, balancer.name)
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            await asyncio.gather(*map(ask, nodes))
+    has_quorum = context.backend.live().has_quorum
+    return balancer_document(state, balancer, found, has_quorum=has_quorum)
+
+
+@methods.request(
+    "lb-render", PARAMETER_ROLE, args="balancer node?", result="name node version text"
+)
+async def render_load_balancer(context: RequestContext) -> Json:
+    """Return a load balancer's HAProxy configuration, by default that of its holder.
+
+    File names are placeholders, and keys are left out. Like `config-show`, it contains
+    the raw lines.
+    """
+    state = context.state()
+    balancer = known_balancer(context.arguments.text("balancer"), state)
+    known = state.balancers[balancer.name]
+    node = (
+        context.arguments.node("node", state)
+        or address_holder(state, balancer, known)
+        or next((each.name for each in state.hosts), context.backend.live().node)
+    )
+    spec = proxy_spec(state, balancer.name, node)
+    assert spec is not None, "the load balancer is configured"
+    text = render(replace(spec, peer_certificate=PEER_FILE)).text()
+    return {"name": balancer.name, "node": node, "version": known.version, "text": text}
+
+
+@methods.change("lb-drain", Role.OPERATE, args="balancer server message?")
+def drain(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Send no new traffic to some members until `lb-enable`, across reloads.
+
+    `server` is `[POOL/]NAME`. NAME is a server (`n1:8080`, `192.0.2.21:8080`), a
+    followed resource, or a node or IP address for all of its ports. `wait` with
+    `balancer` and `server` returns when their connections have ended.
+    """
+    arguments = Arguments(request.args)
+    target = drain_target(arguments, state)
+    name = target.balancer.name
+    held = {(each.pool, each.target) for each in state.balancers[name].drains}
+    wanted = {
+        (each.pool, target.name if target.is_resource else each.server.name): None
+        for each in target.servers
+    }
+    new = [each for each in wanted if each not in held]
+    if not new:
+        return Change(summary=(f"{name}: {_listed(list(wanted))} already drained",))
+    commands = tuple(
+        SetDrain(
+            balancer=name,
+            pool=pool,
+            target=server,
+            author=request.author,
+            message=arguments.message(),
+            wall=now_wall,
+        )
+        for pool, server in new
+    )
+    warnings = _emptied_pools(target, simulate_commands(state, commands))
+    return Change(
+        commands=commands, summary=(f"{name}: drain {_listed(new)}", *warnings)
+    )
+
+
+def _emptied_pools(target: DrainTarget, state: Replicated) -> Iterator[str]:
+    known = state.balancers[target.balancer.name]
+    affected = {each.pool for each in target.servers}
+    for pool in target.balancer.pools:
+        servers = iter_servers(state, known, pool, as_writers=True)
+        if pool.name in affected and not any(map(can_serve, servers)):
+            yield f"warning: pool {pool.name} has no member left; clients will fail"
+
+
+@methods.change("lb-enable", Role.OPERATE, args="balancer server message?")
+def enable(request: Request, state: Replicated, now_wall: float) -> Change:
+    """End the drains of the members that `server` names, as in `lb-drain`."""
+    arguments = Arguments(request.args)
+    target = drain_target(arguments, state)
+    name = target.balancer.name
+    held = {(each.pool, each.target) for each in state.balancers[name].drains}
+    ended: dict[tuple[str, str], None] = {}
+    for pool, server in target.servers:
+        resource = server.member.resource or ""
+        if (pool, resource) in held and not target.is_resource:
+            text = f"{pool}/{server.name} is drained as a part of {resource}"
+            hint = f"clusterctl lb enable {name} {pool}/{resource}"
+            raise request_error("E-NO-HOLD", text, hint)
+        keys = ((pool, resource), (pool, server.name))
+        ended |= dict.fromkeys(each for each in keys if each in held)
+    if not ended:
+        return Change(summary=(f"{name}: {arguments.text('server')} is not drained",))
+    commands = tuple(
+        SetDrain(
+            balancer=name,
+            pool=pool,
+            target=server,
+            is_drained=False,
+            author=request.author,
+            message=arguments.message(),
+            wall=now_wall,
+        )
+        for pool, server in ended
+    )
+    return Change(commands=commands, summary=(f"{name}: enable {_listed([*ended])}",))
+
+
+def _listed(holds: Sequence[tuple[str, str]]) -> str:
+    more = len(holds) - _LISTED_MAX
+    listed = ", ".join(f"{pool}/{name}" for pool, name in holds[:_LISTED_MAX])
+    return f"{listed} and {more} more" if more > 0 else listed

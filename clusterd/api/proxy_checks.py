@@ -1,0 +1,185 @@
+"""Check new and changed load balancers with HAProxy, on the nodes that will run them.
+
+A load balancer that no node can load is an error; one that only some cannot load is a
+warning. Unreachable nodes never reject a configuration.
+"""
+
+import asyncio
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError
+from clusterd.api.preview import simulate_commands
+from clusterd.config.diagnostic import Diagnostic, Severity
+from clusterd.config.load_balancers.locate import locate_problems
+from clusterd.config.loader import Loaded
+from clusterd.model.constraint import Location
+from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, history_name
+from clusterd.model.proxy import ProxyProblem
+from clusterd.model.score import INFINITY
+from clusterd.model.transition import ActionKind, Transition
+from clusterd.model.user import Role
+from clusterd.state.balancers import ProxyCheck
+from clusterd.state.command import Configure
+from clusterd.state.load_balancers.followed import proxy_nodes
+from clusterd.state.load_balancers.servers import proxy_spec
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import in_maintenance, in_standby
+
+TIME_SHARE = 0.5
+"""The part of the request's remaining time that the checks may take."""
+SECONDS_MAX = 30.0
+STRAGGLER_WAIT = 1.0
+"""Once a node has passed, the others get as long again, and at least these seconds."""
+
+_PASSED = ProxyCheck()
+_Results = Mapping[NodeName, ProxyCheck | None]
+"""None stands for a node that did not respond."""
+
+
+async def check_proxies(
+    context: RequestContext, loaded: Loaded, text: str, file: str
+) -> Loaded:
+    """Add HAProxy's findings to `loaded`; an error removes its configuration."""
+    state, new = context.backend.state(), loaded.configuration
+    old = {each.name: each for each in state.configuration.load_balancers}
+    changed = [e for e in new.load_balancers if old.get(e.name) != e] if new else []
+    if new is None or not changed or not state.cluster:
+        return loaded
+    if context.caller.role.includes(Role.ADMIN):
+        simulated = simulate_commands(state, [Configure(text="", configuration=new)])
+        findings = await _check_all(context, simulated, changed)
+    else:
+        # `haproxy -c` runs as root, and raw lines make it read files and run Lua.
+        skipped = "was not checked with HAProxy, which requires role `admin`"
+        findings = [
+            (each, Severity.WARNING, ProxyProblem(text=f"`{each.name}` {skipped}"))
+            for each in changed
+        ]
+    found = await asyncio.to_thread(_locate, text, file, findings)
+    is_rejected = any(each.severity is Severity.ERROR for each in found)
+    return replace(
+        loaded,
+        configuration=None if is_rejected else new,
+        diagnostics=(*loaded.diagnostics, *found),
+    )
+
+
+async def _check_all(
+    context: RequestContext, state: Replicated, balancers: list[LoadBalancer]
+) -> list[tuple[LoadBalancer, Severity, ProxyProblem]]:
+    transition = None
+    with suppress(RequestRefusedError, TimeoutError):
+        async with asyncio.timeout(_time_limit(context)):
+            transition = await context.plan(state)
+    placed = [_placed_nodes(state, each, transition) for each in balancers]
+    results = await asyncio.gather(
+        *(
+            _check_nodes(context, state, balancer, nodes)
+            for balancer, nodes in zip(balancers, placed, strict=True)
+        )
+    )
+    return [
+        (balancer, *finding)
+        for balancer, nodes, result in zip(balancers, placed, results, strict=True)
+        for finding in _findings(balancer, nodes, result)
+    ]
+
+
+def _time_limit(context: RequestContext) -> float:
+    left = context.deadline - asyncio.get_running_loop().time()
+    return max(0.0, min(SECONDS_MAX, left * TIME_SHARE))
+
+
+def _placed_nodes(
+    state: Replicated, balancer: LoadBalancer, transition: Transition | None
+) -> list[NodeName]:
+    """Return the nodes that run the proxy after the transition, or else that may."""
+    nodes = set(proxy_nodes(state, balancer, state.balancers[balancer.name]))
+    actions = [
+        each
+        for each in (transition.actions if transition else ())
+        if each.instance is not None and history_name(each.instance) == balancer.proxy
+    ]
+    nodes -= {each.node for each in actions if each.kind is ActionKind.STOP}
+    nodes |= {each.node for each in actions if each.kind is ActionKind.START}
+    return sorted(nodes) or _allowed_nodes(state, balancer)
+
+
+def _allowed_nodes(state: Replicated, balancer: LoadBalancer) -> list[NodeName]:
+    banned = {
+        each.node
+        for each in state.configuration.constraints
+        if isinstance(each, Location)
+        and each.resource in (balancer.proxy_clone, balancer.proxy)
+        and each.score <= -INFINITY
+    }
+    return [each.name for each in state.hosts if each.name not in banned]
+
+
+async def _check_nodes(
+    context: RequestContext,
+    state: Replicated,
+    balancer: LoadBalancer,
+    placed: Collection[NodeName],
+) -> _Results:
+    """Check on the `placed` nodes, and on those that will run the proxy on return."""
+    online = {each.name for each in state.hosts if each.state is MemberState.ONLINE}
+    away = [
+        each
+        for each in _allowed_nodes(state, balancer)
+        if each not in online or in_standby(each, state) or in_maintenance(each, state)
+    ]
+    results: dict[NodeName, ProxyCheck | None] = dict.fromkeys(sorted({*placed, *away}))
+    loop, seconds = asyncio.get_running_loop(), _time_limit(context)
+    began = loop.time()
+
+    async def check(node: NodeName, limit: asyncio.Timeout) -> None:
+        spec = proxy_spec(state, balancer.name, node)
+        assert spec is not None, "the simulated state has the load balancer"
+        results[node] = await context.backend.check_proxy(spec, seconds)
+        if node in placed and results[node] == _PASSED and not limit.expired():
+            soon = loop.time() + max(STRAGGLER_WAIT, loop.time() - began)
+            limit.reschedule(min(soon, limit.when() or soon))
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout_at(context.deadline) as limit:
+            await asyncio.gather(*(check(e, limit) for e in results if e in online))
+    return results
+
+
+def _findings(
+    balancer: LoadBalancer, placed: Collection[NodeName], results: _Results
+) -> Iterator[tuple[Severity, ProxyProblem]]:
+    answers = [found for each in placed if (found := results[each]) is not None]
+    is_error = bool(answers) and _PASSED not in answers
+    nodes_of: dict[tuple[bool, ProxyProblem], list[NodeName]] = {}
+    for node, result in results.items():
+        trouble = "no response" if result is None else result.trouble
+        problems = () if result is None else result.problems
+        for each in (ProxyProblem(text=trouble),) if trouble else problems:
+            nodes_of.setdefault((bool(trouble), each), []).append(node)
+    for (is_unchecked, problem), nodes in nodes_of.items():
+        outcome = "could not be checked" if is_unchecked else "cannot be loaded"
+        text = f"`{balancer.name}` {outcome} on {', '.join(nodes)}: {problem.text}"
+        is_cause = any(each in placed and results[each] is not None for each in nodes)
+        severity = Severity.ERROR if is_error and is_cause else Severity.WARNING
+        yield severity, replace(problem, text=text)
+
+
+def _locate(
+    text: str, file: str, findings: list[tuple[LoadBalancer, Severity, ProxyProblem]]
+) -> list[Diagnostic]:
+    groups: dict[tuple[str, Severity], list[ProxyProblem]] = {}
+    for balancer, severity, problem in findings:
+        named = replace(problem, text=f"load balancer {problem.text}")
+        groups.setdefault((balancer.name, severity), []).append(named)
+    return [
+        replace(each, severity=severity)
+        for (name, severity), problems in groups.items()
+        for each in locate_problems(text, file, name, problems)
+    ]

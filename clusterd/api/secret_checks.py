@@ -1,0 +1,56 @@
+"""Refuse a change to a secret that would break a load balancer. No I/O."""
+
+from datetime import UTC, datetime
+
+from clusterd.api.errors import not_safe, usage_error
+from clusterd.balancing.config_file import secret_uses
+from clusterd.model.configuration import Configuration
+from clusterd.net.errors import CertificateError
+from clusterd.net.pem_checks import Validity, check_ca_pem, check_server_pem
+
+
+def check_secret(
+    configuration: Configuration, name: str, value: str | None, now_wall: float
+) -> list[str]:
+    """Return warnings about the new `value` of a secret; None deletes the secret.
+
+    Raises RequestRefusedError.
+    """
+    warnings: dict[str, None] = {}
+    uses = {  # One place for each way in which the secret is used.
+        "ca" if path[-1] == "ca" else "tls": f"{balancer.name}.{'.'.join(path[:3])}"
+        for balancer in configuration.load_balancers
+        for used, path in secret_uses(balancer)
+        if used == name
+    }
+    for kind, place in uses.items():
+        where = f"`load-balancers.{place}`"
+        if value is None:
+            raise not_safe(
+                f"secret {name} is used by {where}; it was not deleted",
+                "remove it from the configuration first",
+            )
+        try:
+            validity = check_ca_pem(value) if kind == "ca" else check_server_pem(value)
+        except CertificateError as error:
+            files = "ca.pem" if kind == "ca" else "chain.pem key.pem"
+            raise usage_error(
+                f"{where} cannot use the new value of secret {name}: {error}; the"
+                " secret was not changed",
+                f"cat {files} | clusterctl secret set {name}",
+            ) from None
+        if problem := _validity_problem(validity, now_wall):
+            warnings[f"the certificate in secret {name} {problem}"] = None
+    return list(warnings)
+
+
+def _validity_problem(validity: Validity, now_wall: float) -> str:
+    if validity.expires_wall < now_wall:
+        return f"expired at {_format_time(validity.expires_wall)}"
+    if validity.begins_wall > now_wall:
+        return f"is not valid until {_format_time(validity.begins_wall)}"
+    return ""
+
+
+def _format_time(wall: float) -> str:
+    return f"{datetime.fromtimestamp(wall, UTC):%Y-%m-%d %H:%M} UTC"

@@ -1,0 +1,250 @@
+"""Render declared load balancers for `clusterctl lb list` and `lb show`."""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from clusterd.cli.durations import format_span
+from clusterd.cli.layout import (
+    BLANK_LINE,
+    Cell,
+    Line,
+    Lines,
+    Span,
+    Style,
+    count_noun,
+    line,
+    table,
+    wrap_lines,
+)
+from clusterd.state.balancer_documents import (
+    CertificateDocument,
+    ListenerDocument,
+    LoadBalancerDocument,
+    LoadBalancerSummary,
+    PoolDocument,
+    PoolServerDocument,
+    TrafficDocument,
+)
+
+ROWS_MAX = 10
+"""Listeners or pools that are shown unless all are wanted."""
+MEMBERS_MAX = 20
+_PORTS_MAX = 6
+_STYLES = {
+    "serving": Style.GOOD,
+    "up": Style.GOOD,
+    "degraded": Style.WARN,
+    "unknown": Style.WARN,
+    "down": Style.BAD,
+}
+_TRAFFIC = ("OPEN", "TOTAL", "IN", "OUT", "ERRORS")
+
+
+def render_summaries(found: Sequence[LoadBalancerSummary], width: int | None) -> Lines:
+    """Render one row per load balancer."""
+    header = ("NAME", "STATE", "ADDRESS", "ON", "PORTS", "MEMBERS", "OPEN", "")
+    return table(header, map(_summary_row, found), width)
+
+
+def _summary_row(each: LoadBalancerSummary) -> tuple[Cell, ...]:
+    ports, is_seen = [str(e) for e in each["ports"]], each["seen_by"] is not None
+    return (
+        each["name"],
+        _styled(each["state"]),
+        " ".join(address["ip"] for address in each["addresses"]),
+        each["holder"] or "",
+        " ".join(ports) if len(ports) <= _PORTS_MAX else f"{len(ports)} ports",
+        f"{each['usable']} of {each['members']} up" if is_seen else "",
+        str(each["sessions"]) if is_seen else "",
+        "; ".join(_proxy_notes(each)),
+    )
+
+
+def _styled(word: str) -> Span:
+    return Span(word, _STYLES.get(word, Style.PLAIN))
+
+
+def _proxy_notes(document: LoadBalancerSummary) -> Iterator[str]:
+    if document["last_known"]:
+        yield "this node has no quorum; modes and placement are as last known"
+    for each in document["proxies"]:
+        node, cause = each["node"], f": {each['error']}" if each["error"] else ""
+        if each["version"] not in (0, document["version"]):
+            versions = f"v{each['version']}, not v{document['version']}"
+            yield f"{node} still serves configuration {versions}{cause}"
+        elif cause:
+            yield f"{node} is not up to date{cause}"
+        if each["trouble"]:
+            yield f"no statistics from {node}: {each['trouble']}"
+
+
+def render_load_balancer(
+    document: LoadBalancerDocument, now_wall: float, width: int | None, *, is_full: bool
+) -> Lines:
+    """Render a load balancer; unless `is_full`, long tables show problems first."""
+    pools = document["pools"]
+    members = [(pool, each) for pool in pools for each in pool["members"]]
+    listeners, shown_pools, shown = document["listeners"], pools, members
+    if not is_full:
+        listeners = listeners[:ROWS_MAX]
+        if len(pools) > ROWS_MAX:
+            shown_pools = sorted(pools, key=_usable_share)[:ROWS_MAX]
+        if len(members) > MEMBERS_MAX:
+            unusual = [each for each in members if _rank(each[1]) < 3]
+            shown = sorted(unusual, key=lambda each: _rank(each[1]))[:MEMBERS_MAX]
+    tables = (
+        _table(
+            ("LISTENER", "PORT", "PROTOCOL", "POOLS", *_TRAFFIC, "CERTIFICATE"),
+            [_listener_row(each, now_wall) for each in listeners],
+            width,
+        ),
+        _table(
+            ("POOL", "ALGORITHM", "PERSISTENCE", "MEMBERS", "OPEN", ""),
+            [_pool_row(each, document) for each in shown_pools],
+            width,
+        ),
+        _table(
+            ("MEMBER", "MODE", "HEALTH", "FOR", "WEIGHT", *_TRAFFIC, ""),
+            [_member_row(*each) for each in shown],
+            width,
+        ),
+    )
+    omitted = [
+        count_noun(number, noun)
+        for noun, number in (
+            ("listener", len(document["listeners"]) - len(listeners)),
+            ("pool", len(pools) - len(shown_pools)),
+            ("member", len(members) - len(shown)),
+        )
+        if number
+    ]
+    footer = line(f"Not shown: {', '.join(omitted)}. Add --all or --pool POOL.")
+    return (
+        *wrap_lines(_heading(document), width),
+        *(each for lines in tables for each in lines),
+        *((BLANK_LINE, footer) if omitted else ()),
+    )
+
+
+def _table(
+    header: Sequence[str], rows: Sequence[Sequence[Cell]], width: int | None
+) -> Lines:
+    return (BLANK_LINE, *table(header, rows, width)) if rows else ()
+
+
+def _heading(document: LoadBalancerDocument) -> Iterator[Line]:
+    addresses = ", ".join(
+        f"{each['ip']} on {each['node'] or 'no node'}" for each in document["addresses"]
+    )
+    yield line(
+        Span(document["name"], Style.BOLD),
+        "  ",
+        _styled(document["state"]),
+        f"  {addresses}  configuration v{document['version']}",
+    )
+    if nodes := " ".join(each["node"] for each in document["proxies"]):
+        seen_by = document["seen_by"]
+        view = f" Health, and traffic since the last reload, as {seen_by} sees them."
+        yield line(f"Proxies on {nodes}.{view if seen_by else ''}")
+    if document["state"] == "stopped" or document["holder"] is None:
+        yield line(f"It does not serve; see: clusterctl explain {_address(document)}")
+    for note in _proxy_notes(document):
+        yield line(Span("⚠ ", Style.WARN), note)
+
+
+def _address(document: LoadBalancerDocument) -> str:
+    if not document["proxies"]:
+        return f"{document['name']}-proxy"
+    return document["addresses"][0]["resource"]
+
+
+def _listener_row(listener: ListenerDocument, now_wall: float) -> tuple[Cell, ...]:
+    protocol, certificates = listener["protocol"], listener["certificates"]
+    if certificates:
+        protocol = "https" if protocol == "http" else "tcp+tls"
+    routes = f" ({count_noun(listener['routes'], 'route')})" * bool(listener["routes"])
+    return (
+        listener["name"],
+        str(listener["port"]),
+        protocol,
+        (" ".join(listener["pools"]) + routes).strip(),
+        *_traffic_cells(listener["traffic"]),
+        ", ".join(_certificate(each, now_wall) for each in certificates),
+    )
+
+
+def _certificate(certificate: CertificateDocument, now_wall: float) -> str:
+    name, expires = certificate["secret"], certificate["expires_wall"]
+    if expires is None:
+        return name
+    if expires < now_wall:
+        return f"{name} EXPIRED {format_span(now_wall - expires)} ago"
+    return f"{name} expires in {format_span(expires - now_wall)}"
+
+
+def _usable_share(pool: PoolDocument) -> float:
+    usable = sum(each["usable"] for each in pool["members"])
+    return usable / max(1, len(pool["members"])) if pool["used"] else 1.0
+
+
+def _pool_row(pool: PoolDocument, document: LoadBalancerDocument) -> tuple[Cell, ...]:
+    members = pool["members"]
+    usable = sum(each["usable"] for each in members)
+    count = Span(f"{usable} of {len(members)} up", Style.PLAIN if usable else Style.BAD)
+    is_seen = document["seen_by"] is not None
+    return (
+        pool["name"],
+        pool["algorithm"],
+        "" if pool["persistence"] == "none" else pool["persistence"],
+        count if is_seen else str(len(members)),
+        str(_open_sessions(members)) if is_seen else "",
+        "" if pool["used"] else "no listener uses it",
+    )
+
+
+def _open_sessions(members: Iterable[PoolServerDocument]) -> int:
+    return sum(each["traffic"]["sessions"] for each in members if each["traffic"])
+
+
+def _rank(member: PoolServerDocument) -> int:
+    """Return 0 for the members that most need attention, and 3 for ordinary ones."""
+    if member["health"] == "down" or member["disagree"]:
+        return 0
+    if member["held"] or member["mode"] == "drain":
+        return 1
+    return 2 if member["reason"] else 3
+
+
+def _member_row(pool: PoolDocument, member: PoolServerDocument) -> tuple[Cell, ...]:
+    is_checked = member["health"] in ("up", "down")
+    is_writer = pool["algorithm"] == "single" and member["mode"] == "ready"
+    notes = [
+        member["reason"],
+        *(f"{node} sees it {health}" for node, health in member["disagree"].items()),
+    ]
+    return (
+        f"{pool['name']}/{member['name']}",
+        "writer" if is_writer else member["mode"],
+        _styled(member["health"]),
+        format_span(member["since"]) if is_checked else "",
+        f"{member['weight']}{' backup' * member['backup']}",
+        *_traffic_cells(member["traffic"]),
+        "; ".join(each for each in notes if each),
+    )
+
+
+def _traffic_cells(traffic: TrafficDocument | None) -> tuple[str, ...]:
+    """Format `_TRAFFIC`; the total is that of requests, or of TCP connections."""
+    if traffic is None:
+        return ("",) * len(_TRAFFIC)
+    return (
+        str(traffic["sessions"]),
+        str(traffic["requests"] or traffic["total_sessions"]),
+        _size(traffic["bytes_in"]),
+        _size(traffic["bytes_out"]),
+        str(traffic["errors"]),
+    )
+
+
+def _size(count: int) -> str:
+    power = min(4, max(0, count.bit_length() - 1) // 10)
+    return f"{count / 1024**power:.1f}{'KMGT'[power - 1]}" if power else str(count)

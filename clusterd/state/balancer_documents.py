@@ -1,0 +1,135 @@
+"""The documents of declared load balancers, for the API and `clusterctl lb`."""
+
+from typing import Literal, TypeAlias, TypedDict
+
+BalancerStateName: TypeAlias = Literal[
+    "serving", "degraded", "down", "stopped", "unknown"
+]
+MemberHealth: TypeAlias = Literal["up", "down", "unchecked", "unknown"]
+
+
+class TrafficDocument(TypedDict):
+    """Open `sessions`, and counters since the proxy's last reload.
+
+    `bytes_in` came from clients. `errors` are invalid requests for a listener, and
+    failed connections and responses for a member.
+    """
+
+    sessions: int
+    total_sessions: int
+    requests: int
+    bytes_in: int
+    bytes_out: int
+    errors: int
+    responses_5xx: int
+
+
+class PoolServerDocument(TypedDict):
+    """A member with a fixed address, or one `node` of a member's `resource`.
+
+    `mode` is set by the cluster: `ready`, `drain`, `standby` (not the writer) or `off`.
+    `held` is true after `lb drain`. `health` has lasted `since` seconds. `disagree` has
+    the nodes that see another health. `weight` is as configured.
+    """
+
+    name: str
+    address: str
+    resource: str | None
+    node: str | None
+    weight: int
+    backup: bool
+    mode: str
+    held: bool
+    health: MemberHealth
+    reason: str
+    since: int
+    usable: bool
+    traffic: TrafficDocument | None
+    disagree: dict[str, MemberHealth]
+
+
+class PoolDocument(TypedDict):
+    """A pool; `used` is false if no listener or route refers to it."""
+
+    name: str
+    algorithm: str
+    persistence: str
+    used: bool
+    members: list[PoolServerDocument]
+
+
+class CertificateDocument(TypedDict):
+    """A listener's certificate; `expires_wall` is null if no proxy has reported it."""
+
+    secret: str
+    expires_wall: float | None
+
+
+class ListenerDocument(TypedDict):
+    """A listener; `pools` are its default pool and those of its routes."""
+
+    name: str
+    port: int
+    protocol: str
+    pools: list[str]
+    routes: int
+    certificates: list[CertificateDocument]
+    traffic: TrafficDocument | None
+
+
+class ProxyDocument(TypedDict):
+    """A running proxy; `version` is the configuration that it serves, 0 if unknown.
+
+    `error` is why it is not up to date. `trouble` is why it sent no statistics.
+    """
+
+    node: str
+    version: int
+    error: str
+    trouble: str
+
+
+class BalancerAddressDocument(TypedDict):
+    """An address of a load balancer, and the node that holds it."""
+
+    ip: str
+    resource: str
+    node: str | None
+
+
+class LoadBalancerSummary(TypedDict):
+    """A declared load balancer, with health and traffic as node `seen_by` sees them.
+
+    `version` is the configuration version that last changed it. `usable` counts the
+    `members` that take new clients. With `last_known`, the answering node has no
+    quorum, so modes and placement may be out of date.
+    """
+
+    name: str
+    state: BalancerStateName
+    addresses: list[BalancerAddressDocument]
+    holder: str | None
+    seen_by: str | None
+    version: int
+    last_known: bool
+    ports: list[int]
+    members: int
+    usable: int
+    sessions: int
+    proxies: list[ProxyDocument]
+
+
+class LoadBalancerDocument(LoadBalancerSummary):
+    """A declared load balancer with its listeners, pools and members."""
+
+    listeners: list[ListenerDocument]
+    pools: list[PoolDocument]
+
+
+class ProxyConfigurationAnswer(TypedDict):
+    """The HAProxy configuration of a load balancer on a node, without local paths."""
+
+    name: str
+    node: str
+    version: int
+    text: str

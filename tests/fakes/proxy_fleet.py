@@ -1,0 +1,90 @@
+"""The proxies of declared load balancers on all nodes, as `FakeBackend` sees them."""
+
+import asyncio
+from dataclasses import dataclass, field
+
+from clusterd.balancing.config_file import secret_uses
+from clusterd.balancing.haproxy_config import render
+from clusterd.balancing.syntax import frontend_name
+from clusterd.model.names import NodeName
+from clusterd.model.proxy import ProxyProblem, ProxyServer, ProxySpec, ServerMode
+from clusterd.state.balancers import ProxyCheck, ProxyRow, ProxyStatistics
+from clusterd.state.load_balancers.servers import proxy_spec
+from clusterd.state.replicated import Replicated
+
+BAD_KEYWORD = "nonsense"
+"""The only word that this HAProxy rejects."""
+EXPIRES_WALL = 4_000_000_000.0
+
+
+@dataclass
+class FakeProxies:
+    """Checks specs and invents statistics. Servers are `POOL/NAME`."""
+
+    without_haproxy: set[str] = field(default_factory=set)
+    hung: set[str] = field(default_factory=set)
+    """The nodes that never respond."""
+    slow: set[str] = field(default_factory=set)
+    """The nodes on which the check exceeds its time limit."""
+    missing_secrets: set[str] = field(default_factory=set)
+    down: set[tuple[str, str]] = field(default_factory=set)
+    """The (node, server) pairs whose health check fails."""
+    busy: tuple[str, ...] = ()
+    """The draining servers that still have connections."""
+    checked: list[tuple[str, str]] = field(default_factory=list)
+    """The (load balancer, node) pairs that were checked so far."""
+
+    async def check(self, spec: ProxySpec, seconds: float) -> ProxyCheck:
+        """Reject lines with BAD_KEYWORD, and missing secrets."""
+        self.checked.append((spec.balancer.name, spec.node))
+        if spec.node in self.hung:
+            await asyncio.Event().wait()
+        if spec.node in self.slow:
+            return ProxyCheck(trouble=f"the check did not finish within {seconds:g} s")
+        if spec.node in self.without_haproxy:
+            return ProxyCheck(problems=(ProxyProblem(text="HAProxy is not installed"),))
+        problems = [
+            ProxyProblem(text=f"unknown keyword '{BAD_KEYWORD}'", path=each.path)
+            for each in render(spec).lines
+            if BAD_KEYWORD in each.text
+        ]
+        problems += [
+            ProxyProblem(text=f"cannot read secret `{name}`", path=path)
+            for name, path in secret_uses(spec.balancer)
+            if name in self.missing_secrets
+        ]
+        return ProxyCheck(problems=tuple(problems))
+
+    async def statistics(
+        self, state: Replicated, node: NodeName, balancer: str
+    ) -> ProxyStatistics:
+        """Report 2 sessions and 40 requests for each server, and 5 for a listener."""
+        if node in self.hung:
+            await asyncio.Event().wait()
+        spec = proxy_spec(state, balancer, node)
+        assert spec is not None, balancer
+        listeners = spec.balancer.listeners
+        frontends = [
+            ProxyRow(proxy=frontend_name(e), name="FRONTEND", status="OPEN", sessions=5)
+            for e in listeners
+        ]
+        return ProxyStatistics(
+            rows=(*frontends, *(self._row(node, each) for each in spec.servers)),
+            certificates={name: EXPIRES_WALL for e in listeners for name in e.tls},
+        )
+
+    def _row(self, node: NodeName, server: ProxyServer) -> ProxyRow:
+        is_down = (node, f"{server.pool}/{server.name}") in self.down
+        status = "DOWN" if is_down else "UP"
+        if server.mode in (ServerMode.DRAIN, ServerMode.OFF):
+            status = "MAINT"
+        return ProxyRow(
+            proxy=server.pool,
+            name=server.name,
+            status=status,
+            reason="HTTP 503" if is_down else "HTTP 200",
+            since=60,
+            sessions=2,
+            requests=40,
+            bytes_in=2048,
+        )

@@ -1,0 +1,297 @@
+"""The HAProxy check before a commit, and the checks of a load balancer's secrets."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from cryptography.hazmat.primitives import serialization
+
+from clusterd.api.authorization import Caller
+from clusterd.api.server import LocalServer
+from clusterd.host.clock import wall_time
+from clusterd.model.user import Role
+from tests.agents.certificates import certificate
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
+from tests.fakes.console import console
+from tests.unit.api.test_server import Served
+
+TEXT = """\
+nodes: {n1: {}, n2: {}, n3: {}}
+load-balancers:
+  web:
+    address: 192.0.2.10
+    listeners:
+      https:
+        port: 443
+        tls: secret:pem
+        members: [192.0.2.21:8080]
+        member-tls: {ca: secret:ca}
+        haproxy:
+          backend:
+            - http-reuse always
+            - http-request set-header Authorization hunter2
+"""
+WRONG = TEXT.replace("http-reuse always", "nonsense")
+NOT_ON_N1 = """\
+constraints:
+  location:
+    - {resource: web-proxy, node: n1, score: -inf}
+"""
+
+
+@pytest.fixture
+def served(tmp_path: Path) -> Served:
+    return Served(FakeBackend.with_nodes("n1", "n2", "n3", text=""), tmp_path)
+
+
+@pytest.fixture
+def running(tmp_path: Path) -> Served:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3", text=TEXT)
+    backend.wall = wall_time()
+    return Served(backend, tmp_path)
+
+
+@pytest.fixture
+def server(served: Served) -> Iterator[ApiServerThread]:
+    with ApiServerThread(served.backend, served.path).serving() as serving:
+        yield serving
+    assert serving.faults == []
+
+
+def ask(served: Served, method: str, **args: Any) -> Any:
+    return served.run(served.ask(method, 20.0, **args))
+
+
+def findings(response: Any) -> list[tuple[str, int, str]]:
+    return [
+        (e["severity"], e["line"], e["message"].removeprefix("load balancer `web` "))
+        for e in response["diagnostics"]
+    ]
+
+
+def as_role(served: Served, role: Role) -> Served:
+    class FixedRole(LocalServer):
+        def _caller(self, writer):
+            return Caller(name="eve", role=role, origin="test")
+
+    served.service = FixedRole(served.backend)
+    return served
+
+
+@pytest.mark.parametrize(
+    ("method", "args"),
+    [
+        ("config-apply", {}),
+        ("config-apply", {"dry_run": True}),
+        ("config-diff", {}),
+        ("config-validate", {}),
+    ],
+)
+def test_wrong_raw_line_is_an_error_at_its_line(
+    served: Served, method: str, args: dict[str, bool]
+) -> None:
+    response = ask(served, method, text=WRONG, **args)
+
+    assert findings(response) == [
+        ("error", 13, "cannot be loaded on n1, n2, n3: unknown keyword 'nonsense'")
+    ]
+    assert (response["ok"], served.backend.replicated.version) == (False, 0)
+
+
+def test_error_in_an_included_file_points_into_that_file(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
+    (tmp_path / "site.yaml").write_text("include: [web.yaml]\ncluster: {name: prod}\n")
+    (tmp_path / "web.yaml").write_text(WRONG)
+
+    (done,) = console(server.path, tmp_path, f"config apply {tmp_path}/site.yaml")
+
+    assert (done.code, "web.yaml:13:15" in done.stderr) == (64, True), done.stderr
+
+
+def test_rollback_to_a_version_whose_secret_is_gone_is_refused(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
+    (tmp_path / "web.yaml").write_text(TEXT)
+    console(server.path, tmp_path, f"config apply {tmp_path}/web.yaml", "lb remove web")
+    server.backend.proxies.missing_secrets = {"pem"}
+
+    (done,) = console(server.path, tmp_path, "config rollback 1")
+
+    assert "8 |         tls: secret:pem" in done.stderr
+    assert (done.code, server.backend.replicated.version) == (64, 2)
+
+
+def test_node_that_cannot_load_it_is_a_warning_if_another_can(served: Served) -> None:
+    served.backend.proxies.without_haproxy = {"n1", "n3"}
+
+    response = ask(served, "config-apply", text=TEXT)
+
+    assert response["changed"]
+    assert findings(response) == [
+        ("warning", 3, "cannot be loaded on n1, n3: HAProxy is not installed")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("lacking", "expected"), [({"n1"}, []), ({"n2", "n3"}, ["error"])]
+)
+def test_only_the_nodes_that_will_run_the_proxy_count(
+    served: Served, lacking: set[str], expected: list[str]
+) -> None:
+    served.backend.proxies.without_haproxy = lacking
+
+    response = ask(served, "config-apply", text=TEXT + NOT_ON_N1)
+
+    assert [each[0] for each in findings(response)] == expected
+    assert served.backend.proxies.checked == [("web", "n2"), ("web", "n3")]
+
+
+def test_standby_node_is_checked_but_cannot_approve(served: Served) -> None:
+    text = TEXT.replace("n3: {}", "n3: {standby: true}")
+    served.backend.proxies.without_haproxy = {"n3"}
+    warned = ask(served, "config-validate", text=text)
+    served.backend.proxies.without_haproxy = {"n1", "n2"}
+    refused = ask(served, "config-validate", text=text)
+
+    assert [each[0] for each in findings(warned) + findings(refused)] == [
+        "warning",
+        "error",
+    ]
+
+
+def test_stopped_load_balancer_is_checked_too(served: Served) -> None:
+    text = WRONG + "    meta: {target-role: stopped}\n"
+
+    assert not ask(served, "config-apply", text=text)["ok"]
+
+
+def test_lost_and_hung_nodes_do_not_block_a_change(served: Served) -> None:
+    served.backend.lose("n3")
+    served.backend.proxies.hung = {"n2"}
+
+    response = ask(served, "config-apply", text=TEXT)
+
+    assert response["changed"]
+    assert findings(response) == [
+        ("warning", 3, "could not be checked on n2, n3: no response")
+    ]
+
+
+def test_check_that_finishes_nowhere_commits_nothing(served: Served) -> None:
+    served.backend.proxies.slow = {"n1", "n2", "n3"}
+
+    response = ask(served, "config-apply", text=TEXT)
+
+    assert (response["ok"], response["changed"]) == (False, False)
+
+
+def test_node_without_a_cluster_validates_without_haproxy(tmp_path: Path) -> None:
+    response = ask(Served(FakeBackend(), tmp_path), "config-validate", text=TEXT)
+
+    assert response == {"ok": True, "diagnostics": []}
+
+
+def test_unchanged_load_balancer_is_not_checked(running: Served) -> None:
+    assert ask(running, "config-apply", text=TEXT + NOT_ON_N1)["changed"]
+    assert ask(running, "config-diff", version=1)["ok"]
+    assert running.backend.proxies.checked == []
+
+
+@pytest.mark.parametrize("role", [Role.READ, Role.OPERATE])
+def test_raw_lines_of_a_lesser_role_never_reach_haproxy(
+    served: Served, role: Role
+) -> None:
+    as_role(served, role)
+
+    for method in ("config-validate", "config-diff"):
+        assert findings(ask(served, method, text=WRONG)) == [
+            ("warning", 3, "was not checked with HAProxy, which requires role `admin`")
+        ]
+    assert served.fault("config-apply", text=WRONG, dry_run=True).code == "E-FORBIDDEN"
+    assert served.backend.proxies.checked == []
+
+
+def test_role_read_sees_no_raw_line(running: Served) -> None:
+    assert "hunter2" in ask(running, "lb-render", balancer="web")["text"]
+    as_role(running, Role.READ)
+
+    shown = [ask(running, "lb-show", balancer="web"), ask(running, "lb-list")]
+
+    assert "hunter2" not in json.dumps(shown)
+    assert running.fault("lb-render", balancer="web").code == "E-FORBIDDEN"
+
+
+def _parts(file: Path, days: float = 30) -> tuple[str, str]:
+    """Return a new certificate and its key."""
+    first, marker, rest = (
+        certificate(file, days=days).read_text().partition("-----BEGIN PRIVATE")
+    )
+    return first, marker + rest
+
+
+def _encrypted(key: str) -> str:
+    return (
+        serialization.load_pem_private_key(key.encode(), None)
+        .private_bytes(
+            serialization.Encoding.PEM,
+            serialization.PrivateFormat.PKCS8,
+            serialization.BestAvailableEncryption(b"word"),
+        )
+        .decode()
+    )
+
+
+def test_unusable_certificate_is_not_distributed(
+    running: Served, tmp_path: Path
+) -> None:
+    (own, key), (other, _) = _parts(tmp_path / "a"), _parts(tmp_path / "b")
+    cases = {
+        "garbage \ud800": "no certificate in PEM format",
+        key: "no certificate in PEM format",
+        own: "no private key",
+        other + key: "does not match",
+        other + own + key: "must be the first of the chain",
+        own + _encrypted(key): "is encrypted",
+        own[:100] + own[130:] + key: "is damaged",
+        own + key[:40] + key[70:]: "is damaged",
+    }
+
+    for value, reason in cases.items():
+        fault = running.fault("secret-set", name="pem", value=value)
+        assert reason in fault.text
+        assert "`load-balancers.web.listeners.https.tls`" in fault.text
+    assert running.fault("secret-set", name="ca", value=key).code == "E-USAGE"
+    assert running.backend.secrets == {}
+
+
+def test_usable_and_unrelated_secrets_are_stored(
+    running: Served, tmp_path: Path
+) -> None:
+    (own, key), (other, _) = _parts(tmp_path / "a"), _parts(tmp_path / "b")
+    values = [("pem", own + other + key), ("pem", key + own), ("ca", own), ("x", "y")]
+
+    for name, value in values:
+        response = ask(running, "secret-set", name=name, value=value)
+        assert response == {"name": name, "missed": []}
+        assert running.backend.secrets[name] == value
+
+
+def test_expired_certificate_is_stored_with_a_warning(
+    running: Served, tmp_path: Path
+) -> None:
+    value = "".join(_parts(tmp_path / "a", days=-0.5))
+
+    (warning,) = ask(running, "secret-set", name="pem", value=value)["warnings"]
+
+    assert warning.startswith("the certificate in secret pem expired at ")
+    assert running.backend.secrets == {"pem": value}
+
+
+@pytest.mark.parametrize("name", ["pem", "ca"])
+def test_used_secret_cannot_be_deleted(running: Served, name: str) -> None:
+    assert running.fault("secret-set", name=name).code == "E-NOT-SAFE"
+    assert running.backend.secrets == {}

@@ -152,7 +152,9 @@ class CoordinatorMachine:
             due = self._post_notifications.pop_due()
             effects = self._dispatch_unplanned(due, context)
         self._rollouts.applied(command)
-        if self._needs_new_plan(command, context) or self._rollouts.needs_plan:
+        is_idle = self._progress is None and self._planning is None
+        self._dirty |= self._rollouts.needs_plan(is_idle=is_idle)
+        if self._needs_new_plan(command, context):
             self._dirty = True
         return [*effects, *self._advance(context)]
 

@@ -1,6 +1,6 @@
 """Commit the planner's rollouts, and plan again when a health gate may have opened."""
 
-from clusterd.model.rollout import Rollout
+from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.transition import Transition
 from clusterd.state.command import Command, Record, SetRollouts
 from clusterd.state.replicated import Replicated
@@ -19,11 +19,21 @@ class RolloutTracker:
         self._is_overwritten = False
         """The rollouts of an earlier plan were committed since then."""
 
-    @property
-    def needs_plan(self) -> bool:
-        """Whether the latest plan's rollouts are out of date."""
-        return self._is_overwritten or (
-            self._has_monitor_result and bool(self._planned)
+    def needs_plan(self, *, is_idle: bool) -> bool:
+        """Tell whether to plan again; `is_idle`: no plan or transition is running."""
+        return self._is_overwritten or self._misses_result(
+            self._planned, is_idle=is_idle
+        )
+
+    def _misses_result(self, rollouts: tuple[Rollout, ...], *, is_idle: bool) -> bool:
+        """Tell whether a monitor result calls for a new plan now.
+
+        A halted or paused rollout can last for days, so it interrupts no transition;
+        another plan follows each transition anyway.
+        """
+        return self._has_monitor_result and any(
+            is_idle or each.phase in (RolloutPhase.UPDATING, RolloutPhase.WAITING)
+            for each in rollouts
         )
 
     def plan_requested(self) -> None:
@@ -39,7 +49,7 @@ class RolloutTracker:
 
     def is_outdated(self, transition: Transition) -> bool:
         """Tell whether a new plan has missed a result that its rollouts may need."""
-        return self._has_monitor_result and bool(transition.rollouts)
+        return self._misses_result(transition.rollouts, is_idle=not transition.actions)
 
     def adopt(
         self, transition: Transition, state: Replicated, wall: float

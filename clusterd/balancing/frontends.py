@@ -6,6 +6,7 @@ It therefore passes such a request to the current worker, through the relay sock
 """
 
 import re
+from urllib.parse import unquote
 
 from clusterd.balancing.config_file import (
     ConfigFile,
@@ -106,6 +107,8 @@ def _add_routes(file: ConfigFile, listener: Listener, site: Site) -> None:
     if any(match.field is MatchField.HOST for match in matches):
         bare = "req.fhdr(host),regsub(:[0-9]*$,),rtrim(.)"
         file.add(f"http-request set-var(txn.host) {quote(bare)}", path)
+    if any(match.field is MatchField.PATH for match in matches):
+        _add_decoded_path(file, listener)
     unrouted: list[str] = []
     for index, route in enumerate(listener.routes):
         here = (*path, "routes", str(index))
@@ -122,6 +125,25 @@ def _add_routes(file: ConfigFile, listener: Listener, site: Site) -> None:
     file.add(_relay_rule(site), path)
     if unrouted:
         file.add("use_backend %[var(txn.pool)] if routed", path)
+
+
+def _add_decoded_path(file: ConfigFile, listener: Listener) -> None:
+    """Set `txn.path` to the path as a member would read it; the request is unchanged.
+
+    Otherwise `/%61dmin` or `//admin` would bypass a route for `/admin`. HAProxy cannot
+    resolve `..`, so a listener that rejects paths also refuses those it cannot compare.
+    """
+    path = listener_path(listener)
+    decoded = quote("path,url_dec,regsub(//+,/,g)")
+    file.add(f"http-request set-var(txn.path) {decoded}", path)
+    undecodable = "!{ var(txn.path) -m found }"
+    rejecting = [m for route in listener.routes if route.reject for m in route.matches]
+    if any(match.field is MatchField.PATH for match in rejecting):
+        dots = f"{{ var(txn.path) -m reg {quote('/[.][.]?(/|$)')} }}"
+        ambiguous = f"{{ path -m found }} {undecodable} or {dots}"
+        file.add(f"http-request deny status 400 if {ambiguous}", path)
+    else:
+        file.add(f"http-request set-var(txn.path) path if {undecodable}", path)
 
 
 def _add_acls(file: ConfigFile, route: Route, name: str, path: KeyPath) -> list[str]:
@@ -142,7 +164,10 @@ def _criterion(match: RouteMatch) -> str:
         if match.test in (MatchTest.EQUALS, MatchTest.ENDS_WITH):
             value = re.sub(r"(?<=.)\.*(:[0-9]+)?$", "", value, count=1)
     elif match.field is MatchField.PATH:
-        sample = "path"
+        sample = "var(txn.path)"
+        if match.test is not MatchTest.REGEX:
+            decoded = re.sub("//+", "/", unquote(value))
+            value = decoded if decoded.isprintable() else value
     else:
         name = "req.fhdr" if match.field is MatchField.HEADER else "req.cook"
         sample = fetch(name, match.name)

@@ -303,7 +303,14 @@ ROUTE = Shape(
     " `pool`, `redirect` and `reject`.",
     fields=(
         Field("host", Kind.SHORT_TABLE, "The host name, without port.", shape="match"),
-        Field("path", Kind.SHORT_TABLE, "A prefix of the path.", shape="match"),
+        Field(
+            "path",
+            Kind.SHORT_TABLE,
+            "A prefix of the path, which is percent-decoded and has repeated slashes"
+            " merged. If a route rejects by path, paths with `.` or `..` segments or"
+            " invalid escapes get status 400.",
+            shape="match",
+        ),
         Field("header", Kind.SHORT_TABLES, 'A header: `"NAME: VALUE"`.', shape="match"),
         Field("cookie", Kind.SHORT_TABLES, "A cookie: `NAME=VALUE`.", shape="match"),
         Field(

@@ -279,6 +279,23 @@ def test_routes_reject_and_redirect(rig: Rig) -> None:
     assert moved.headers["Location"] == f"https://example.org/%20{AWKWARD}"
 
 
+@pytest.mark.parametrize(
+    ("path", "status"),
+    [
+        ("/%70rivate/x", 451),
+        ("//private/x", 451),
+        ("/%2Fprivate", 451),
+        ("/private/open/../x", 400),
+        ("/a/%2e%2e/private", 400),
+        ("/./private", 400),
+        ("/%70rivate/%zz", 400),
+        ("/private/%6Fpen/a..b", 200),
+    ],
+)
+def test_other_spellings_of_a_path_do_not_bypass_its_route(rig, path, status):
+    assert rig.proxy.get(rig.ports["routes"], path).status == status
+
+
 def test_request_without_a_pool_gets_503_and_is_logged(rig: Rig) -> None:
     port = rig.ports["no-pool"]
     rig.syslog.setblocking(False)

@@ -1,7 +1,7 @@
-# A control plane on three nodes: one address, HAProxy on every node, and behind
-# it an API service on every node.
+# A control plane on three nodes: a load balancer in front of an API service that runs
+# on every node.
 #
-#   client -> 203.0.113.10:80 (vip) -> haproxy on the same node -> api on any node
+#   client -> 203.0.113.10:80 (web) -> HAProxy on the same node -> api on any node
 #
 # Check it with `clusterctl config validate -f control-plane.yaml`, see what would
 # happen with `config apply --dry-run`, and apply it with `config apply`.
@@ -17,25 +17,6 @@ defaults:
   failure-timeout: 10m
 
 resources:
-  # The virtual IP for clients. The kernel removes it when this node loses quorum, so it
-  # is never on two nodes.
-  vip:
-    agent: clusterd:VIP
-    params:
-      ip: 203.0.113.10
-      prefix: 24
-      nic: eth0
-    operations:
-      monitor: {interval: 10s}
-
-  # Cloned on every node; each instance runs independently of the others.
-  haproxy:
-    agent: clusterd:HAProxy
-    params:
-      config: /etc/haproxy/haproxy.cfg
-    operations:
-      monitor: {interval: 10s}
-
   api:
     agent: clusterd:ApiService
     params:
@@ -45,14 +26,18 @@ resources:
       monitor: {interval: 10s}
 
 clones:
-  haproxy-clone:
-    resource: haproxy
   api-clone:
     resource: api
 
-constraints:
-  colocation:
-    # Run the virtual IP only where HAProxy is running.
-    - resource: vip
-      with: haproxy-clone
-      score: mandatory
+load-balancers:
+  # Expands to the virtual IP `web` and the clone `web-proxy`, which runs HAProxy. The
+  # kernel removes the address when its node loses quorum, so it is never on two nodes.
+  web:
+    address: {ip: 203.0.113.10, prefix: 24, nic: eth0}
+    listeners:
+      http:
+        port: 80
+        # Every node on which the API runs, including nodes that join later.
+        members: [{resource: api-clone, port: 8080}]
+        # The timeout also limits a client's wait for a member that has lost power.
+        check: {path: /health, timeout: 100ms}

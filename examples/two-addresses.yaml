@@ -1,5 +1,6 @@
 # Two virtual IPs that share the load: on different nodes while both are online, and
-# both on the survivor when one is lost.
+# both on the survivor when one is lost. HAProxy runs with a hand-written configuration,
+# such as haproxy.cfg in this directory.
 
 resources:
   vip-a:

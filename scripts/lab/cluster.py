@@ -56,7 +56,6 @@ class Cluster:
     def prepare_services(self) -> None:
         """Copy the files that examples/control-plane.yaml needs to each node."""
         for node in self.lab.nodes:
-            shutil.copy(ROOT / "examples/haproxy.cfg", node.disk / "etc/haproxy.cfg")
             shutil.copytree(
                 ROOT / "examples/api", node.disk / "srv/api", dirs_exist_ok=True
             )

@@ -17,6 +17,8 @@ from scripts.lab.topology import VIP, Lab, lab
 from scripts.lab.traffic import Traffic
 
 CONTROL_PLANE = ROOT / "examples/control-plane.yaml"
+BALANCER = "web"
+"""The example's load balancer, and the resource that holds its VIP."""
 CUSTOM_AGENT = {"agent": "example:Greeter", "params": {"text": "good morning"}}
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 RECOVERY_TIMEOUT = 60.0
@@ -60,7 +62,7 @@ class LabTestbed:
 
     def vip_node(self) -> Host:
         """Return the node that has the VIP; raise LabError if there is none."""
-        node = self.cluster.holder(self.cluster.status())
+        node = self.cluster.holder(self.cluster.status(), BALANCER)
         if node is None:
             raise LabError("the VIP is not running")
         return node
@@ -75,7 +77,7 @@ class LabTestbed:
     def move_vip(self, to: Host) -> None:
         """Move the VIP and wait until the cluster has converged."""
         self.screen.doing(f"moving the VIP to {to.name} first")
-        self.cluster.ctl(to, "move", "vip", to.name, "--yes", "--no-wait")
+        self.cluster.ctl(to, "move", BALANCER, to.name, "--yes", "--no-wait")
         self.cluster.wait(
             f"the VIP on {to.name}",
             lambda: self.is_converged() and self.vip_node() is to,

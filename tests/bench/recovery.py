@@ -7,8 +7,9 @@ import sys
 from collections.abc import Callable
 from statistics import median
 
-from scripts.lab.cluster import ROOT, Cluster
+from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host, LabError
+from scripts.lab.testbed import BALANCER, CONTROL_PLANE
 from scripts.lab.topology import VIP, lab
 from tests.lab import galera
 
@@ -31,12 +32,12 @@ def main() -> None:
 
 
 def _faults(cluster: Cluster) -> None:
-    _configure(cluster, (ROOT / "examples/control-plane.yaml").read_text())
+    _configure(cluster, CONTROL_PLANE.read_text())
     _print(f"faults in a cluster of three, {FAULTS} each: median (maximum)")
     for name, resource, fault in (
-        ("HAProxy killed", "haproxy", _kill("haproxy -W")),
+        ("HAProxy killed", f"{BALANCER}-haproxy", _kill("haproxy -W")),
         ("API killed", "api", _kill("/srv/api/server.py")),
-        ("address removed", "vip", _remove_address),
+        ("address removed", BALANCER, _remove_address),
     ):
         times = [_time_fault_on_holder(cluster, resource, fault) for _ in range(FAULTS)]
         _report(name, times)
@@ -72,7 +73,7 @@ def _time_fault_on_holder(
 ) -> tuple[float, float]:
     """Inject the fault on the node that has the address."""
     cluster.wait("convergence", lambda: cluster.is_converged(cluster.status()), TIMEOUT)
-    victim = cluster.holder(cluster.status())
+    victim = cluster.holder(cluster.status(), BALANCER)
     assert victim is not None
     return _time_fault(cluster, victim, fault, resource, "started")
 

@@ -65,7 +65,7 @@ def test_example_serves_requests_from_exactly_one_node(running: LabTestbed) -> N
     assert len(running.holders.now) == 1
     assert status is not None
     assert {each["name"] for each in status["resources"]} == {
-        *("vip", "haproxy-clone", "api-clone", "greeting")
+        *("web", "web-proxy", "api-clone", "greeting")
     }
 
 

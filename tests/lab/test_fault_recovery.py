@@ -14,9 +14,9 @@ import pytest
 import yaml
 
 from scripts.lab.address_observer import AddressObserver
-from scripts.lab.cluster import DAEMON, ROOT, Cluster
+from scripts.lab.cluster import DAEMON, Cluster
 from scripts.lab.host import Host, LabError
-from scripts.lab.testbed import boot_now, wall_now
+from scripts.lab.testbed import BALANCER, CONTROL_PLANE, boot_now, wall_now
 from scripts.lab.topology import VIP, lab
 
 pytestmark = pytest.mark.lab
@@ -29,7 +29,6 @@ SLOW_SECONDS = 4
 KEPT = {"on-doubt": "keep"}
 """The guard does not stop the resource at lease expiry, so it can be adopted."""
 HAPROXY = "haproxy -W"
-CONTROL_PLANE = ROOT / "examples/control-plane.yaml"
 SLOW = f"""\
 #!/bin/sh
 # Logs each start and makes it slow.
@@ -73,7 +72,7 @@ class Site:
 
     def holder(self) -> Host | None:
         """Return the node that has the VIP."""
-        return self.cluster.holder(self.cluster.status())
+        return self.cluster.holder(self.cluster.status(), BALANCER)
 
     def coordinator(self) -> Host:
         """Return the coordinator."""
@@ -85,7 +84,7 @@ class Site:
     def move_vip(self, to: Host) -> None:
         """Move the VIP with `clusterctl move` and wait until the cluster is healthy."""
         if self.holder() is not to:
-            self.cluster.ctl(to, "move", "vip", to.name, "--yes", "--no-wait")
+            self.cluster.ctl(to, "move", BALANCER, to.name, "--yes", "--no-wait")
         self.wait(f"the VIP on {to.name}", lambda: self.holder() is to)
         self.wait_until_healthy()
 
@@ -197,10 +196,10 @@ def test_killed_child_process_is_replaced_without_restarting_resources(
         is_healthy = site.cleanup_and_check_health
     site.wait("a healthy cluster", is_healthy)
     assert node.pids(HAPROXY) == proxies
-    assert site.resource_events(since, "haproxy") == []
+    assert site.resource_events(since, f"{BALANCER}-haproxy") == []
     if child != "guard":
         assert site.holder() is node
-        assert site.resource_events(since, "vip") == []
+        assert site.resource_events(since, BALANCER) == []
 
 
 @pytest.mark.parametrize(
@@ -219,7 +218,7 @@ def test_start_runs_once_if_the_coordinator_is_killed_during_it(
     document["nodes"] = {each.name: {} for each in site.nodes}
     document["resources"]["slow"] = {"agent": "test:Slow", "meta": KEPT}
     rule = {"resource": "slow", "requires": starter.name}
-    document["constraints"].setdefault("location", []).append(rule)
+    document["constraints"] = {"location": [rule]}
     since = wall_now()
 
     site.apply(document)
@@ -250,7 +249,7 @@ def test_resource_starts_elsewhere_if_its_agent_is_missing_on_one_node(
     document["nodes"] = {each.name: {} for each in site.nodes}
     document["resources"]["rare"] = {"agent": "test:Rare"}
     rule = {"resource": "rare", "prefers": lacking.name, "score": 1000}
-    document["constraints"].setdefault("location", []).append(rule)
+    document["constraints"] = {"location": [rule]}
     other_node = next(each for each in site.nodes if each is not lacking)
     mount = ["mount", "-t", "tmpfs", "tmpfs", str(site.cluster.agents / "test")]
     (site.cluster.agents / "test/Rare").symlink_to("Slow")

@@ -11,6 +11,7 @@ from scripts.lab.demo.options import Options, parse
 from scripts.lab.demo.report import HEAD, LATE, document, is_bad, row_of
 from scripts.lab.demo.trial import Trial, run_trial
 from scripts.lab.host import LabError
+from scripts.lab.probe import REQUEST_TIMEOUT
 from scripts.lab.progress import Screen
 from scripts.lab.testbed import LabTestbed, example_testbed
 
@@ -65,6 +66,11 @@ def _run(options: Options, screen: Screen) -> int:
 def _conclude(screen: Screen, trials: list[Trial], late: float, kept: str) -> None:
     if trials:
         screen.say(f"worst scheduling delay of the client: {late * 1000:.0f} ms")
+    if any(each.fault.is_planned and each.failed_requests for each in trials):
+        screen.say(
+            "standby and move only delay new connections; they count as failed because"
+            f" this client gives up after {REQUEST_TIMEOUT * 1000:.0f} ms"
+        )
     if late > LATE:
         screen.say("warning: this machine is busy, so the figures are unreliable")
     if privileges.in_user_namespace():

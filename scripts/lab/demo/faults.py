@@ -6,7 +6,7 @@ from signal import Signals
 
 from scripts.lab.cluster import DAEMON
 from scripts.lab.host import Host
-from scripts.lab.testbed import RECOVERY_TIMEOUT, LabTestbed, boot_now
+from scripts.lab.testbed import BALANCER, RECOVERY_TIMEOUT, LabTestbed, boot_now
 
 STOPPED_FOR = 10.0
 HAPROXY = "haproxy -W"
@@ -18,7 +18,8 @@ class Fault:
     """One injected fault or planned operation.
 
     `choose` prepares the cluster and returns the target node. `moves`: the VIP must
-    leave that node. `mutes`: its daemon stops responding.
+    leave that node. `mutes`: its daemon stops responding. `is_planned`: the load
+    balancer delays new connections while its address moves.
     """
 
     name: str
@@ -28,6 +29,7 @@ class Fault:
     heal: Callable[[LabTestbed, Host], None]
     moves: bool = True
     mutes: bool = True
+    is_planned: bool = False
 
 
 def _vip_node(testbed: LabTestbed) -> Host:
@@ -89,7 +91,7 @@ def _online(testbed: LabTestbed, node: Host) -> None:
 
 
 def _move(testbed: LabTestbed, node: Host) -> None:
-    testbed.cluster.ctl(node, "move", "vip", "--yes", "--no-wait")
+    testbed.cluster.ctl(node, "move", BALANCER, "--yes", "--no-wait")
 
 
 def _clean_up(testbed: LabTestbed, node: Host) -> None:
@@ -162,14 +164,16 @@ FAULTS = (
         inject=_standby,
         heal=_online,
         mutes=False,
+        is_planned=True,
     ),
     Fault(
         name="move",
-        title="clusterctl move vip",
+        title=f"clusterctl move {BALANCER}",
         choose=_vip_node,
         inject=_move,
         heal=_nothing,
         mutes=False,
+        is_planned=True,
     ),
 )
 """In the order in which the demo runs them."""

@@ -23,7 +23,7 @@ def parse(words: Sequence[str]) -> Options:
     """Parse the arguments; an unknown fault name exits with status 64."""
     parser = argparse.ArgumentParser(
         prog="scripts/demo",
-        description="Run three nodes with a VIP, HAProxy and an API on this machine, "
+        description="Run three nodes with a load balancer and an API on this machine, "
         "inject faults, and measure the outages that a client sees.",
     )
     parser.add_argument("--json", action="store_true", help="print the results as JSON")

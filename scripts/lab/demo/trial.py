@@ -7,7 +7,13 @@ from scripts.lab.demo.faults import API, HAPROXY, Fault
 from scripts.lab.demo.timeline import Event, key_events
 from scripts.lab.host import Host, LabError
 from scripts.lab.probe import REQUEST_TIMEOUT as REQUEST_LIMIT
-from scripts.lab.testbed import RECOVERY_TIMEOUT, LabTestbed, boot_now, wall_now
+from scripts.lab.testbed import (
+    BALANCER,
+    RECOVERY_TIMEOUT,
+    LabTestbed,
+    boot_now,
+    wall_now,
+)
 from scripts.lab.traffic import outage
 
 SLACK = 0.1
@@ -80,7 +86,7 @@ def run_trial(testbed: LabTestbed, fault: Fault) -> Trial:
         two_holders_s=testbed.holders.overlap_seconds(start),
         recovered_s=recovered - start,
         healed_s=max(0.0, healed - healing),
-        timeline=key_events(history, wall, "vip"),
+        timeline=key_events(history, wall, BALANCER),
         error=error,
     )
 
@@ -98,7 +104,7 @@ def _is_recovered(
     if len(holders) != 1 or holders[0] == node.name:
         return False
     told_by = testbed.cluster.status(avoid=node if fault.mutes else None)
-    output = testbed.cluster.holder(told_by)
+    output = testbed.cluster.holder(told_by, BALANCER)
     return output is not None and output.name == holders[0]
 
 

@@ -18,6 +18,17 @@ PAGE = ROOT / "docs/explanation/setup-compared-with-pacemaker.md"
 TUTORIAL = ROOT / "docs/tutorial/three-machines.md"
 TIMEOUT = 120.0
 NAMES = ("n1", "n2", "n3")
+HAPROXY_CONFIG = """\
+defaults
+    mode http
+    timeout connect 1s
+    timeout client 10s
+    timeout server 10s
+
+frontend page
+    bind *:80
+    http-request return status 200 content-type text/plain lf-string "served by %H\\n"
+"""
 
 
 def _column(number: int) -> list[str]:
@@ -65,7 +76,6 @@ def _page(host: SystemdHost) -> str:
 @contextmanager
 def _machines() -> Iterator[dict[str, SystemdHost]]:
     """Boot three hosts with Debian's default package setup, on one switch."""
-    (page,) = (b for b in blocks(TUTORIAL) if b.title == "/etc/haproxy/haproxy.cfg")
     known = "\n".join(f"{NETWORK}.{101 + n} {name}" for n, name in enumerate(NAMES))
     with ExitStack() as stack:
         built = stack.enter_context(lab(0))
@@ -82,6 +92,6 @@ def _machines() -> Iterator[dict[str, SystemdHost]]:
             ):
                 code, output = host.run("sh", "-c", command)
                 assert code == 0, f"{command}: {output}"
-            text = "\n".join([*page.lines, ""])
-            host.run("sh", "-c", 'printf %s "$1" >/etc/haproxy/haproxy.cfg', "-", text)
+            write = 'printf %s "$1" >/etc/haproxy/haproxy.cfg'
+            host.run("sh", "-c", write, "-", HAPROXY_CONFIG)
         yield hosts

@@ -1,7 +1,5 @@
 """Execute the tutorial and compare its output with the page."""
 
-from pathlib import Path
-
 import pytest
 
 from scripts.lab.cluster import ROOT, Cluster
@@ -34,6 +32,9 @@ class Reader:
         match block.kind:
             case "file":
                 self._write(block)
+            case "sh":
+                for node in self.lab.nodes:
+                    node.run(["sh", "-ec", "\n".join(block.lines)])
             case "console":
                 self._type(block)
             case "fault":
@@ -42,11 +43,8 @@ class Reader:
                 pytest.fail(f"unknown block kind `{kind}`")
 
     def _write(self, block: Block) -> None:
-        places = {"/etc/haproxy": "etc", ".": "srv"}
-        path = Path(block.title)
         for node in self.lab.nodes:
-            directory = node.disk / places[str(path.parent)]
-            (directory / path.name).write_text("\n".join(block.lines) + "\n")
+            (node.disk / "srv" / block.title).write_text("\n".join(block.lines) + "\n")
 
     def _type(self, block: Block) -> None:
         first, *page = block.lines
@@ -65,18 +63,21 @@ class Reader:
             assert missing_lines(tuple(page), output) == [], "\n".join(output)
 
     def _cut_power(self) -> None:
-        assert self.page() == "served by n1"
+        assert self.servers() == ["n1", "n1", "n2", "n2", "n3", "n3"]
         self.lab.node("n1").power_cut()
-        self.cluster.wait("the page", lambda: self.page() == "served by n2", TIMEOUT)
+        remaining = ["n2", "n2", "n2", "n3", "n3", "n3"]
+        self.cluster.wait("the page", lambda: self.servers() == remaining, TIMEOUT)
 
-    def page(self) -> str:
-        """Return the page served at the address, or "" if there is none."""
+    def servers(self) -> list[str]:
+        """Send six requests; return the sorted names of the nodes that served them."""
         fetch = (
-            "import urllib.request as r;"
-            f"print(r.urlopen('http://{VIP}/', timeout=1).read().decode(), end='')"
+            "import urllib.request as r\n"
+            "for _ in range(6):"
+            f" print(r.urlopen('http://{VIP}/', timeout=1).read().decode())"
         )
         assert self.lab.client is not None
-        return self.lab.client.run(["python3", "-c", fetch], check=False).stdout.strip()
+        pages = self.lab.client.run(["python3", "-c", fetch], check=False).stdout
+        return sorted(pages.replace("served by", "").split())
 
 
 def test_tutorial_commands_produce_the_documented_output() -> None:

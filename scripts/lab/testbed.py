@@ -118,9 +118,8 @@ def bootstrapped_cluster(
     with _signals_interrupt(), lab(keep=keep) as built, _uninterrupted_cleanup():
         cluster = Cluster(built)
         cluster.prepare_services()
-        for node in built.nodes:
-            screen.doing(f"starting clusterd on {node.name} ({node.address})")
-            cluster.start(node)
+        screen.doing("starting clusterd on each node")
+        cluster.start_all()
         screen.doing("clusterctl cluster init, token, join: forming the cluster")
         cluster.form(timing=timing)
         yield cluster

@@ -83,8 +83,7 @@ class Reader:
 def test_tutorial_commands_produce_the_documented_output() -> None:
     with lab(nodes=3) as built:
         cluster = Cluster(built)
-        for node in built.nodes:
-            cluster.start(node)
+        cluster.start_all()
         reader = Reader(built, cluster)
 
         for block in blocks(PAGE):

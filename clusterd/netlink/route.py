@@ -13,6 +13,7 @@ import struct
 from clusterd.netlink.messages import (
     NLM_F_CREATE,
     NLM_F_EXCL,
+    NLM_F_REPLACE,
     NetlinkError,
     NetlinkSocket,
     attribute,
@@ -31,6 +32,11 @@ _IFA_CACHEINFO, _IFA_FLAGS, _IFA_RT_PRIORITY, _IFA_PROTO = 6, 8, 9, 11
 IFA_SECONDARY, IFA_NODAD, IFA_OPTIMISTIC, IFA_DADFAILED = 0x01, 0x02, 0x04, 0x08
 IFA_DEPRECATED, IFA_TENTATIVE, IFA_PERMANENT = 0x20, 0x40, 0x80
 IFA_NOPREFIXROUTE = 0x200
+# linux/neighbour.h
+_RTM_NEWNEIGH, _RTM_DELNEIGH, _RTM_GETNEIGH = 28, 29, 30
+_NDMSG = struct.Struct("=BxxxiHxx")
+_NDA_DST, _NDA_LLADDR = 1, 2
+_NUD_INCOMPLETE, _NUD_STALE = 0x01, 0x04
 # linux/if_link.h, linux/if.h
 _IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO = 1, 3, 10, 18
 _IFLA_PROP_LIST = 52
@@ -228,6 +234,21 @@ class RouteSocket:
         except OSError as error:
             if error.errno not in (errno.EADDRNOTAVAIL, errno.ENODEV):
                 raise
+
+    def cancel_resolution(self, ip: bytes, link: Link) -> None:
+        """End a pending ARP or NDP resolution of `ip` without failing its senders.
+
+        Deleting the entry would report "no route to host" to them. It is therefore
+        first resolved to the link's own MAC address, which discards the queued packets.
+        """
+        family, target = family_of(ip), attribute(_NDA_DST, ip)
+        everything = _NDMSG.pack(family, 0, 0)
+        entries = self._requests.dump(_RTM_GETNEIGH, everything, containing=target)
+        if (family, link.index, _NUD_INCOMPLETE) in map(_NDMSG.unpack_from, entries):
+            entry = _NDMSG.pack(family, link.index, _NUD_STALE) + target
+            resolved = entry + attribute(_NDA_LLADDR, link.mac)
+            self._request(_RTM_NEWNEIGH, NLM_F_REPLACE, resolved)
+            self._request(_RTM_DELNEIGH, 0, entry)
 
     def _request(self, kind: int, flags: int, body: bytes) -> None:
         try:

@@ -615,3 +615,36 @@ def test_local_client_does_not_hang_after_the_address_has_gone(
             assert resource.run("stop").code == 0
 
         assert client.stdout.readline() == "aborted\n"
+
+
+EARLY_CONNECTION = """
+import select, socket, sys
+server = socket.create_server(("::", 80), family=socket.AF_INET6, dualstack_ipv6=True)
+client = socket.socket(socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET)
+client.setblocking(False)
+client.connect_ex((sys.argv[1], 80))
+print("connecting", flush=True)
+select.select([], [client], [], 15)
+client.getpeername()
+"""
+
+
+@pytest.mark.parametrize("ip", [IPV4, IPV6])
+def test_local_client_that_connects_before_the_start_succeeds(
+    machines: tuple[Machine, Machine], tmp_path: Path, ip: str
+) -> None:
+    left, _ = machines
+    # Resolution must outlast a slow start.
+    settings = [f"net.ipv{n}.neigh.eth0.mcast_solicit=30" for n in (4, 6)]
+    left.run("sysctl", "-w", *settings)
+    command = [*left.inside, sys.executable, "-c", EARLY_CONNECTION, ip]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as client:
+        assert client.stdout is not None
+        assert client.stdout.readline() == "connecting\n"
+
+        started = vip(left, tmp_path, ip=ip, nodad="yes", announce_count="0").run(
+            "start"
+        )
+
+        assert started.code == 0
+        assert client.wait() == 0

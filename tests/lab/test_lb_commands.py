@@ -18,6 +18,7 @@ from tests.agents.certificates import certificate
 pytestmark = pytest.mark.lab
 
 TIMEOUT = 60.0
+HAPROXY = "^[^ ]*haproxy "
 FETCH = """
 import ssl, sys, urllib.request
 for _ in range(6):
@@ -145,12 +146,12 @@ def test_drain_survives_a_reload_and_a_move(cluster: Cluster) -> None:
 def test_frozen_proxy_fails_neither_a_scrape_nor_show(cluster: Cluster) -> None:
     holder = holder_of(cluster, show(cluster))
     ctl(cluster, "maintenance on")
-    holder.send_signal(signal.SIGSTOP, "haproxy -W")
+    holder.send_signal(signal.SIGSTOP, HAPROXY)
     try:
         shown = show(cluster)
         metrics = holder_metrics(cluster, shown)
     finally:
-        holder.send_signal(signal.SIGCONT, "haproxy -W")
+        holder.send_signal(signal.SIGCONT, HAPROXY)
         ctl(cluster, "maintenance off --wait")
 
     assert metrics['clusterd_lb_proxy_responding{balancer="web"}'] == 0

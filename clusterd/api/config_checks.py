@@ -255,7 +255,9 @@ def _postponed_reason(clone: Clone, state: Replicated) -> str:
     histories = (state.status.of(each.name, old.child.name) for each in state.hosts)
     if not any(each is not None and may_be_active(each) for each in histories):
         return ""
-    return "it was started that way; stop it and start it again to make it unique"
+    return (
+        "it was started as one; stop it and start it again to make it globally unique"
+    )
 
 
 def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:

@@ -135,17 +135,17 @@ def remaining_mentions(configuration: Configuration, renames: Renames) -> Iterat
             for key, value in (pair for params in sets for pair in params.items()):
                 for name in sorted(renames.keys() & _WORD.findall(value))[:1]:
                     yield (
-                        f"`{each.name}`: parameter `{key}` keeps the name {name}; if"
+                        f"`{each.name}`: parameter `{key}` still contains {name}; if"
                         f" the agent compares it with node names, use {renames[name]}"
                     )
         elif not each.params.keys() & {"pcmk_host_list", "pcmk_host_map"}:
             yield (
-                f"`{each.name}` is asked to fence nodes by their member names; if it"
-                " knows them by the configured names, set pcmk_host_map"
+                f"`{each.name}` gets the node names that `clusterctl node list` shows;"
+                " if the device uses the names in this file, set pcmk_host_map"
             )
     for level in configuration.fencing_levels:
         if level.pattern:
             yield (
-                f"the fencing level pattern `{level.pattern}` is matched against member"
-                " names, not the configured names"
+                f"the fencing level pattern `{level.pattern}` is matched against the"
+                " node names that `clusterctl node list` shows, not those in this file"
             )

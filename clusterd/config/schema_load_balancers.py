@@ -83,13 +83,13 @@ LOAD_BALANCER = Shape(
         ),
         _time(
             "drain-timeout",
-            "The longest that a planned stop of a member waits for its connections.",
+            "Maximum time that a planned stop of a member waits for its connections.",
             "30s",
             minimum=0,
         ),
         _time(
             "move-pause",
-            "The longest that a planned move of the address waits for open requests.",
+            "Maximum time that a planned move of the address waits for open requests.",
             "3s",
             minimum=0,
         ),
@@ -100,7 +100,7 @@ LOAD_BALANCER = Shape(
             unset=f"derived from the name, {DEFAULT_PEERS_PORTS[0]} to"
             f" {DEFAULT_PEERS_PORTS[-1]}",
         ),
-        _raw("Raw lines for `global` and for all listeners and pools."),
+        _raw("Extra HAProxy lines for `global` and for all listeners and pools."),
     ),
 )
 
@@ -207,7 +207,10 @@ LISTENER = Shape(
         ),
         Field("pool", Kind.NAME, "The pool for traffic that matches no route."),
         *(replace(each, required=False) for each in POOL_FIELDS),
-        _raw("Raw `frontend` and `bind` lines; with `members`, also those of a pool."),
+        _raw(
+            "Extra HAProxy `frontend` and `bind` lines; with `members`, also those"
+            " of a pool."
+        ),
     ),
 )
 

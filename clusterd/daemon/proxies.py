@@ -133,7 +133,7 @@ class ProxyAdapter:
             try:
                 self._secrets.start()
             except OSError as error:
-                self._warn(name, f"changed secrets are not noticed: {error}")
+                self._warn(name, f"cannot watch secret files for changes: {error}")
         spec, unresolved = await self._hosts.resolve(wanted)
         certificate = str(self._certificate_file(name))
         spec = replace(
@@ -180,8 +180,9 @@ class ProxyAdapter:
         with suppress(ValueError, KeyError, TypeError):
             done = json.loads(output)
             parts = [
-                f"load balancer {balancer}: waited {done['waited']:.2f} s for requests,"
-                f" closed {done['closed']} idle and {done['cut']} busy connections",
+                f"load balancer {balancer}: waited {done['waited']:.2f} s for open"
+                f" requests, then closed {done['closed']} idle and {done['cut']} busy"
+                " connections",
                 *done["warnings"],
             ]
             level = Level.WARNING if done["cut"] or done["warnings"] else Level.INFO

@@ -117,7 +117,7 @@ class ProxyCalls:
                     output = await proxies.call(call)
             return ProxyCheck(problems=_PROBLEMS.decode(output.encode()))
         except TimeoutError:
-            late = f"the check did not finish within {request.seconds:.1f} s"
+            late = f"the HAProxy check timed out after {request.seconds:.1f} s"
             return ProxyCheck(trouble=late)
         except (OSError, CertificateError, DecodingError, ProxyCallError) as error:
             return ProxyCheck(trouble=str(error))

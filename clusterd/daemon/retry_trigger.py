@@ -92,6 +92,6 @@ async def trigger_retries(
         )
         if paused and (appeared := trigger.take(boot_time())):
             names = ", ".join(each.instance for each in paused)
-            text = f"{appeared[-1]} appeared; ending the retry pause of {names}"
+            text = f"{appeared[-1]} appeared; retrying the failed start of {names} now"
             log(Note(name="retry-trigger", level=Level.INFO, text=text))
             await engine.propose(Backoff(expired=paused))

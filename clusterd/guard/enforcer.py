@@ -335,8 +335,8 @@ class LeaseEnforcer:
         if wanted.session is not None and wanted.session != self._lease.session:
             # The agent hung since an earlier session; the address may have moved.
             reason = (
-                "the resource's start began before this node last rejoined the"
-                " cluster; the address may have moved since"
+                "this start operation began before the node rejoined the"
+                " cluster; another node may have the address by now"
             )
             return {"ok": False, "reason": reason}
         try:

@@ -100,7 +100,8 @@ PROPERTY_TABLE = (
         key="failure-retry",
         pacemaker_names=(),
         type=PropertyType.BOOLEAN,
-        unset="true, unless imported or a Pacemaker failure setting is given",
+        unset="true, unless the configuration was imported from a CIB or uses a"
+        " Pacemaker failure setting",
         description="Retry a failed resource with growing pauses when it has no other"
         " node, instead of waiting for `failure-timeout`.",
     ),

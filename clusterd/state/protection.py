@@ -108,7 +108,8 @@ def fail_unleased_address(
     ):
         return result
     reason = (
-        "after maintenance, the IP address could not be set to expire on quorum loss"
+        "maintenance ended, but automatic removal of the IP address on quorum loss"
+        " could not be re-enabled"
     )
     return replace(result, code=ExitCode.GENERIC_ERROR, reason=reason)
 

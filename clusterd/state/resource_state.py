@@ -86,7 +86,7 @@ def why_stopped(top: Resource, replicated: Replicated) -> str:
     """Return why a top-level resource should be stopped; empty if it should run."""
     configuration = replicated.configuration
     if configuration.properties.stop_all:
-        return "the cluster is stopped: clusterctl cluster start"
+        return "the cluster is stopped; to start it: clusterctl cluster start"
     role = top.meta.target_role or configuration.resource_defaults.target_role
     if role is Role.STOPPED:
         return "disabled (target role stopped)"

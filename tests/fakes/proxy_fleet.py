@@ -40,7 +40,9 @@ class FakeProxies:
         if spec.node in self.hung:
             await asyncio.Event().wait()
         if spec.node in self.slow:
-            return ProxyCheck(trouble=f"the check did not finish within {seconds:g} s")
+            return ProxyCheck(
+                trouble=f"the HAProxy check timed out after {seconds:g} s"
+            )
         if spec.node in self.without_haproxy:
             return ProxyCheck(problems=(ProxyProblem(text="HAProxy is not installed"),))
         problems = [

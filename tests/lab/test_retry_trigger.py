@@ -52,7 +52,7 @@ def wait_for_long_pause(cluster: Cluster, name: str) -> None:
 def triggers(cluster: Cluster) -> list[str]:
     """Return the log lines in which n2 ended a pause."""
     lines = cluster.log_of(cluster.lab.node("n2")).read_text().splitlines()
-    return [each for each in lines if "ending the retry pause" in each]
+    return [each for each in lines if "retrying the failed start" in each]
 
 
 def test_new_link_and_new_agent_end_the_pauses(cluster: Cluster) -> None:

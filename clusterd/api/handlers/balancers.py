@@ -61,7 +61,7 @@ async def _query_balancers(
     declared = {each.proxy: each.name for each in known.configuration.load_balancers}
     owner = next((declared[each] for each in parts if each in declared), None)
     if resource is not None and owner is not None:
-        text = f"{resource} belongs to the declared load balancer {owner}"
+        text = f"{resource} is part of load balancer {owner}"
         raise request_error("E-BALANCER", text, f"clusterctl lb show {owner}")
     parts = tuple(each for each in parts if each not in declared)
     query = context.backend.balancers(parts, server, state)

@@ -231,7 +231,7 @@ def fail(request: Request, state: Replicated, now_wall: float) -> Change:
     history = state.status.of(member.name, name)
     start = history.last_start if history and is_active(history) else None
     if start is None or member.state is not MemberState.ONLINE:
-        text = f"cannot fail {name}: it is not running on {member.name}"
+        text = f"cannot mark {name} as failed: it is not running on {member.name}"
         raise request_error("E-NOT-RUNNING", text, f"clusterctl explain {name}")
     result = OperationResult(
         # The form in which a node reports a failure between two monitors.

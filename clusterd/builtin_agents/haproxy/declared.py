@@ -229,8 +229,8 @@ class DeclaredProxy:
             names = set()
         elif self._site.account and not _is_searchable(self._call.directory):
             log_warning(
-                f"HAProxy's workers cannot enter {self._call.directory}; old workers"
-                " will send their last requests to the servers that they know"
+                f"HAProxy's workers cannot access {self._call.directory}; after a"
+                " reload, old workers will still use the old list of servers"
             )
             names = set()
         self._workers.set_list(self._site.relayed_pools, names)

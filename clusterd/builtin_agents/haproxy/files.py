@@ -40,7 +40,9 @@ class ProxyLock:
                     continue
                 if self._required:
                     os.close(self._descriptor)
-                    raise Failed("another action is still changing HAProxy") from None
+                    raise Failed(
+                        "timed out waiting for another HAProxy agent action"
+                    ) from None
             return
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:

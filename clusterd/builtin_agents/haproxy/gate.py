@@ -116,7 +116,10 @@ class Gate:
             try:
                 use_node_source(ip, seconds)
             except OSError as error:
-                result.warn("programs on this node may fail to connect", error)
+                result.warn(
+                    "connections from this node may fail while the virtual IP moves",
+                    error,
+                )
             try:
                 SynFilter(self._balancer, ip).install(ports, seconds)
             except OSError as error:
@@ -131,7 +134,9 @@ class Gate:
             # response is not checked.
             query_socket(self._admin, ";".join(commands) + "\n", _COMMAND_TIMEOUT)
         except OSError as error:
-            result.warn("cannot close keep-alive connections by response", error)
+            result.warn(
+                "cannot change whether HAProxy sends `Connection: close`", error
+            )
 
     def _drain(
         self,
@@ -197,7 +202,9 @@ class Gate:
         for pid in workers:
             text = query_socket(self._master, f"@!{pid} show sess\n", _COMMAND_TIMEOUT)
             if "proto=" not in text:  # The command itself is a stream.
-                raise OSError(f"HAProxy worker {pid} does not list its streams")
+                raise OSError(
+                    f"HAProxy worker {pid} gave no valid reply to `show sess`"
+                )
             for stream, client in _parse_streams(text):
                 command = f"@!{pid} shutdown session {stream}\n"
                 streams.setdefault(client, []).append(command)

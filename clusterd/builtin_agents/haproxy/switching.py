@@ -32,7 +32,10 @@ def retire_writers(workers: Workers, spec: ProxySpec) -> None:
         if not commands and not closed:
             return
         if time.monotonic() > until:
-            raise Failed("cannot close the connections to a former writer")
+            raise Failed(
+                "cannot close the connections to the previously active member of a"
+                " pool with `algorithm: single`"
+            )
 
 
 def apply_modes(workers: Workers, spec: ProxySpec) -> SyncResult:

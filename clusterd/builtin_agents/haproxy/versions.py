@@ -61,7 +61,7 @@ def read_spec(path: str) -> ProxySpec:
         return with_one_writer(_SPEC.decode(Path(path).read_bytes()))
     except (OSError, DecodingError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        raise Failed(f"cannot read the load balancer's spec {path}: {reason}") from None
+        raise Failed(f"cannot read load balancer settings {path}: {reason}") from None
 
 
 class VersionStore:

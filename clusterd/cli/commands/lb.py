@@ -93,8 +93,8 @@ def _refuse_options(name: str, given: dict[str, object]) -> None:
     for option, value in given.items():
         if value:
             raise CommandLineError(
-                f"{option} needs a declared load balancer, and {name} is not listed"
-                " under `load-balancers`"
+                f"{option} applies only to entries of `load-balancers` in the"
+                f" configuration, and {name} is not one"
             )
 
 
@@ -142,7 +142,7 @@ def _as_balancer(summary: LoadBalancerSummary) -> BalancerDocument:
     help="Show only this pool, with all of its members.",
 )  # fmt: skip
 @click.option(
-    "--all", "is_full", is_flag=True, help="Do not shorten the tables of a large one."
+    "--all", "is_full", is_flag=True, help="Show all rows, even of long tables."
 )
 @session_options(*FORMATS)
 def show(session: Session, name: str, pool: str | None, *, is_full: bool) -> int:
@@ -216,7 +216,7 @@ def _show_resource(session: Session, resource: str) -> int:
 @click.argument("name", shell_complete=complete_balancers)
 @click.option(
     "--node", metavar="NODE", shell_complete=complete_nodes,
-    help="Node whose configuration to print; by default the address's.",
+    help="Node whose configuration to print. [default: the node with the address]",
 )  # fmt: skip
 @session_options()
 def render(session: Session, name: str, node: str | None) -> None:
@@ -249,9 +249,9 @@ def drain(
 ) -> int:
     """Stop sending new connections to a member; existing ones may finish.
 
-    MEMBER is as in `lb show`, or a followed resource, or a node or IP address for all
-    of its ports. Without POOL, it is drained in every pool. The drain is a hold: it is
-    listed in `status`, and lasts until `enable`, also across reloads and failovers.
+    MEMBER is a name from `lb show`, a resource listed as a member, or a node or IP
+    address (all of its ports). Without POOL, it is drained in every pool. The drain is
+    listed in `status` and lasts until `enable`, even across reloads and failovers.
     --wait returns when no proxy has a connection to the member.
 
     For an HAProxy resource, write BACKEND/SERVER. That drain applies to all instances,

@@ -72,7 +72,7 @@ def _proxy_notes(document: LoadBalancerSummary) -> Iterator[str]:
             versions = f"v{each['version']}, not v{document['version']}"
             yield f"{node} still serves configuration {versions}{cause}"
         elif cause:
-            yield f"{node} is not up to date{cause}"
+            yield f"{node} could not apply the latest change{cause}"
         if each["trouble"]:
             yield f"no statistics from {node}: {each['trouble']}"
 
@@ -146,7 +146,7 @@ def _heading(document: LoadBalancerDocument) -> Iterator[Line]:
         view = f" Health, and traffic since the last reload, as {seen_by} sees them."
         yield line(f"Proxies on {nodes}.{view if seen_by else ''}")
     if document["state"] == "stopped" or document["holder"] is None:
-        yield line(f"It does not serve; see: clusterctl explain {_address(document)}")
+        yield line(f"Not serving traffic; see: clusterctl explain {_address(document)}")
     for note in _proxy_notes(document):
         yield line(Span("⚠ ", Style.WARN), note)
 

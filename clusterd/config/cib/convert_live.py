@@ -107,7 +107,7 @@ def _without_lifted_fences(
     kept = []
     for each in configuration.constraints:
         if each.name.startswith(_DRBD_FENCE) and nodes and nodes <= _exempt_nodes(each):
-            text = f"`{each.name}` removed: DRBD's unfence handler has lifted it"
+            text = f"`{each.name}` removed: this DRBD fencing constraint bans no node"
             report.changed(lines.get(each.name, 0), text)
         else:
             kept.append(each)

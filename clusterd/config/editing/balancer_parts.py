@@ -182,7 +182,9 @@ def _items(document: YamlDocument, path: Path) -> list[tuple[Path, Node]]:
     if node is None or node.is_empty:
         return []
     if node.form is Form.ALIAS:
-        raise EditError(f"the members of pool {path[-2]} are a YAML alias")
+        raise EditError(
+            f"the members of pool {path[-2]} are a YAML alias; edit the file by hand"
+        )
     if node.form is not Form.SEQUENCE:
         return [(path, node)]
     return [((*path, n), each.value) for n, each in enumerate(node.entries)]
@@ -257,7 +259,7 @@ def _with(tree: Tree | None, path: Path, value: Tree) -> Tree:
     if not path:
         return value
     if not isinstance(tree, Block | None):
-        raise EditError(f"`{path[0]}` cannot be set inside a value that is also given")
+        raise EditError(f"cannot set both `{path[0]}` and the key that contains it")
     entries: dict[str, Tree] = dict(tree.entries) if tree is not None else {}
     key = str(path[0])
     entries[key] = _with(entries.get(key), path[1:], value)

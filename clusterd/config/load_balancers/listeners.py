@@ -36,7 +36,8 @@ def read_listeners(
         if pools.setdefault(name, entry) is not entry:
             report.error(
                 Code.DUPLICATE_NAME,
-                f"listener `{name}` has members, which form a pool of that name",
+                f"pool name `{name}` is already used for the members of listener"
+                f" `{name}`",
                 report.span_of(*entry.path),
                 "rename this pool",
             )

@@ -143,10 +143,10 @@ class PoolReader:
             hint = "remove one of the two; `weight` gives a member more traffic"
         else:
             message = (
-                f"the member at line {line} already follows a resource on port"
+                f"the member at line {line} already names a resource with port"
                 f" {member.port}"
             )
-            hint = "a pool has one server per node and port; use another port or pool"
+            hint = "both could run on one node; use another port or pool"
         self.entry.report.error(Code.DUPLICATE_NAME, message, at, hint)
 
     def _member(
@@ -215,7 +215,9 @@ class PoolReader:
         top = self.configuration.top_of(name)
         if isinstance(top, Clone | Bundle) and top.name != name:
             kind = "clone" if isinstance(top, Clone) else "bundle"
-            message = f"`{name}` is part of a {kind}; a pool must follow the {kind}"
+            message = (
+                f"`{name}` is part of a {kind}; a pool member must name the {kind}"
+            )
             hint = f"write `{top.name}` instead of `{name}`"
             entry.report.error(Code.WRONG_KIND, message, at, hint)
             return None
@@ -227,7 +229,7 @@ class PoolReader:
                 Code.WRONG_KIND,
                 f"`{name}` is not a promotable clone, so it is never {role.value}",
                 entry.value_span("role"),
-                "remove `role`, or follow a clone with `promotable: true`",
+                "remove `role`, or name a clone with `promotable: true`",
             )
         return name
 

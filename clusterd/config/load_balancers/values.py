@@ -229,7 +229,7 @@ def read_raw_line(text: str) -> str:
     # HAProxy resolves quotes, escapes and variables in the keyword too.
     if keyword and not _KEYWORD.fullmatch(keyword):
         raise InvalidValueError(
-            "a raw line must start with a plain HAProxy keyword",
+            "a line under `haproxy` must start with a plain HAProxy keyword",
             "do not quote the keyword; directives such as `.if` are not supported",
         )
     return line
@@ -240,7 +240,8 @@ def read_raw_options(text: str) -> str:
     line = read_line(text).strip()
     if re.search(r"""[#"'\\]""", _QUOTED.sub("", line)):
         raise InvalidValueError(
-            "a comment, an open quote or a final `\\` would affect later options",
+            "a comment, an open quote or a final `\\` would corrupt the generated"
+            " HAProxy line",
             "remove the comment, or close the quote",
         )
     return line

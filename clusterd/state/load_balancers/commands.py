@@ -24,7 +24,11 @@ def report_proxy(state: Replicated, command: ReportProxy) -> tuple[Replicated, R
         return state, Accepted(index=state.index)
     events = []
     if report.error != ("" if old is None else old.error):
-        outcome = "is not up to date" if report.error else "is up to date again"
+        outcome = (
+            "could not apply the latest change"
+            if report.error
+            else "is up to date again"
+        )
         event = entry(
             "proxy-outdated" if report.error else "proxy-updated",
             f"the proxy of {balancer.name} on {command.node} {outcome}",

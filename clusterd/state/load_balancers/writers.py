@@ -48,7 +48,8 @@ def choose_writers(
             writers[pool.name] = new.name
             event = entry(
                 "writer",
-                f"{new.name} is now the writer of {balancer.name}/{pool.name}",
+                f"{new.name} is now the writer (only active member) of pool"
+                f" {balancer.name}/{pool.name}",
                 wall,
                 resource=balancer.name,
                 node=new.node or "",

@@ -58,7 +58,7 @@ def proxy_errors(state: Replicated) -> list[ProblemDocument]:
 def _outdated(known: BalancerState, node: NodeName, report: ProxyReport) -> str:
     subject = f"the proxy of {known.name} on {node}"
     if report.version in (0, known.version):
-        return f"{subject} is not up to date"
+        return f"{subject} could not apply the latest change"
     return (
         f"{subject} still serves configuration v{report.version}, not v{known.version}"
     )
@@ -194,7 +194,7 @@ def describe_wait(
         since = state.balancers[balancer.name].instances[key].draining_wall
         if now_wall < since + balancer.move_pause:
             return (
-                f"the running requests of load balancer {balancer.name} (at most"
+                f"load balancer {balancer.name} to finish open requests (at most"
                 f" {balancer.move_pause:g} s)"
             )
     return ""

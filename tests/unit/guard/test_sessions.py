@@ -181,8 +181,8 @@ def test_hold_from_an_earlier_session_is_refused() -> None:
     assert late is not None
     assert (
         late["reason"]
-        == "the resource's start began before this node last rejoined the cluster; the"
-        " address may have moved since"
+        == "this start operation began before the node rejoined the cluster; another"
+        " node may have the address by now"
     )
     assert prompt == {"ok": True}
 

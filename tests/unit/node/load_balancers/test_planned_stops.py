@@ -260,7 +260,7 @@ def test_address_waits_for_a_silent_gate_no_longer_than_its_limit():
     cluster.proxy(cluster.where("web")[0]).silent.add("gate")
 
     source = move_address(cluster)
-    assert "running requests" in cluster.status()["operations"][0]["waits_for"]
+    assert "open requests" in cluster.status()["operations"][0]["waits_for"]
 
     stopped = cluster.world.until(lambda: source not in cluster.where("web"))
     assert stopped - began == pytest.approx(1.0 + GATE_GRACE, abs=0.1)

@@ -191,5 +191,8 @@ def test_failed_call_is_reported_only_when_it_repeats():
 
     cluster.world.run(0.5)
     assert cluster.problems() == [
-        ("the proxy of web on n2 is not up to date", "`sync` failed: no socket")
+        (
+            "the proxy of web on n2 could not apply the latest change",
+            "`sync` failed: no socket",
+        )
     ]

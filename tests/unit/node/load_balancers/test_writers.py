@@ -34,8 +34,11 @@ def test_writer_is_replaced_when_its_node_is_lost_and_does_not_fail_back():
     assert cluster.where("app") == list(NODES)
     assert cluster.modes() == {"n1:80": "standby", "n2:80": "ready", "n3:80": "standby"}
     assert cluster.events("writer") == [
-        ("n1:80 is now the writer of web/http", ""),
-        ("n2:80 is now the writer of web/http", "n1:80 is on a node that is lost"),
+        ("n1:80 is now the writer (only active member) of pool web/http", ""),
+        (
+            "n2:80 is now the writer (only active member) of pool web/http",
+            "n1:80 is on a node that is lost",
+        ),
     ]
 
 

@@ -1,4 +1,4 @@
-"""Combine a declared load balancer's state with the statistics of its proxies."""
+"""Combine a load balancer's cluster state with live HAProxy statistics, for the API."""
 
 from collections.abc import Mapping
 from typing import cast

@@ -1,4 +1,4 @@
-"""Validate an `<rsc_location>` that a tool submits, and convert it for the scheduler.
+"""Validate an `<rsc_location>` sent by `cibadmin`, and convert it for the scheduler.
 
 The scheduler skips what it does not understand, so everything else is refused here.
 """

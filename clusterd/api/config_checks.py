@@ -1,4 +1,4 @@
-"""Configuration checks that need the running cluster: fencing, addresses, support.
+"""Check a configuration against the running cluster: fencing, addresses, features.
 
 Each check takes the result of the loader and adds diagnostics to it. No I/O.
 """

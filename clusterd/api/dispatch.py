@@ -1,4 +1,4 @@
-"""The names of the API methods, where the interface check of 0.1.0 imports them."""
+"""List the API method names, at the import path that release 0.1.0 had for them."""
 
 from clusterd.api.handlers import METHODS
 

@@ -1,4 +1,4 @@
-"""Resolve the names that `lb drain` takes, and tell when a drain is complete."""
+"""Find the backend servers that `lb drain` names; tell when their connections end."""
 
 from dataclasses import dataclass
 from typing import NamedTuple

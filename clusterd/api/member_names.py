@@ -1,4 +1,4 @@
-"""Match configured node names to members that differ only in domain or case.
+"""Match node names in the configuration to cluster nodes, ignoring domain and case.
 
 Pacemaker clusters often use FQDNs, while `init` and `join` default to the short host
 name. The parsed configuration gets the members' names; its text stays as written.

@@ -1,4 +1,4 @@
-"""Check new and changed load balancers with HAProxy, on the nodes that will run them.
+"""Validate changed load balancer settings with HAProxy, on the nodes that run it.
 
 A load balancer that no node can load is an error; one that only some cannot load is a
 warning. Unreachable nodes never reject a configuration.

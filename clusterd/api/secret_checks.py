@@ -1,4 +1,4 @@
-"""Refuse a change to a secret that would break a load balancer. No I/O."""
+"""Refuse to change or delete a stored secret if that would break a load balancer."""
 
 from datetime import UTC, datetime
 

@@ -1,1 +1,1 @@
-"""Render HAProxy configurations for declared load balancers. No I/O."""
+"""Generate haproxy.cfg from the configuration's `load-balancers` section. No I/O."""

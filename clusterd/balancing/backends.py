@@ -1,4 +1,4 @@
-"""Render pools as backends: algorithm, persistence, health check and servers."""
+"""Generate haproxy.cfg `backend` sections: algorithm, persistence, checks, servers."""
 
 import zlib
 from collections.abc import Sequence

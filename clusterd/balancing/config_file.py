@@ -1,4 +1,4 @@
-"""A rendered haproxy.cfg in which each line knows the YAML key that it came from."""
+"""A generated haproxy.cfg that maps each line to the YAML key that it came from."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Render listeners and their routes as frontends, and the relay for old workers.
+"""Generate haproxy.cfg `frontend` sections from a load balancer's listeners.
 
 After a reload, an old worker answers one more request on each keep-alive connection.
 It runs no health checks and refuses `set server`, so its own servers are out of date.

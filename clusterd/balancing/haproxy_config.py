@@ -1,4 +1,4 @@
-"""Render a `ProxySpec` as haproxy.cfg, for HAProxy 2.6 and newer."""
+"""Generate the complete haproxy.cfg of one load balancer, for HAProxy 2.6 and newer."""
 
 from clusterd.balancing.backends import PEERS_SECTION, add_backend, has_peers
 from clusterd.balancing.config_file import ConfigFile, Line, listener_path, pool_path

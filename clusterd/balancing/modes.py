@@ -1,4 +1,7 @@
-"""Server modes: the runtime API commands that apply them, and their safe order."""
+"""Plan the HAProxy runtime commands that enable, drain or disable backend servers.
+
+The commands are ordered so that a former writer is disabled before the new one is used.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

@@ -1,4 +1,4 @@
-"""Translate HAProxy's configuration errors into problems with a YAML path."""
+"""Map the errors of `haproxy -c` to the YAML keys that caused them."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Build the server-state file that carries health check results over a reload.
+"""Build HAProxy's server-state file, which keeps health check results over a reload.
 
 HAProxy's own dump would also restore ports, weights, TLS and maintenance over a changed
 configuration. Source of the columns: `show servers state` in its management guide.

@@ -1,4 +1,4 @@
-"""The node-local inputs of the renderer: file names, the worker's account, keys."""
+"""Node-specific inputs for generating haproxy.cfg: paths, user and group, TLS files."""
 
 from dataclasses import dataclass
 

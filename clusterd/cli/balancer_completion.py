@@ -1,4 +1,4 @@
-"""Complete the parts of the load balancer that the argument `name` gives."""
+"""Shell completion of a load balancer's listener, pool and backend server names."""
 
 from typing import cast
 

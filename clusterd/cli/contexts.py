@@ -1,4 +1,4 @@
-"""Store contexts: one access file per remote cluster, and the current selection."""
+"""Store the credentials of remote clusters (contexts), and which one is the default."""
 
 import os
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Add `apiVersion` and `kind` to JSON and YAML documents.
+"""Add the fields `apiVersion` and `kind` to the JSON and YAML output of `clusterctl`.
 
 `clusterctl status` imports this module, so it must stay cheap to import.
 """

@@ -1,4 +1,4 @@
-"""Generate the JSON Schema of `-o json` output from the document types.
+"""Generate the JSON Schema of `clusterctl -o json` output from its Python types.
 
 `scripts/docs` writes it to docs/reference/documents.schema.json.
 """

@@ -1,4 +1,4 @@
-"""Compute the result of `clusterctl explain` and its JSON document."""
+"""Compute the result of `clusterctl explain`: why a resource runs where it does."""
 
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass, is_dataclass

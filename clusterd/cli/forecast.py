@@ -1,4 +1,4 @@
-"""Simulate the successive transitions of a change, assuming that all succeed.
+"""Predict all scheduler transitions that a change causes, if every action succeeds.
 
 One transition shows only the first instance of a rollout, and no start that a fail
 count still prevents.

@@ -1,4 +1,4 @@
-"""The JSON documents that preview a change: differences, steps, interruptions."""
+"""JSON output types of a change preview: differences, steps, service interruptions."""
 
 from typing import NotRequired, TypedDict
 

@@ -1,4 +1,4 @@
-"""Run the scheduler on a scenario and build the document for `simulate`."""
+"""Run the scheduler for `clusterctl simulate` and build the command's JSON output."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Format documents as tab-separated values for `cut`, `awk` and spreadsheets."""
+"""Format command output as tab-separated values for `cut`, `awk` and spreadsheets."""
 
 from collections.abc import Mapping, Sequence
 

@@ -1,4 +1,4 @@
-"""Find settings that are accepted for Pacemaker's sake but do nothing live."""
+"""Find Pacemaker settings that are accepted but have no effect on a running cluster."""
 
 from collections.abc import Iterable, Iterator
 

@@ -1,4 +1,4 @@
-"""Expand bundles into clones of the `Container` agent for a live cluster.
+"""Expand bundles into clones of the `Container` agent, for a running cluster.
 
 The clone has the bundle's name, so constraints, holds and commands still refer to it. A
 resource inside the bundle also keeps its name: the `Container` agent runs the container

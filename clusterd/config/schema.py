@@ -1,4 +1,4 @@
-"""The configuration schema: top-level sections, nodes, and the index of all shapes.
+"""The configuration schema: top-level sections, nodes, and an index of all mappings.
 
 The loader, the writer, the JSON Schema and the reference page are all driven by it. The
 other sections are defined in the `schema_*` modules.

@@ -1,4 +1,4 @@
-"""Schema of load balancers, listeners, routes, pools, members and health checks."""
+"""Schema of the `load-balancers` section: listeners, routes, pools, health checks."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Check the mappings of free text: parameters, Pacemaker options and utilization.
+"""Validate string-valued settings: agent parameters, Pacemaker options, utilization.
 
 The scheduler reads these values as Pacemaker does, replacing what it cannot parse by a
 default. The loader rejects such values instead. With `properties.tolerant` it warns,

@@ -1,4 +1,4 @@
-"""Track clone notifications across replanning (ACT-100, ACT-104).
+"""Track clone `notify` actions when a transition is recomputed (ACT-100, ACT-104).
 
 Any change replaces the current plan. Without this tracking, every new plan would repeat
 the pre-notifications, and the post-notifications of the old plan would be lost.

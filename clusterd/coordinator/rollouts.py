@@ -1,4 +1,4 @@
-"""Commit the planner's rollouts, and plan again when a health gate may have opened."""
+"""Commit the progress of rolling clone updates, and reschedule on monitor results."""
 
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.transition import Transition

@@ -1,4 +1,7 @@
-"""Query and control HAProxy resources on any node, through their agent."""
+"""Query HAProxy resources on any node and set their backend servers' states.
+
+The requests go through the resource's agent.
+"""
 
 import asyncio
 from collections.abc import Iterator

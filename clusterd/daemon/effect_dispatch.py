@@ -1,4 +1,4 @@
-"""Perform the I/O that the node's state machine requests: network, disk, helpers."""
+"""Perform the network, disk and process I/O that the node's state machine requests."""
 
 import asyncio
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""Connect the node's state machine to the network, Raft storage and helpers."""
+"""Connect the node's state machine to the network, Raft log and helper processes."""
 
 import asyncio
 import itertools

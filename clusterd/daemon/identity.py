@@ -1,4 +1,4 @@
-"""Read and write `node.json`, the identity file that makes a machine a member."""
+"""Read and write `node.json`, which holds this node's identity in the cluster."""
 
 import json
 from dataclasses import asdict, dataclass

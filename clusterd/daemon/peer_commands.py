@@ -1,4 +1,7 @@
-"""Send commands directly to members, bypassing Raft: campaign, cancel, set a secret."""
+"""Send commands directly to nodes: start an election, kill an agent, store a secret.
+
+These commands bypass the Raft log.
+"""
 
 import asyncio
 import contextlib

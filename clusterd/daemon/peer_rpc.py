@@ -1,4 +1,6 @@
-"""Dispatch requests from other members (the `Ask` RPC) by their prefix.
+"""Route RPC requests from other cluster nodes to their handlers.
+
+Requests arrive through the `Ask` RPC and are told apart by their prefix.
 
 `net.authorization` has already established that the sender is a member. A node
 without a leader may not know that the sender was removed, so it serves only the

@@ -1,4 +1,4 @@
-"""Perform the I/O for declared load balancers: write specs and call the agent."""
+"""Write each load balancer's desired state to a file and call the HAProxy agent."""
 
 import asyncio
 import json

@@ -1,4 +1,6 @@
-"""Run the `check` and `statistics` actions of a declared load balancer on any node.
+"""Validate a load balancer's HAProxy configuration or read its statistics, on any node.
+
+These are the agent's `check` and `statistics` actions.
 
 Specs and statistics pass through files, because an agent's environment and output are
 limited in size.

@@ -1,4 +1,4 @@
-"""Replace the host names that node links put into a `ProxySpec` by IP addresses."""
+"""Resolve cluster nodes' host names to IP addresses for the generated haproxy.cfg."""
 
 import asyncio
 import json

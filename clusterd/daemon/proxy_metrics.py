@@ -1,4 +1,4 @@
-"""Export the statistics of this node's proxies as Prometheus metrics."""
+"""Export the statistics of this node's HAProxy load balancers as Prometheus metrics."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence

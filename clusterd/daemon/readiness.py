@@ -1,4 +1,4 @@
-"""Readiness checks for load balancers, over HTTP and as HAProxy agent checks.
+"""Answer load balancers' health checks of this node: HTTP and HAProxy `agent-check`.
 
 `/ready` succeeds if this node has quorum and a valid lease. `/lb/NAME` also requires
 resource NAME to be running here, and promoted if it is promotable. Agent checks report

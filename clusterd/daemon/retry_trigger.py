@@ -1,4 +1,4 @@
-"""End the pauses of this node's failed starts when a link, address or agent appears.
+"""Retry failed starts early when a network link, IP address or agent file appears.
 
 See docs/explanation/failure-recovery.md. The host is sampled only while a resource has
 a failure streak on this node, so a healthy node does no work here.

@@ -1,4 +1,4 @@
-"""Resend operation results until the replicated log has recorded them."""
+"""Resend operation results until they are committed to the Raft log."""
 
 from dataclasses import dataclass, replace
 

@@ -1,4 +1,4 @@
-"""IP addresses that third-party agents (IPaddr2, IPaddr, IPv6addr) add.
+"""Identify and remove the IP addresses added by IPaddr2, IPaddr and IPv6addr.
 
 Those agents know nothing about the lease, so the address is read from their
 parameters and recorded. The record is enough to remove the address by force.

@@ -1,4 +1,4 @@
-"""Block and kill a systemd unit on lease expiry, without a call to systemd.
+"""Kill a systemd unit and prevent its restart on lease expiry, without using D-Bus.
 
 The guard must not wait for D-Bus. So the unit program (`clusterd.runner.unit`) prepares
 everything while the lease is valid, in `/run/systemd/system/UNIT.d`:

@@ -1,4 +1,4 @@
-"""The resource agents that hold an IP address."""
+"""List the resource agents that manage an IP address, and their address parameters."""
 
 _THIRD_PARTY_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 

@@ -1,4 +1,6 @@
-"""The replicated state of a declared load balancer (log format 2).
+"""A load balancer's replicated state: available backends, drains, HAProxy's reports.
+
+It is stored only from Raft log format 2 on.
 
 Servers are named as in `model.proxy`: `NAME` within a pool, else `POOL/NAME`.
 """

@@ -1,4 +1,4 @@
-"""Decide which resources may run only once, and how they stop on a lost node.
+"""Decide which resources must never run on two nodes, and how a lost node stops them.
 
 An exclusive resource must never be active on two nodes at once.
 """

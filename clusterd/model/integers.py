@@ -1,4 +1,4 @@
-"""Convert digits of any length; `int` raises ValueError beyond 4,300 of them."""
+"""Parse decimal integers of any length, clamped; `int` rejects over 4,300 digits."""
 
 _DIGITS_MAX = 30
 LARGEST = 10**_DIGITS_MAX

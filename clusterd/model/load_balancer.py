@@ -1,4 +1,6 @@
-"""Declared load balancers: listeners, routes, pools and members (log format 2).
+"""Data types of the `load-balancers` configuration: listeners, routes, backend pools.
+
+They are stored only from Raft log format 2 on.
 
 Times are in seconds. A secret is named without its `secret:` prefix.
 """

@@ -1,4 +1,4 @@
-"""The messages between a daemon and the HAProxy agent of a declared load balancer.
+"""Messages between the daemon and the HAProxy resource agent: desired state, results.
 
 The daemon derives a `ProxySpec` from the replicated state. The agent's `sync` action
 makes HAProxy match it and prints a `SyncResult`. Neither is stored in the log.

@@ -1,4 +1,4 @@
-"""`Rollout`: a parameter change that reaches the instances of a clone one at a time.
+"""The state of a rolling update: new parameters reach one clone instance at a time.
 
 The planner computes it (`policy.live.rollouts`) and the coordinator commits it. See
 docs/explanation/failure-recovery.md.

@@ -1,4 +1,4 @@
-"""A link: all outbound connections to one address of another member."""
+"""Manage all outbound connections to one IP address of another cluster node."""
 
 import asyncio
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""Derive the TLS identity with which the proxies of a load balancer trust each other.
+"""Derive the TLS certificate that HAProxy peers use to synchronize stick tables.
 
 HAProxy's `peers` exchange stick tables over mutual TLS. Its workers face the network,
 so they must not hold a node key. Each node instead derives the same key from the CA key

@@ -1,4 +1,4 @@
-"""An nftables filter that drops new TCP connections to a local address for a while.
+"""An nftables filter that temporarily drops TCP SYN packets to a local IP address.
 
 Clients retransmit a dropped SYN, so they are delayed and see no error. The rule is in
 the input hook: it covers local clients, and has no effect once the address has left.

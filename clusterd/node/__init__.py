@@ -1,1 +1,1 @@
-"""The I/O-free state machine of one node: inputs in, effects out."""
+"""The I/O-free state machine of one node: it takes events and returns I/O requests."""

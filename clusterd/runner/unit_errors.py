@@ -1,4 +1,4 @@
-"""Errors of the systemd unit program; importable without the D-Bus library."""
+"""Errors in controlling systemd units; importable without the D-Bus library."""
 
 
 class BusUnavailableError(Exception):

@@ -1,4 +1,4 @@
-"""A resource's systemd unit and the worker units that do its work.
+"""Find the systemd units that run the processes of a target, socket or wrapper unit.
 
 A unit that runs a daemon has no workers. A *wrapper* (a target or a oneshot service,
 such as Debian's `postgresql.service`) and a *trigger* (a socket, timer or path unit)

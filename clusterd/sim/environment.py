@@ -1,4 +1,4 @@
-"""The environment shared by all machines of a run, and the observer interface."""
+"""The objects shared by all machines of a simulation, and its observer interface."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Check that no reachable node is evicted and no healthy node is fenced.
+"""Check that no reachable node is declared lost and no healthy node is fenced.
 
 Each renewal acknowledgement shows that its sender has heard a node. The checker records
 these and checks each eviction when it is first appended.

@@ -1,4 +1,4 @@
-"""Excuse a resource running twice in the faults that leases are known not to cover.
+"""Exempt the simulated faults in which a resource is known to run on two nodes.
 
 Two cases of "What is not covered" in docs/explanation/leases.md are simulated:
 

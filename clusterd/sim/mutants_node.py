@@ -1,4 +1,4 @@
-"""`NodeMachine` mutants with bugs in leases, replies, eviction and fencing."""
+"""Deliberate bugs in leases, replies, node loss and fencing, to test the simulator."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace

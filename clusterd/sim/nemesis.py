@@ -1,4 +1,4 @@
-"""The nemesis: injects faults drawn from the seed and heals them later."""
+"""Inject random faults into a simulated cluster and heal them later (the nemesis)."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

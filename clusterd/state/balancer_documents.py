@@ -1,4 +1,4 @@
-"""The documents of declared load balancers, for the API and `clusterctl lb`."""
+"""JSON output types for load balancers, used by the API and `clusterctl lb`."""
 
 from typing import Literal, TypeAlias, TypedDict
 

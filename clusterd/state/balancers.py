@@ -1,4 +1,4 @@
-"""HAProxy statistics and check results, as exchanged between nodes."""
+"""HAProxy statistics and configuration check results, as sent between nodes."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

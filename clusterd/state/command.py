@@ -1,4 +1,4 @@
-"""The commands of the replicated log.
+"""The commands stored in Raft log entries.
 
 Class and field names are part of the stored format. Fields named `wall` hold the
 proposer's Unix time; they are used for display and expiry, never for safety.

@@ -1,4 +1,4 @@
-"""Log commands for destructive operations: `cluster destroy` and audit entries."""
+"""Apply the Raft log commands for `cluster destroy` and for audit entries."""
 
 from dataclasses import replace
 

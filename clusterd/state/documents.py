@@ -1,4 +1,4 @@
-"""JSON document types for status, health, history and attributes.
+"""JSON output types for cluster status, health, history and attributes.
 
 This module holds only types, because `clusterctl status` imports it. `api/README.md`
 has the contract. Fields named `wall` are Unix time; ages and durations are seconds.

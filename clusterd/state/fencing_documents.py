@@ -1,4 +1,4 @@
-"""JSON document types for `clusterctl fencing`; only types, so that it imports fast."""
+"""JSON output types for `clusterctl fencing`; only types, so that it imports fast."""
 
 from typing import NotRequired, TypedDict
 

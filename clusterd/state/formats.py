@@ -1,4 +1,4 @@
-"""Log format versions, which keep the log readable during a rolling upgrade.
+"""Versions of the Raft log format, which old daemons must read in a rolling upgrade.
 
 An older daemon stops at a field it does not know. A new field therefore belongs to the
 next format, and keeps its default until an operator finalizes the upgrade.

@@ -1,4 +1,4 @@
-"""The replies to log commands: accepted or refused."""
+"""The replies to Raft log commands: accepted or refused."""
 
 from dataclasses import dataclass
 from enum import Enum

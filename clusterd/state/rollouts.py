@@ -1,4 +1,4 @@
-"""Apply `SetRollouts`, and record in the history when a rollout halts."""
+"""Store the progress of rolling clone updates; add a history event when one halts."""
 
 from dataclasses import replace
 

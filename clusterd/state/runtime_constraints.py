@@ -1,4 +1,4 @@
-"""Apply `SetConstraint`: location constraints that tools create with `cibadmin`.
+"""Store the location constraints that agents and scripts create with `cibadmin`.
 
 They are stored as holds, not in the configuration, so `config apply` keeps them. DRBD's
 fence handler relies on that to keep an outdated peer from being promoted.

@@ -1,4 +1,4 @@
-"""The changes of `cibadmin` to a CIB in memory, and the patches of `crm_diff`.
+"""Apply `cibadmin` edits to an in-memory CIB; create and apply `crm_diff` patches.
 
 An element is identified among its siblings by its tag and `id`.
 """

@@ -1,4 +1,4 @@
-"""`crmadmin`: name the coordinator, or tell whether a node is reachable."""
+"""`crmadmin`: print the coordinator node (Pacemaker's DC) or a node's state."""
 
 from clusterd.tools.call import Call, parse_duration
 from clusterd.tools.crm_node import partition

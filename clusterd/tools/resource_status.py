@@ -1,4 +1,4 @@
-"""Read resource instances from the status document, with Pacemaker's role names."""
+"""Read resource instances from the cluster status JSON, with Pacemaker's role names."""
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:

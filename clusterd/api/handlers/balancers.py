@@ -1,4 +1,7 @@
-"""API methods that query HAProxy resources and set the state of their servers."""
+"""API methods for HAProxy resources with a hand-written haproxy.cfg: list, drain.
+
+They query each instance and set the state of its backend servers.
+"""
 
 from dataclasses import asdict
 

@@ -1,4 +1,4 @@
-"""Streaming API methods: follow the event history, or wait for a state."""
+"""Streaming API methods: send cluster events as they occur, or wait for a state."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

@@ -1,4 +1,4 @@
-"""API methods for declared load balancers: list, show, render and drain."""
+"""API methods to list, show, render and drain the configured `load-balancers`."""
 
 import asyncio
 from collections.abc import Iterator, Sequence

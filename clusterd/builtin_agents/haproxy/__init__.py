@@ -1,1 +1,1 @@
-"""Internals of the HAProxy agent: its sockets, and declared load balancers."""
+"""Internals of the HAProxy agent: runtime API, reloads, connection draining."""

@@ -1,4 +1,4 @@
-"""The actions of the HAProxy agent for a declared load balancer.
+"""The HAProxy agent's actions when haproxy.cfg is generated from `load-balancers`.
 
 The configuration file is written before HAProxy is changed, so a restart or a manual
 reload gives the same result. The worker itself reports which version it runs.

@@ -1,4 +1,7 @@
-"""Locate the spec of a declared load balancer, and lock its proxy. Cheap to import."""
+"""Locate the HAProxy agent's input file, and lock out concurrent changes to HAProxy.
+
+This module must stay cheap to import.
+"""
 
 import fcntl
 import os

@@ -1,4 +1,6 @@
-"""The gate: end a load balancer's connections before one of its addresses moves.
+"""Drain HAProxy's client connections on a virtual IP before it moves to another node.
+
+This step is called the gate.
 
 A TCP connection cannot change hosts. So responses close their connections, new SYNs are
 dropped until the next holder can answer their retransmissions, and running requests may

@@ -1,4 +1,6 @@
-"""Let connections that local programs open during the gate reach the next holder.
+"""Set the source IP of local connections to a VIP, so they succeed after it moves.
+
+This applies to connections opened while the VIP is being drained (see `gate`).
 
 Linux gives a connection to a local address that same address as its source, unless it
 is a secondary IPv4 address. Such a client could never complete its handshake with

@@ -1,4 +1,4 @@
-"""Read the traffic, health and certificates of a declared load balancer's proxy.
+"""Read traffic counters, backend health and certificates from the local HAProxy.
 
 The result is the JSON form of `state.balancers.ProxyStatistics`. It is built without
 the codec, because every Prometheus scrape would pay for that import.

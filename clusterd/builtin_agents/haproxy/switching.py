@@ -1,4 +1,4 @@
-"""Apply server modes to a running HAProxy, without a reload."""
+"""Enable, drain or disable backend servers in a running HAProxy, without a reload."""
 
 import time
 from collections import Counter

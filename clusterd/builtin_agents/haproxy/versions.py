@@ -1,4 +1,4 @@
-"""Versions of a proxy's configuration: a spec with copies of the secrets it uses.
+"""Store versions of the generated HAProxy configuration, with the secrets they use.
 
 A version's name is a digest of everything that only a reload can change. The last
 version that ran is kept, so that it can be started again if a newer one does not load.

@@ -1,4 +1,4 @@
-"""Runtime API calls to the current HAProxy worker and to those of earlier reloads.
+"""Send runtime API commands to HAProxy's current worker process and to its old ones.
 
 An old worker refuses every command that names a server ("Proxy is disabled"), so its
 connections are listed and closed one by one.

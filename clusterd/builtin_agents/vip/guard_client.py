@@ -1,4 +1,4 @@
-"""Add or remove a VIP through the guard process, which drops it on lease expiry.
+"""Add or remove a VIP through the process that drops it if the node's lease expires.
 
 If CLUSTERD_GUARD names the guard's socket, the agent does not add the address itself.
 The guard adds it with a lifetime, so the kernel removes it even if the node is frozen.

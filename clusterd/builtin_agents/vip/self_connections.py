@@ -1,4 +1,4 @@
-"""Abort local connections that have a departed VIP as both source and destination.
+"""Abort TCP connections from a VIP to itself once that VIP has left this node.
 
 Linux chooses that source for connections to an IPv6 address or a primary IPv4 address.
 After a move they can get neither a response nor a reset, so their programs would hang.

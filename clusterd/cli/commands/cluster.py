@@ -1,4 +1,4 @@
-"""`clusterctl cluster init`, `join`, `leave` and `token`, and the command group."""
+"""`clusterctl cluster` and its `init`, `join`, `leave` and `token`."""
 
 import sys
 import time

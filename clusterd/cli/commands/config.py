@@ -1,4 +1,4 @@
-"""`clusterctl config show`, `validate`, `diff`, `log`, `import`, and the group."""
+"""`clusterctl config` and its `show`, `validate`, `diff`, `log` and `import`."""
 
 import time
 from pathlib import Path

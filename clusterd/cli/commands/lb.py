@@ -1,4 +1,4 @@
-"""`clusterctl lb`: inspect load balancers and drain their members.
+"""`clusterctl lb`: inspect load balancers and drain their backend servers.
 
 A name is that of a declared load balancer, or else of an HAProxy resource with its own
 configuration file. The two kinds have different API methods.

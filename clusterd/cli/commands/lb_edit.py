@@ -1,4 +1,4 @@
-"""`clusterctl lb create`, `remove`, `set`, `listener` and `member`."""
+"""`clusterctl lb` commands that edit load balancers, listeners and pool members."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Unpack

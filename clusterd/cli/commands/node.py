@@ -1,4 +1,4 @@
-"""`clusterctl node list`, `show`, `confirm-off`, `fence`, `remove`, and the group."""
+"""`clusterctl node` and its `list`, `show`, `confirm-off`, `fence` and `remove`."""
 
 import time
 from typing import Unpack

@@ -1,4 +1,4 @@
-"""`clusterctl operation`: list, show and cancel running operations."""
+"""`clusterctl operation`: list, show and cancel running resource agent operations."""
 
 from typing import TypedDict, cast
 

@@ -1,4 +1,4 @@
-"""`clusterctl secret`: store agent passwords outside the configuration."""
+"""`clusterctl secret`: store passwords for resources outside the configuration."""
 
 import sys
 from typing import NotRequired, TypedDict, cast

@@ -1,4 +1,4 @@
-"""`clusterctl status`, and helpers that filter the status document by name."""
+"""`clusterctl status`, and helpers that filter its output by name."""
 
 import fnmatch
 import time

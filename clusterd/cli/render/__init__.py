@@ -1,1 +1,1 @@
-"""Convert documents to lines of text. No I/O."""
+"""Format API results as text for the terminal. No I/O."""

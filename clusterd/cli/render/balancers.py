@@ -1,4 +1,4 @@
-"""Render load balancers and their servers for `clusterctl lb`."""
+"""Render `clusterctl lb` tables for HAProxy resources with a hand-written config."""
 
 from collections.abc import Iterator, Sequence
 

@@ -1,4 +1,4 @@
-"""Render declared load balancers for `clusterctl lb list` and `lb show`."""
+"""Render `clusterctl lb list` and `lb show` for the entries of `load-balancers`."""
 
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -1,4 +1,4 @@
-"""Render how each resource is kept from running twice, and its failover wait."""
+"""Render what keeps each resource from running on two nodes, and its failover delay."""
 
 from collections.abc import Sequence
 

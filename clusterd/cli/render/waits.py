@@ -1,4 +1,4 @@
-"""Render the operations that wait for a load balancer."""
+"""Render the resource operations that wait for a load balancer to drain connections."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""Render `explain --why-not`: the placement checks up to the first that fails."""
+"""Render `explain --why-not`: why a resource is not placed on a given node."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Adapt an imported configuration to a live clusterd cluster.
+"""Adapt the secrets and fence devices of an imported CIB to run under clusterd.
 
 The other converters preserve the scheduler's input. This step rewrites what Pacemaker's
 executor and fencer interpret (secrets, fence devices), and reports what is scheduled

@@ -1,4 +1,4 @@
-"""Edit the listeners, pools and members of a load balancer in configuration text."""
+"""Edit a load balancer's listeners, pools and pool members in the YAML text."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Find the resources that the load balancers in a text generate and refer to."""
+"""Find the resources that the load balancers in a YAML text generate or refer to."""
 
 from collections.abc import Iterator
 

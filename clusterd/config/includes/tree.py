@@ -1,4 +1,4 @@
-"""The tree that files are merged in: values with their origins and comments."""
+"""The merged YAML tree of included files; each value keeps its origin and comments."""
 
 from dataclasses import dataclass, field, replace
 from typing import TypeAlias

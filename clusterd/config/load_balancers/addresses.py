@@ -1,4 +1,4 @@
-"""Read the `address` of a load balancer: addresses of its own, and shared resources."""
+"""Parse a load balancer's `address` key: new virtual IPs, or existing IP resources."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

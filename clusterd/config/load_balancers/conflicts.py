@@ -1,4 +1,4 @@
-"""Detect addresses and ports that load balancers would use twice."""
+"""Detect IP addresses and ports that conflict in the load balancer configuration."""
 
 from collections.abc import Iterator, Sequence
 

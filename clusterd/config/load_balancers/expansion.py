@@ -1,4 +1,4 @@
-"""The resources and constraints that a load balancer expands to."""
+"""Define the resources and constraints that are generated for a load balancer."""
 
 from collections.abc import Iterator
 from dataclasses import replace

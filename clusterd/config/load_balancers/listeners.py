@@ -1,4 +1,4 @@
-"""Read the listeners of a load balancer and connect them to their pools."""
+"""Parse a load balancer's listeners (frontends) and resolve their backend pools."""
 
 from collections.abc import Collection
 

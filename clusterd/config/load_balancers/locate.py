@@ -1,4 +1,4 @@
-"""Point a problem that HAProxy found in a load balancer at its place in the YAML."""
+"""Find the YAML line and column that caused an HAProxy configuration error."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""Read a pool, with its members and health check, from a listener or from `pools`."""
+"""Parse a load balancer's backend pool, with its servers and health check."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

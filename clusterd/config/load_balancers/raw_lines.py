@@ -1,4 +1,4 @@
-"""Read the `haproxy` key of a load balancer, listener or pool."""
+"""Parse the YAML key `haproxy`, whose lines are copied verbatim into haproxy.cfg."""
 
 from collections.abc import Collection
 

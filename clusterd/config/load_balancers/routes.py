@@ -1,4 +1,4 @@
-"""Read the routes of a listener."""
+"""Parse a load balancer's routing rules, which choose a backend pool per request."""
 
 from collections.abc import Callable, Collection, Iterator
 from functools import partial

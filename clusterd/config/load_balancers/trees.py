@@ -1,4 +1,4 @@
-"""Convert a load balancer to the YAML tree that the writer and `diff` show."""
+"""Convert a load balancer's settings to YAML data, for output and `config diff`."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Parse the scalars of a load balancer: addresses, HTTP names and raw HAProxy lines.
+"""Parse load balancer YAML values: addresses, HTTP names and raw haproxy.cfg lines.
 
 Each `read_*` function returns the canonical value or raises InvalidValueError. All of
 them reject control characters, so no value can add a line to HAProxy's file.

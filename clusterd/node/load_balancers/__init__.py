@@ -1,1 +1,1 @@
-"""Keep this node's proxies in step with the state, and delay planned stops for them."""
+"""Keep the local HAProxy in sync with cluster state; delay stops while it drains."""

@@ -1,4 +1,7 @@
-"""Run the proxy's `gate` before a planned stop of its addresses, and `ungate` after."""
+"""Have HAProxy drain a virtual IP's connections before a planned stop of that IP.
+
+The agent's `gate` action runs before the stop, and `ungate` after it.
+"""
 
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Decide when the local proxy of one load balancer is synced, and what is reported."""
+"""Decide when to update the local HAProxy, and which results to commit to Raft."""
 
 from dataclasses import dataclass, replace
 

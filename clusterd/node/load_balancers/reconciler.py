@@ -1,4 +1,4 @@
-"""`BalancerReconciler`: this node's part in all declared load balancers.
+"""Coordinate HAProxy updates and connection draining for this node's load balancers.
 
 See `docs/decisions/node-load-balancer-draining.md`.
 """

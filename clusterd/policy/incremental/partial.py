@@ -1,4 +1,4 @@
-"""Schedule a subset of the resources while accounting for the skipped ones."""
+"""Schedule only some resources, while counting the node load of the unchanged ones."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

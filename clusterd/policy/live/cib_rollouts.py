@@ -1,4 +1,4 @@
-"""Hide from the scheduler what would make it update all clone instances at once."""
+"""Mask parameter changes in the scheduler's input, so clones update one by one."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Find the clone instances that run with other parameters than the configured ones."""
+"""Find the clone instances that still run with outdated parameters."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

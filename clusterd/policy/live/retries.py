@@ -1,4 +1,4 @@
-"""Choose the failures to retry, and hold back starts during a backoff pause.
+"""Choose the failed resources to retry, and delay their starts during backoff.
 
 See docs/explanation/failure-recovery.md.
 """

@@ -1,4 +1,4 @@
-"""Roll changed parameters through clones, one instance at a time.
+"""Plan rolling updates: apply changed parameters to one clone instance at a time.
 
 The scheduler would restart all outdated instances at once. `cib` therefore hides the
 change of the instances that `Status.rollouts` lists as waiting, and this module

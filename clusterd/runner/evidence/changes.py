@@ -1,4 +1,6 @@
-"""Changes to the host that killing does not undo: mounts, links, addresses, services.
+"""Detect the mounts, interfaces, IPs and services that a resource's start added.
+
+Killing the resource's processes does not undo these.
 
 A snapshot before a start is compared with one after it. Sources: rtnetlink(7),
 linux/if_addr.h, linux/if_link.h.

@@ -1,4 +1,4 @@
-"""Extract paths, addresses and names from agent parameters, to match host changes."""
+"""Extract names from agent parameters, to attribute new mounts or IPs to a resource."""
 
 import os
 import re

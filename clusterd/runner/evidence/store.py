@@ -1,4 +1,4 @@
-"""Store what inspection found about each running resource, until it is stopped."""
+"""Store what was observed of each running resource, to decide how it can be stopped."""
 
 from contextlib import suppress
 from dataclasses import dataclass

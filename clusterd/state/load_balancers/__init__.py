@@ -1,1 +1,1 @@
-"""Declared load balancers: their servers, writers, proxy reports and drain waits."""
+"""Derive load balancer state from the Raft log: backend servers, primaries, drains."""

@@ -1,4 +1,4 @@
-"""Apply the load balancer commands: a proxy's report and an operator's drain."""
+"""Apply Raft log commands that record HAProxy's status or drain a backend server."""
 
 from dataclasses import replace
 

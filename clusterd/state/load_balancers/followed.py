@@ -1,4 +1,4 @@
-"""Find the resources that a load balancer follows, and where they are serving."""
+"""Find the nodes on which a load balancer's backends, HAProxy and VIPs are running."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Derive the servers of a load balancer, and its `ProxySpec`, from the state."""
+"""Compute a load balancer's backend servers and HAProxy settings from cluster state."""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass

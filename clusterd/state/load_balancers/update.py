@@ -1,4 +1,4 @@
-"""Bring `Replicated.balancers` up to date after each applied command.
+"""Update the state of all load balancers after each applied Raft log entry.
 
 This is part of `apply`, so a lost node leaves its pools, and a writer is replaced, in
 the very entry that evicts the node, and on all nodes alike.

@@ -1,4 +1,4 @@
-"""Decide whether a pending operation waits for a load balancer, and for how long.
+"""Decide whether and how long a resource operation waits for HAProxy to drain traffic.
 
 The node that runs the operation keeps the time; `status` shows the same decision.
 """

@@ -1,4 +1,7 @@
-"""Choose the writer of each `single` pool. There is no fail-back."""
+"""Choose the one active backend server of each active/passive pool; no fail-back.
+
+That server is the writer of a `single` pool.
+"""
 
 from clusterd.model.balancer_state import BalancerState
 from clusterd.model.history import HistoryEntry

@@ -1,1 +1,1 @@
-"""Read-only views that build the JSON documents for users from the state."""
+"""Build the JSON output of the API and `clusterctl` from the replicated state."""

@@ -1,4 +1,4 @@
-"""List attributes for users and agents: configured, committed and dampened."""
+"""List node and cluster attributes, including values still delayed by dampening."""
 
 from collections.abc import Iterable, Iterator
 

@@ -1,4 +1,4 @@
-"""The load balancers' part of the status: problems, drain holds and waiting stops."""
+"""Report load balancer problems, drained servers and delayed stops in the status."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Describe how each resource is kept from running twice, and its failover wait."""
+"""Describe what keeps a resource from running on two nodes, and its failover delay."""
 
 import math
 from collections.abc import Iterator

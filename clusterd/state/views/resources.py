@@ -1,4 +1,4 @@
-"""Build the status document of a resource: state, nodes, instance counts and note."""
+"""Build a resource's entry in `clusterctl status`: state, nodes and instance counts."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Unfinished rollouts, as shown in the status."""
+"""Report unfinished rolling updates of clones in `clusterctl status`."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Build the documents for `clusterctl status` and `clusterctl history`.
+"""Build the JSON output of `clusterctl status` and `clusterctl history`.
 
 The status is built from this node's replica, even without quorum, and reports how fresh
 it is.

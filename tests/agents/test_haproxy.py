@@ -461,10 +461,10 @@ def test_reload_without_a_listener_keeps_the_old_configuration(balancer, port, t
     assert get(port) == "one"
 
 
-def test_start_without_a_listener_is_refused_every_time(balancer: Resource) -> None:
+def test_start_without_a_listener_succeeds_with_a_warning(balancer: Resource) -> None:
     write(balancer, "global\n    maxconn 200\n")
 
-    outcomes = [balancer.run("start") for _ in range(2)]
+    outcome = balancer.run("start")
 
-    assert [each.code for each in outcomes] == [2, 2]
-    assert "has no listener" in outcomes[1].reason
+    assert outcome.code == 0
+    assert "has no listener" in outcome.stderr

@@ -35,7 +35,11 @@ class LintStep:
 METADATA_STEP = LintStep("meta-data", (0,), "meta-data must succeed without parameters")
 
 READ_ONLY_STEPS = (
-    LintStep(_UNKNOWN_ACTION, (3,), "an unknown action must return 3 (unimplemented)"),
+    LintStep(
+        _UNKNOWN_ACTION,
+        (3,),
+        "an action that the agent lacks must return 3 (unimplemented)",
+    ),
     LintStep(
         "monitor",
         (0, 2, 5, 6, 7, 8),

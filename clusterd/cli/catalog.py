@@ -5,12 +5,12 @@ COMMON_COMMANDS = {
     "explain": ("explain:explain", "Explain the placement of a resource."),
     "move": ("move:move", "Move a resource to another node."),
     "standby": ("standby:standby", "Put nodes in standby and move resources off."),
-    "online": ("standby:online", "End standby or maintenance of nodes."),
+    "online": ("standby:online", "Take nodes out of standby or maintenance."),
     "maintenance": ("maintenance:maintenance", "Turn maintenance mode on or off."),
     "cleanup": ("cleanup:cleanup", "Clear failures and probe resources again."),
     "simulate": ("simulate:simulate", "Show what the cluster would do after an event."),
     "wait": ("wait:wait", "Wait until no operations are pending."),
-    "events": ("history:events", "Print or follow cluster events."),
+    "events": ("history:events", "Print past cluster events, or stream new ones."),
     "history": ("history:history", "Show past incidents and their effects."),
 }
 OTHER_COMMANDS = {

@@ -59,8 +59,8 @@ config_command = combine(
     change_options,
     click.option(
         "--if-version", type=int, metavar="N",
-        help="Configuration version that this change is based on; exit 6 if the"
-        " change conflicts with a later version.",
+        help="Configuration version that you prepared this change against; exit 6 if"
+        " it conflicts with a change made since.",
     ),
     session_options(),
 )  # fmt: skip

@@ -14,7 +14,7 @@ class CommandLineError(click.UsageError):
 
 EXIT_MEANINGS = {
     Exit.DONE: "success, or a check found no problems",
-    Exit.REFUSED: "the request was rejected, or an action failed",
+    Exit.REFUSED: "the request was rejected, or a resulting operation failed",
     Exit.NO: "a check failed: for example, `status --problems` found problems",
     Exit.UNKNOWN: "`status --check` could not determine the cluster's status",
     Exit.FORBIDDEN: "permission denied",

@@ -76,7 +76,7 @@ def output_option(formats: Sequence[str]) -> Decorator:
 
 
 timeout_option = click.option(
-    "--timeout", type=Duration(), help="How long to wait for the daemon."
+    "--timeout", type=Duration(), help="How long to wait for the daemon to reply."
 )
 no_color_option = click.option(
     "--no-color", is_flag=True, help="Disable colored output."
@@ -143,7 +143,8 @@ yes_option = click.option(
 change_options = combine(
     click.option(
         "--dry-run", is_flag=True,
-        help="Preview the change; exit 10 if anything would change, else 0.",
+        help="Show the effect without applying anything; exit 10 if there would be"
+        " changes, else 0.",
     ),
     yes_option,
     click.option(
@@ -171,9 +172,13 @@ expiry_options = combine(
         "--for",
         "duration",
         type=Duration(),
-        help="Expire after this duration, such as 2h.",
+        help="Undo this change automatically after a duration, such as 2h.",
     ),
-    click.option("--until", metavar="TIME", help="Expire at this time, such as 06:00."),
+    click.option(
+        "--until",
+        metavar="TIME",
+        help="Undo this change automatically at a time, such as 06:00.",
+    ),
 )
 
 

@@ -40,10 +40,10 @@ class EventOptions(TypedDict):
 
 
 _OPTIONS = (
-    ("--node-up", "NODE", "Simulate the node joining or returning."),
+    ("--node-up", "NODE", "Simulate the node coming online."),
     ("--node-down", "NODE", "Simulate that the node is known to be powered off."),
     ("--node-fail", "NODE", "Simulate an unexpected node failure (unclean node)."),
-    ("--node-drain", "NODE", "Simulate draining the node, as `standby` does."),
+    ("--node-drain", "NODE", "Simulate putting the node in standby."),
     ("--ticket-grant", "TICKET", "Simulate granting the ticket."),
     ("--ticket-revoke", "TICKET", "Simulate revoking the ticket."),
     ("--ticket-standby", "TICKET", "Simulate putting the ticket in standby."),

@@ -23,11 +23,14 @@ class Kind(Enum):
     TEXTS = "mapping of names to strings"
     TABLE = "mapping"
     TABLES = "mapping of names to mappings"
-    OPERATIONS = "mapping of operation names to their options (one mapping or a list)"
+    OPERATIONS = (
+        "mapping of each operation name to a mapping of options, or to a list of"
+        " such mappings"
+    )
     LIST = "list of mappings"
-    TEXT_LIST = "text, or a list of texts"
+    TEXT_LIST = "string or list of strings"
     SHORT_TABLE = "text or mapping"
-    SHORT_TABLES = "text or mapping, or a list of them"
+    SHORT_TABLES = "string, mapping, or list of strings and mappings"
 
 
 @dataclass(frozen=True, slots=True)

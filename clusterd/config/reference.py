@@ -42,7 +42,13 @@ _VALUES = (
         " `strongly` (1000)",
     ),
     ("boolean", "`true` or `false`; also `yes`/`no`, `y`/`n`, `on`/`off`, `1`/`0`"),
-    ("word", "one of the listed choices, in any case; `-` and `_` are the same"),
+    (
+        "word",
+        (
+            "one of the listed choices, case-insensitive; `-` and `_` are"
+            " interchangeable"
+        ),
+    ),
     ("name", "letters, digits, `-`, `_` and `.`; at most 127 characters"),
     ("text", "any string; parameters reach the agent exactly as written"),
 )

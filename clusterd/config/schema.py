@@ -82,7 +82,8 @@ ROOT = Shape(
         Field(
             "load-balancers",
             Kind.TABLES,
-            "Virtual IP addresses with an HAProxy that distributes their traffic.",
+            "Load balancers: virtual IP addresses whose traffic HAProxy distributes to"
+            " backend servers.",
             shape="load-balancer",
         ),
         Field(
@@ -123,7 +124,7 @@ CLUSTER = Shape(
 NODE = Shape(
     name="node",
     title="nodes.NAME",
-    description="Settings of one node. A node may be listed without any.",
+    description="Settings of one node. All of them are optional.",
     fields=(
         Field(
             "attributes",
@@ -140,8 +141,8 @@ NODE = Shape(
         Field(
             "kind",
             Kind.WORD,
-            "The node type. `remote`: the node does not run the cluster software"
-            " itself.",
+            "The node type. `remote`: a Pacemaker Remote node, which does not run the"
+            " cluster software itself.",
             choices=choices_of(NodeKind),
             default="member",
         ),

@@ -28,9 +28,9 @@ BUNDLE = Shape(
         Field(
             "place",
             Kind.INTEGER,
-            "Position of this bundle in the scheduler's placement order: with value N,"
-            " its nodes are chosen after those of the first N entries of `resources`."
-            " Only for a bundle without `resource`.",
+            "Position in the scheduler's placement order: with value N, the bundle is"
+            " placed after the first N entries of `resources`. Only for a bundle that"
+            " has no `resource` key.",
             default="0",
             minimum=0,
             maximum=1_000_000,

@@ -53,8 +53,9 @@ CONSTRAINTS = Shape(
 LOCATION = Shape(
     name="location",
     title="constraints.location[]",
-    description="A location constraint. Requires one of `resource`, `pattern`,"
-    " `sets`, and one of `prefers`, `avoids`, `requires`, `node`, `when`.",
+    description="A location constraint. Select the resources with one of the keys"
+    " `resource`, `pattern` or `sets`, and the nodes with one of `prefers`, `avoids`,"
+    " `requires`, `node` or `when`.",
     fields=(
         _NAME,
         Field(
@@ -89,8 +90,8 @@ LOCATION = Shape(
         Field(
             "requires",
             Kind.NODE,
-            "The only node the resource may run on. All other nodes under `nodes` are"
-            " banned.",
+            "The only node the resource may run on. It is banned from all other nodes"
+            " in the `nodes` section.",
         ),
         Field(
             "node",
@@ -109,8 +110,8 @@ LOCATION = Shape(
         Field(
             "score-attribute",
             Kind.TEXT,
-            "Take the score from this node attribute instead of `score`. Only with"
-            " `when`.",
+            "Take the score from this node attribute instead of `score`. Requires the"
+            " key `when`.",
             unset="none",
         ),
         _role("role", "Apply only to clone instances in this role."),
@@ -129,8 +130,8 @@ LOCATION = Shape(
 COLOCATION = Shape(
     name="colocation",
     title="constraints.colocation[]",
-    description="A colocation constraint. Requires `resource` and one of `with`,"
-    " `apart-from`; or `sets`.",
+    description="A colocation constraint. Set either the key `sets`, or `resource`"
+    " together with `with` or `apart-from`.",
     fields=(
         _NAME,
         Field("resource", Kind.RESOURCE, "The dependent resource.", unset="none"),
@@ -160,8 +161,8 @@ COLOCATION = Shape(
         Field(
             "sets",
             Kind.LIST,
-            "Resource sets to colocate. Within a set, each member is colocated with"
-            " the previous member; each set is colocated with the next set.",
+            "Resource sets to colocate. Within a set, each resource is colocated with"
+            " the previous one; each set is colocated with the next set.",
             shape="set",
         ),
         Field(
@@ -186,8 +187,8 @@ ORDER_ACTIONS = ("start", "stop", "promote", "demote")
 ORDER = Shape(
     name="order",
     title="constraints.order[]",
-    description="An order constraint. Requires `first` and `then`, or `sets`."
-    " Resources stop in reverse order.",
+    description="An order constraint. Set either the key `sets`, or both `first` and"
+    " `then`. Resources stop in reverse order.",
     fields=(
         _NAME,
         Field(
@@ -264,7 +265,7 @@ TICKET = Shape(
         Field(
             "sets", Kind.LIST, "Resource sets that depend on the ticket.", shape="set"
         ),
-        _role("role", "Require the ticket only for this role."),
+        _role("role", "Require the ticket only for clone instances in this role."),
         Field(
             "loss-policy",
             Kind.WORD,
@@ -290,23 +291,23 @@ SET = Shape(
         Field(
             "sequential",
             Kind.FLAG,
-            "Whether each member of the set depends on the previous member. In an"
-            " order constraint, an explicit `true` orders only the set's first and"
-            " last members against the neighbouring sets; if the key is omitted, all"
-            " members are.",
+            "Whether each resource of the set depends on the previous one. In an order"
+            " constraint, an explicit `true` orders only the set's first and last"
+            " resources relative to the neighbouring sets; omitting the key orders all"
+            " of its resources relative to them.",
             unset="true",
         ),
         Field(
             "require-all",
             Kind.FLAG,
-            "Whether the next set waits for all members of this set or only for one.",
+            "Whether the next set waits for all resources of this set or only for one.",
             default="true",
         ),
         Field(
             "action",
             Kind.WORD,
-            "The action of the set's members that is ordered, such as `start`. Only in"
-            " an order constraint.",
+            "The action of the set's resources that is ordered, such as `start`. Only"
+            " in an order constraint.",
             choices=ORDER_ACTIONS,
             unset="start",
         ),
@@ -314,13 +315,13 @@ SET = Shape(
         Field(
             "score",
             Kind.SCORE,
-            "The colocation score between the members of this set.",
+            "The colocation score between the resources of this set.",
             unset="the constraint's score",
         ),
         Field(
             "kind",
             Kind.WORD,
-            "Whether the ordering between the members of this set is mandatory,"
+            "Whether the ordering between the resources of this set is mandatory,"
             " optional or serialized.",
             choices=choices_of(OrderKind),
             unset="the constraint's kind",
@@ -334,8 +335,8 @@ SET = Shape(
         Field(
             "ordering",
             Kind.TEXT,
-            "In a colocation set, any value but `group` makes each member depend on the"
-            " next one instead of the previous one. Deprecated in Pacemaker.",
+            "In a colocation set, any value but `group` makes each resource depend on"
+            " the next one instead of the previous one. Deprecated in Pacemaker.",
             unset="group",
         ),
     ),
@@ -371,11 +372,14 @@ FENCING_LEVEL = Shape(
         Field(
             "attribute",
             Kind.TEXT,
-            "Target the nodes on which this attribute equals `value`.",
+            "Target the nodes on which this node attribute equals `value`.",
             unset="none",
         ),
         Field(
-            "value", Kind.TEXT, "The value that `attribute` must have.", unset="none"
+            "value",
+            Kind.TEXT,
+            "The value that the node attribute named by `attribute` must have.",
+            unset="none",
         ),
     ),
 )

@@ -50,24 +50,30 @@ def _raw(description: str) -> Field:
 LOAD_BALANCER = Shape(
     name="load-balancer",
     title="load-balancers.NAME",
-    description="A load balancer. It expands to the address resource `NAME` and the"
-    " clone `NAME-proxy`, which runs HAProxy (`NAME-haproxy`) on every node. The"
-    " address runs on a node with a running proxy. Constraints and tags can refer to"
-    " `NAME` and `NAME-proxy`. With a shared address there is no resource `NAME`; that"
-    " address prefers a node with a running proxy, but does not stop without one.",
+    description="A load balancer. clusterd creates two resources for it: the virtual"
+    " IP `NAME`, and the clone `NAME-proxy`, which runs HAProxy (`NAME-haproxy`) on"
+    " every node. The virtual IP is placed on a node where HAProxy is running."
+    " Constraints and tags can refer to `NAME` and `NAME-proxy`. If `address` names an"
+    " existing resource, no resource `NAME` is created; the existing one prefers a"
+    " node where HAProxy is running, but does not stop if there is none.",
     fields=(
         Field(
             "address",
             Kind.SHORT_TABLES,
-            "An IP address, `IP/PREFIX`, the parameters of `clusterd:VIP`, or the name"
-            " of a resource that holds an address, which several load balancers can"
-            " share. With a list, `NAME` is a group of the resources `NAME-IP`; adding"
-            " to the list leaves the other addresses running, but changing one address"
-            " to a list restarts it once. An IPv6 address gets"
-            " `preferred: no` unless it sets that parameter.",
+            "The virtual IP: an IP address, `IP/PREFIX`, a mapping of `clusterd:VIP`"
+            " parameters, or the name of an existing IP resource, which several load"
+            " balancers can share. With a list, `NAME` is a group with one resource"
+            " `NAME-IP` per address. Adding to the list leaves the other addresses"
+            " running, but replacing a single value with a list restarts that address"
+            " once. For IPv6, the VIP parameter `preferred` defaults to `no`.",
             required=True,
         ),
-        Field("listeners", Kind.TABLES, "The ports to serve.", shape="listener"),
+        Field(
+            "listeners",
+            Kind.TABLES,
+            "The listeners: the ports that accept client connections.",
+            shape="listener",
+        ),
         Field(
             "pools",
             Kind.TABLES,
@@ -77,30 +83,35 @@ LOAD_BALANCER = Shape(
         Field(
             "meta",
             Kind.TABLE,
-            "Meta attributes of the address. `target-role`, `managed`, `maintenance`"
-            " and `priority` also apply to the proxies.",
+            "Meta attributes of the virtual IP resource. `target-role`, `managed`,"
+            " `maintenance` and `priority` also apply to the HAProxy clone.",
             shape="meta",
         ),
         _time(
             "drain-timeout",
-            "Maximum time that a planned stop of a member waits for its connections.",
+            "Maximum time that a planned stop of a backend resource waits for its open"
+            " connections to close.",
             "30s",
             minimum=0,
         ),
         _time(
             "move-pause",
-            "Maximum time that a planned move of the address waits for open requests.",
+            "Maximum time that a planned move of the virtual IP waits for open"
+            " requests to finish.",
             "3s",
             minimum=0,
         ),
         _port(
             "peers-port",
-            "The port on which the nodes exchange the tables of `source` and"
-            " `app-cookie` persistence. Only allowed if a pool uses one of these.",
+            "The port on which the HAProxy instances synchronize their stick tables."
+            " Only allowed if a pool's `persistence` is `source` or `app-cookie`.",
             unset=f"derived from the name, {DEFAULT_PEERS_PORTS[0]} to"
             f" {DEFAULT_PEERS_PORTS[-1]}",
         ),
-        _raw("Extra HAProxy lines for `global` and for all listeners and pools."),
+        _raw(
+            "Extra haproxy.cfg lines for the `global` section and for all"
+            " listeners and pools."
+        ),
     ),
 )
 
@@ -108,16 +119,16 @@ POOL_FIELDS = (
     Field(
         "members",
         Kind.SHORT_TABLES,
-        'The servers: `IP:PORT`, `"[IPv6]:PORT"` or a mapping. Without a port, the'
-        " listener's is used.",
+        'The backend servers (pool members): `IP:PORT`, `"[IPv6]:PORT"` or a mapping.'
+        " The default port is the listener's.",
         shape="member",
         required=True,
     ),
     Field(
         "algorithm",
         Kind.WORD,
-        "How a member is chosen. `source`: by a hash of the client's address."
-        " `single`: all clients use one member until it fails or stops; there is no"
+        "How a backend server is chosen. `source`: by a hash of the client's address."
+        " `single`: all clients use one server until it fails or stops; there is no"
         " failback.",
         choices=choices_of(Algorithm),
         default="round-robin",
@@ -125,29 +136,29 @@ POOL_FIELDS = (
     Field(
         "persistence",
         Kind.SHORT_TABLE,
-        "How a returning client is sent to the same member: `none`, `source` (by its"
-        " address), `cookie` (set by the proxy) or `{app-cookie: NAME}`.",
+        "How a returning client is sent to the same backend server: `none`, `source`"
+        " (by its address), `cookie` (set by HAProxy) or `{app-cookie: NAME}`.",
         shape="persistence",
         unset="`none`",
     ),
     Field(
         "check",
         Kind.SHORT_TABLE,
-        "The health check of the members; `false` disables it.",
+        "The health check of the backend servers; `false` disables it.",
         shape="check",
         unset="a TCP connect",
     ),
     Field(
         "member-tls",
         Kind.TABLE,
-        "Connect to the members with TLS.",
+        "Connect to the backend servers with TLS.",
         shape="member-tls",
         unset="no TLS",
     ),
     Field(
         "proxy-protocol",
         Kind.FLAG,
-        "Send the client's address to the members with the PROXY protocol.",
+        "Send the client's address to the backend servers with the PROXY protocol.",
         default="false",
     ),
 )
@@ -156,17 +167,21 @@ POOL_FIELDS = (
 POOL = Shape(
     name="pool",
     title="load-balancers.NAME.pools.NAME",
-    description="The members that serve a listener or route. A pool serves either HTTP"
-    " or TCP listeners.",
-    fields=(*POOL_FIELDS, _raw("Raw `backend` and `server` lines.")),
+    description="A pool: the backend servers that receive the traffic of a listener or"
+    " route. HTTP and TCP listeners cannot share a pool.",
+    fields=(
+        *POOL_FIELDS,
+        _raw("Extra haproxy.cfg text under the keys `backend` and `server`."),
+    ),
 )
 
 LISTENER = Shape(
     name="listener",
     title="load-balancers.NAME.listeners.NAME",
-    description="One port on the load balancer's addresses. It has either `pool` or"
-    " the keys of a pool, which define a pool with the listener's name. With `routes`,"
-    " both may be omitted; other requests then get status 503.",
+    description="A listener: one port on the load balancer's virtual IPs. Either name"
+    " a pool with `pool`, or set pool keys such as `members` here, which defines a"
+    " pool with the listener's name. With `routes`, the pool is optional; without one,"
+    " requests that match no route get status 503.",
     fields=(
         _port("port", "The port to listen on."),
         Field(
@@ -181,24 +196,29 @@ LISTENER = Shape(
             "tls",
             Kind.TEXT_LIST,
             "Terminate TLS with `secret:NAME`, which holds a certificate chain and its"
-            " key. Among several, SNI selects; the first is the default.",
+            " key. If several are listed, the client's SNI selects one; the first is"
+            " the default.",
             unset="no TLS",
         ),
         Field(
             "allow",
             Kind.TEXT_LIST,
-            "The addresses and networks that may connect.",
+            "The client addresses and networks that may connect.",
             unset="all",
         ),
         Field(
             "max-connections",
             Kind.INTEGER,
-            "The number of concurrent connections; further clients wait.",
+            "The maximum number of concurrent connections; further clients wait.",
             minimum=1,
             maximum=10_000_000,
             unset="HAProxy's global limit",
         ),
-        _time("timeout", "How long a client or member may be inactive.", "1m"),
+        _time(
+            "timeout",
+            "How long a client or backend connection may be idle before it is closed.",
+            "1m",
+        ),
         Field(
             "routes",
             Kind.LIST,
@@ -208,8 +228,8 @@ LISTENER = Shape(
         Field("pool", Kind.NAME, "The pool for traffic that matches no route."),
         *(replace(each, required=False) for each in POOL_FIELDS),
         _raw(
-            "Extra HAProxy `frontend` and `bind` lines; with `members`, also those"
-            " of a pool."
+            "Extra haproxy.cfg text under the keys `frontend` and `bind`; if the"
+            " listener has `members`, also under `backend` and `server`."
         ),
     ),
 )
@@ -217,7 +237,8 @@ LISTENER = Shape(
 MEMBER = Shape(
     name="member",
     title="members[]",
-    description="A pool member: a fixed `address`, or the nodes that run `resource`.",
+    description="A pool member (backend server): a fixed `address`, or the nodes that"
+    " run `resource`.",
     fields=(
         Field("address", Kind.TEXT, 'An IP address, `IP:PORT` or `"[IPv6]:PORT"`.'),
         Field(
@@ -232,17 +253,18 @@ MEMBER = Shape(
             choices=("promoted", "unpromoted"),
             unset="any",
         ),
-        _port("port", "The member's port.", unset="the listener's"),
+        _port("port", "The backend server's port.", unset="the listener's"),
         Field(
             "node-attribute",
             Kind.TEXT,
             "With `resource`: the node attribute that holds the node's IP address.",
-            unset="the address of the node's first cluster link",
+            unset="the node's first cluster communication address",
         ),
         Field(
             "weight",
             Kind.INTEGER,
-            "The member's share of the traffic; with 0 it gets no new clients.",
+            "The backend server's relative share of the traffic; with 0 it gets no new"
+            " clients.",
             default="1",
             minimum=0,
             maximum=256,
@@ -250,7 +272,7 @@ MEMBER = Shape(
         Field(
             "backup",
             Kind.FLAG,
-            "Use the member only while all others are down.",
+            "Use this backend server only while all non-backup servers are down.",
             default="false",
         ),
     ),
@@ -259,19 +281,19 @@ MEMBER = Shape(
 PERSISTENCE = Shape(
     name="persistence",
     title="persistence",
-    description="Persistence by a cookie that the application sets.",
+    description="Session persistence by a cookie that the application sets.",
     fields=(Field("app-cookie", Kind.TEXT, "The cookie's name.", required=True),),
 )
 
 MEMBER_TLS = Shape(
     name="member-tls",
     title="member-tls",
-    description="TLS between the proxy and the members.",
+    description="TLS between HAProxy and the backend servers.",
     fields=(
         Field(
             "ca",
             Kind.TEXT,
-            "`secret:NAME` with the CA that signs the members' certificates.",
+            "`secret:NAME` with the CA certificate that verifies the backend servers.",
             required=True,
         ),
     ),
@@ -282,36 +304,58 @@ CHECK = Shape(
     title="check",
     description="A health check: an HTTP request if `path` is set, else a TCP connect.",
     fields=(
-        Field("path", Kind.TEXT, "The path to request, such as `/health`."),
+        Field(
+            "path",
+            Kind.TEXT,
+            "The URL path that the health check requests, such as `/health`.",
+        ),
         Field("method", Kind.TEXT, "The request method.", default="GET"),
-        Field("host", Kind.TEXT, "The `Host` header of the request."),
+        Field("host", Kind.TEXT, "The `Host` header of the health check request."),
         Field(
             "expect",
             Kind.TEXT,
-            "Healthy status codes and ranges, separated by commas.",
+            "HTTP status codes and ranges that count as healthy, separated by commas.",
             default="200-399",
         ),
-        _port("port", "The port to check.", unset="the member's"),
+        _port(
+            "port",
+            "The port to which health checks connect.",
+            unset="the backend server's port",
+        ),
         _time("interval", "Time between checks.", "2s", minimum=0.01),
-        _time("timeout", "Time after which a check fails.", "2s"),
-        _count("fall", "Consecutive failures after which a member is down.", "3"),
-        _count("rise", "Consecutive successes after which it is up again.", "2"),
+        _time("timeout", "Time after which an unanswered health check fails.", "2s"),
+        _count(
+            "fall",
+            "Consecutive failed checks after which a backend server is marked down.",
+            "3",
+        ),
+        _count(
+            "rise",
+            "Consecutive successful checks after which a backend server is marked up.",
+            "2",
+        ),
     ),
 )
 
 ROUTE = Shape(
     name="route",
     title="routes[]",
-    description="A route matches if all of its conditions hold. It has exactly one of"
-    " `pool`, `redirect` and `reject`.",
+    description="A route: a rule that matches an HTTP request if all of its conditions"
+    " hold. Its action is exactly one of the keys `pool`, `redirect` and `reject`.",
     fields=(
-        Field("host", Kind.SHORT_TABLE, "The host name, without port.", shape="match"),
+        Field(
+            "host",
+            Kind.SHORT_TABLE,
+            "The host name that the request must have, without port.",
+            shape="match",
+        ),
         Field(
             "path",
             Kind.SHORT_TABLE,
-            "A prefix of the path, which is percent-decoded and has repeated slashes"
-            " merged. If a route rejects by path, paths with `.` or `..` segments or"
-            " invalid escapes get status 400.",
+            "A prefix that the URL path must have. Before the comparison, the path is"
+            " percent-decoded and repeated slashes are merged. If a route combines"
+            " `path` with `reject`, paths with `.` or `..` segments or invalid escapes"
+            " get status 400.",
             shape="match",
         ),
         Field("header", Kind.SHORT_TABLES, 'A header: `"NAME: VALUE"`.', shape="match"),
@@ -319,7 +363,8 @@ ROUTE = Shape(
         Field(
             "pool",
             Kind.NAME,
-            "Send the request to this pool, or to the members of this listener.",
+            "Send the request to the pool with this name; a listener's name selects"
+            " that listener's own `members`.",
         ),
         Field("redirect", Kind.TEXT, "Redirect the client to this URL."),
         Field(
@@ -335,7 +380,8 @@ ROUTE = Shape(
 MATCH = Shape(
     name="match",
     title="routes[].CONDITION",
-    description="The long form of a route's `host`, `path`, `header` or `cookie`.",
+    description="A route's `host`, `path`, `header` or `cookie` condition, written as"
+    " a mapping to choose how it is compared.",
     fields=(
         Field("name", Kind.TEXT, "The name of the header or cookie."),
         Field(
@@ -348,11 +394,11 @@ MATCH = Shape(
         Field(
             "value",
             Kind.TEXT,
-            "The text, or a regular expression in the syntax"
-            " that Python and PCRE share.",
+            "The text to compare with, or a regular expression that is valid in both"
+            " Python and PCRE.",
             required=True,
         ),
-        Field("invert", Kind.FLAG, "Match if the test fails.", default="false"),
+        Field("invert", Kind.FLAG, "Invert the condition.", default="false"),
     ),
 )
 

@@ -49,13 +49,15 @@ META = Shape(
         Field(
             "priority",
             Kind.SCORE,
-            "When not all resources can run, higher priorities are placed first.",
+            "When not all resources can run, those with a higher priority are placed"
+            " first.",
             unset="0",
         ),
         Field(
             "stickiness",
             Kind.SCORE,
-            "Score added to the node where the resource is running.",
+            "Score added to the resource's preference for the node where it is"
+            " running.",
             can_unset=True,
             unset="1 (from `defaults`)",
         ),
@@ -99,13 +101,15 @@ META = Shape(
             "release",
             Kind.WORD,
             "Release class: how the resource is stopped when its node loses quorum and"
-            " the node's lease expires. This determines how long a failover waits."
+            " the node's lease (its time-limited permission to run resources) expires."
+            " This determines how long other nodes wait before they take over."
             " `kernel`: the kernel removes its IP address. `process`: its processes"
             " are killed at once. `stop`: its agent stops it within the stop timeout."
             " `fence`: only fencing or a watchdog reset stops it.",
             choices=choices_of(Release),
-            unset="taken from the agent's metadata or detected after the resource"
-            " starts; if they differ, the one with the longer failover wait",
+            unset="the value in the agent's metadata or the one that clusterd detects"
+            " after the resource starts; if they differ, the one that makes a failover"
+            " wait longer",
         ),
         Field(
             "events",
@@ -157,8 +161,8 @@ _OWN_DEFAULTS = {
 DEFAULTS = Shape(
     name="defaults",
     title="defaults",
-    description="Default meta attributes for all resources. Setting an attribute to"
-    " `default` selects Pacemaker's default instead of clusterd's.",
+    description="Default meta attributes for all resources. The literal value"
+    " `default` selects Pacemaker's default for an attribute instead of clusterd's.",
     fields=(
         *(
             replace(each, default=_OWN_DEFAULTS[each.key], unset="")
@@ -207,8 +211,8 @@ RESOURCE = Shape(
 OPERATION = Shape(
     name="operation",
     title="resources.NAME.operations.OPERATION",
-    description="An operation such as `start`, `stop` or `monitor`. Use a list for"
-    " several monitors.",
+    description="An operation such as `start`, `stop` or `monitor`. For several"
+    " monitors, give `monitor` a list with one mapping of options each.",
     fields=(
         Field(
             "interval",
@@ -226,8 +230,8 @@ OPERATION = Shape(
             minimum=0.001,
             can_unset=True,
             unset="the timeout in the agent's metadata or in `operation-defaults`,"
-            " whichever is longer, otherwise 20s; write `default` to ignore the"
-            " agent's metadata",
+            " whichever is longer, otherwise 20s; the literal value `default` ignores"
+            " the agent's metadata",
         ),
         Field(
             "on-fail",
@@ -301,20 +305,28 @@ GROUP = Shape(
         Field(
             "members",
             Kind.RESOURCES,
-            "The member resources, in start order.",
+            "The group's resources, in start order.",
             required=True,
         ),
         Field(
-            "ordered", Kind.FLAG, "Start the members one after another.", default="true"
+            "ordered",
+            Kind.FLAG,
+            "Start the group's resources one after another.",
+            default="true",
         ),
         Field(
-            "collocated", Kind.FLAG, "Run all members on the same node.", default="true"
+            "collocated",
+            Kind.FLAG,
+            "Run all of the group's resources on the same node.",
+            default="true",
         ),
-        Field("params", Kind.TEXTS, "Default parameters for the members."),
+        Field(
+            "params", Kind.TEXTS, "Default agent parameters for the group's resources."
+        ),
         Field(
             "meta",
             Kind.TABLE,
-            "Meta attributes, inherited by the members.",
+            "Meta attributes, inherited by the group's resources.",
             shape="meta",
         ),
         rules_field(COLLECTIVE_RULE),
@@ -376,8 +388,9 @@ CLONE = Shape(
             "Whether each clone instance has its own identity (globally unique), for"
             " example one shard of the data. Instance 0 of `web` is `web-0` in"
             " commands and `web:0` to its agent, and never runs on two nodes at once."
-            " Without `max`, there are as many instances as there were nodes at the"
-            " last configuration change. Needs an OCF resource, not a group.",
+            " If `max` is not set, there are as many instances as there were nodes at"
+            " the last configuration change. The cloned resource must be an OCF"
+            " primitive, not a group.",
             unset="true if `max-per-node` is above 1",
         ),
         Field(

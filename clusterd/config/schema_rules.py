@@ -100,8 +100,8 @@ DATE = Shape(
             choices=DATE_TESTS,
             default="in_range",
         ),
-        Field("start", Kind.TEXT, "The earliest time.", unset="none"),
-        Field("end", Kind.TEXT, "The latest time.", unset="none"),
+        Field("start", Kind.TEXT, "The start of the time range.", unset="none"),
+        Field("end", Kind.TEXT, "The end of the time range.", unset="none"),
         Field(
             "duration",
             Kind.TEXTS,
@@ -162,7 +162,7 @@ _WHEN = Field(
 _VALUES = {
     "params": "Agent parameters.",
     "meta": "Meta attributes under Pacemaker names, such as `resource-stickiness`.",
-    "utilization": "Resource utilization or node capacity.",
+    "utilization": "Resource utilization or node capacity values that the rule sets.",
     "attributes": "Node attributes.",
     "options": "Cluster properties under their Pacemaker names.",
 }
@@ -173,8 +173,8 @@ def _ruled(name: str, place: str, *keys: str) -> Shape:
         name=name,
         title=f"{place}.rules[]",
         description="A rule: settings that apply only while a condition is true. If"
-        " several matching rules set the same name, the first wins; rules override"
-        " settings outside rules.",
+        " several matching rules set the same name, the first wins; a rule's value"
+        " overrides one set unconditionally.",
         fields=(_WHEN, *(Field(key, Kind.TEXTS, _VALUES[key]) for key in keys)),
     )
 

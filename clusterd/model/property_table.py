@@ -100,10 +100,10 @@ PROPERTY_TABLE = (
         key="failure-retry",
         pacemaker_names=(),
         type=PropertyType.BOOLEAN,
-        unset="true, unless the configuration was imported from a CIB or uses a"
-        " Pacemaker failure setting",
-        description="Retry a failed resource with growing pauses when it has no other"
-        " node, instead of waiting for `failure-timeout`.",
+        unset="true, unless the configuration was imported from a CIB or sets its own"
+        " failure handling, such as `migration-threshold` or `failure-timeout`",
+        description="When a failed resource has no other eligible node, retry it with"
+        " increasing delays instead of waiting for `failure-timeout`.",
     ),
     PropertySpec(
         key="stop-all",
@@ -130,11 +130,9 @@ PROPERTY_TABLE = (
         minimum=0,
         maximum=100_000,
         description="Maximum number of concurrent actions per node, not counting"
-        " recurring monitors. With 0, a node starts at most twice as many"
-        " multi-instance resources (such as clone instances) at once as it"
-        " has CPU cores. Probes, starts of single-instance resources and"
-        " other actions do not wait for those, and run up to 32 at once;"
-        " stops are not counted.",
+        " recurring monitors. With 0, two separate limits apply: two per CPU core for"
+        " starts of multi-instance resources (such as clones), and 32 for probes,"
+        " other starts and all other actions; stops are not counted.",
     ),
     PropertySpec(
         key="recheck-interval",
@@ -142,8 +140,8 @@ PROPERTY_TABLE = (
         type=PropertyType.DURATION,
         default="15m",
         minimum=1,
-        description="How often rules that test the time are evaluated when nothing"
-        " else changes; 0 disables this.",
+        description="How often time-based rules are re-evaluated when nothing else"
+        " triggers the scheduler; 0 disables this.",
     ),
     PropertySpec(
         key="fencing",
@@ -195,7 +193,7 @@ PROPERTY_TABLE = (
         pacemaker_names=("fence-remote-without-quorum",),
         type=PropertyType.BOOLEAN,
         unset="false",
-        description="Fence remote nodes even without quorum.",
+        description="Fence Pacemaker Remote nodes even without quorum.",
     ),
     PropertySpec(
         key="priority-fencing-delay",
@@ -270,8 +268,8 @@ PROPERTY_TABLE = (
         pacemaker_names=("shutdown-lock",),
         type=PropertyType.BOOLEAN,
         unset="false",
-        description="After a clean shutdown, a node's resources stay stopped until it"
-        " returns.",
+        description="After a node shuts down cleanly, its resources stay stopped until"
+        " it returns, instead of failing over.",
     ),
     PropertySpec(
         key="shutdown-lock-limit",

@@ -83,8 +83,9 @@ for command in (validate, run, trace, lint):
 def list_agents(session: Session, pattern: str, directories: tuple[str, ...]) -> None:
     """List the agents on this machine, or those that match PATTERN.
 
-    A pattern without a colon matches the last part of the name. Agents of all standards
-    are listed. Each is run once to read its metadata, so `-o name` is faster.
+    A pattern without a colon matches the agent type, such as `IPaddr2`. Agents of all
+    classes (such as OCF) are listed. Each is run once to read its metadata, so `-o
+    name` is faster.
 
     Examples:
       clusterctl agent list 'ocf:clusterd:*'
@@ -181,7 +182,7 @@ def _render_agent(agent: AgentDocument, width: int | None) -> Lines:
         line(f"{agent['name']} {agent['version']}".rstrip()),
         line(agent["summary"]),
         *(
-            [line(f"Release class (how it is stopped on quorum loss): {release}")]
+            [line(f"Release class (how a resource stops on quorum loss): {release}")]
             if release
             else []
         ),
@@ -200,9 +201,9 @@ def _render_agent(agent: AgentDocument, width: int | None) -> Lines:
     " sh).",
 )  # fmt: skip
 def new(path: str, language: str) -> None:
-    """Create a new agent from a template; the template supervises one process.
+    """Create an OCF agent at PATH from a template that supervises one process.
 
-    The last part of PATH becomes the agent's name. An existing file is never
+    The file name in PATH becomes the agent's name. An existing file is never
     overwritten.
 
     Examples:

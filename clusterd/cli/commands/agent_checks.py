@@ -60,7 +60,8 @@ class AgentLintDocument(TypedDict):
 @parameter_options
 @click.option(
     "--level", type=int, default=0,
-    help="OCF_CHECK_LEVEL: 0 checks only the parameters, 10 also checks this machine.",
+    help="OCF_CHECK_LEVEL: 0 checks only the parameters, 10 also checks that this"
+    " machine can run the resource.",
 )  # fmt: skip
 @local_options()
 def validate(
@@ -138,8 +139,9 @@ def lint(
 ) -> int:
     """Check an agent's file, metadata and exit codes.
 
-    Without --lifecycle nothing is started: only meta-data, an unknown action, a probe
-    and validate-all are run. Exits with 2 if there are errors.
+    Without --lifecycle nothing is started: the agent is only called with meta-data,
+    monitor, validate-all and a deliberately invalid action name. Exits with 2 if
+    there are errors.
 
     Examples:
       clusterctl agent lint ./MyAgent port=8080

@@ -88,7 +88,8 @@ _run_options = combine(
     click.option("--target", metavar="NODE", help="Node to fence."),
     click.option("--level", type=int, help="OCF_CHECK_LEVEL, such as 10."),
     click.option("--interval", type=Duration(),
-                 help="Monitor interval; without it, a monitor is a probe."),
+                 help="Interval to pass to the agent; without it, `monitor` runs as a"
+                 " probe."),
     click.option("--instance", metavar="NAME",
                  help="Resource name.  [default: the agent's type]"),
     click.option("--node", metavar="NAME", help="Node name.  [default: this host]"),

@@ -80,8 +80,8 @@ pin = _hold_command(
 @click.option(
     "--constraint",
     metavar="ID",
-    help="Remove this constraint, which a tool created with `cibadmin`, instead."
-    " Requires role `admin`.",
+    help="Instead of a ban, remove the constraint with this ID, which was created with"
+    " `cibadmin`. Requires role `admin`.",
 )
 @change_command
 def unban(
@@ -99,7 +99,9 @@ def unban(
     if constraint is None:
         return run_change(session, "unban", {"resource": name, "node": node}, mode)
     if node is not None:
-        raise CommandLineError("a constraint is removed as a whole, not for one node")
+        raise CommandLineError(
+            "NODE cannot be given with --constraint, which removes the whole constraint"
+        )
     args: dict[str, Json] = {"name": constraint, "resource": name}
     return run_change(session, "constraint-set", args, mode)
 
@@ -111,7 +113,7 @@ def unban(
 def unpin(
     session: Session, name: str, node: str | None, **mode: Unpack[ChangeOptions]
 ) -> int:
-    """Remove the pin of resource NAME, so that it is placed normally.
+    """Undo `resource pin`: stop keeping resource NAME on one node.
 
     Examples:
       clusterctl resource unpin db

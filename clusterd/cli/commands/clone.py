@@ -107,7 +107,7 @@ def update(session: Session, name: str, **options: Unpack[UpdateOptions]) -> int
 @click.argument("name", shell_complete=complete_resources)
 @config_command
 def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
-    """Delete clone NAME, keeping its resource as a single instance.
+    """Delete clone NAME; the cloned resource remains and runs on one node.
 
     To delete the resource as well, use `clusterctl resource delete`.
 

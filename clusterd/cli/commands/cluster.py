@@ -20,7 +20,8 @@ MEMBERSHIP_TIMEOUT = 30.0
 _NAME = click.option("--name", help="Name of this node.  [default: the host name]")
 _ADDRESS = click.option(
     "--address", metavar="HOST[:PORT]", multiple=True,
-    help="Address at which other nodes reach this one; repeat for more links.",
+    help="Address at which other nodes reach this one; repeat for redundant network"
+    " links.",
 )  # fmt: skip
 
 
@@ -77,8 +78,8 @@ cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 @click.option(
     "--timing",
     help="Timing profile, which sets how soon an unresponsive node is declared lost:"
-    " fastest (0.7 s), fast (1.1 s), default (3.2 s) or slow (12 s). If omitted,"
-    " fast is used when the daemon has real-time priority.",
+    " fastest (0.7 s), fast (1.1 s), default (3.2 s) or slow (12 s). If omitted, the"
+    " profile is `fast` when the daemon has real-time priority.",
 )
 @session_options()
 def init(
@@ -193,7 +194,7 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
         if left["alone"]:
             hint = f"clusterctl node remove {left['node']}"
             session.inform(
-                "the other members were not notified; if any remain, run on one:"
+                "the other nodes were not notified; if any remain, run on one of them:"
                 f" {hint}"
             )
 
@@ -207,11 +208,11 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
     "--count",
     type=click.IntRange(1, 16),
     default=1,
-    help="Number of tokens, printed one per line.",
+    help="Number of tokens to create; they are printed one per line.",
 )
 @session_options()
 def token(session: Session, valid_for: float, count: int) -> None:
-    """Create a single-use token with which a machine can join.
+    """Create a single-use token with which a new node can join the cluster.
 
     Examples:
       clusterctl cluster token

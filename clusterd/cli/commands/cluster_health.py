@@ -38,8 +38,8 @@ def health(session: Session) -> int:
     """Check all nodes for problems that put availability at risk.
 
     Checks network links, path MTU, clocks, votes, agents, fencing, versions,
-    certificates, disk and timing. Also works before the cluster is created. Exits with
-    2 if there are errors.
+    certificates, the disk and timing settings. Also works before the cluster is
+    created. Exits with 2 if there are errors.
 
     Examples:
       clusterctl cluster health
@@ -59,7 +59,7 @@ def health(session: Session) -> int:
 @click.command(cls=Command)
 @session_options(*DOCUMENT_FORMATS)
 def info(session: Session) -> None:
-    """Show the cluster's name, members, votes and configuration version.
+    """Show the cluster's name, nodes, votes and configuration version.
 
     Examples:
       clusterctl cluster info

@@ -35,9 +35,9 @@ def key() -> None:
 def rotate(session: Session, *, yes: bool) -> None:
     """Create a new CA and stop trusting the old one.
 
-    Use this after a machine was stolen or given away, because every member holds the CA
-    key. All members must be online; resources keep running. Users need new access
-    files, and unused join tokens become invalid.
+    Use this after a machine was stolen or given away, because every node holds the CA
+    key. All nodes must be online; resources keep running. Remote users need new
+    credentials, and unused join tokens become invalid.
 
     Examples:
       clusterctl node remove node3         remove the lost machine first

@@ -43,7 +43,7 @@ class RecoveryDocument(TypedDict):
 @click.command(cls=Command)
 @config_command
 def stop(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
-    """Stop all resources on all nodes, in order. The nodes remain members.
+    """Stop all resources, in dependency order; the nodes stay in the cluster.
 
     Use this before a planned power cut, for example. It sets the property `stop-all`,
     so it stays in effect across reboots until `cluster start`.
@@ -143,7 +143,8 @@ def destroy(session: Session, *, yes: bool) -> None:
     """Delete the cluster and its configuration on all nodes.
 
     Requires quorum, and all resources must be stopped. Each node also deletes its
-    secrets and saved transitions. To keep the configuration, run `config export` first.
+    secrets and saved scheduler inputs. To keep the configuration, run `config export`
+    first.
 
     Examples:
       clusterctl cluster stop --wait

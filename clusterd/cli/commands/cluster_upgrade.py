@@ -54,7 +54,7 @@ def upgrade() -> None:
 @upgrade.command()
 @session_options(*DOCUMENT_FORMATS)
 def status(session: Session) -> int:
-    """Show each node's version; exit 10 if the upgrade is incomplete.
+    """Show each node's clusterd version; exit 10 if the upgrade is incomplete.
 
     Examples:
       clusterctl cluster upgrade status
@@ -81,7 +81,7 @@ def _advice(state: UpgradeDocument) -> str:
 @upgrade.command()
 @session_options()
 def finalize(session: Session) -> None:
-    """Enable the new version's features. No node can be downgraded afterwards.
+    """Enable the new clusterd version's features; downgrading is then impossible.
 
     Examples:
       clusterctl cluster upgrade finalize

@@ -102,7 +102,7 @@ def show(session: Session, version: int | None) -> None:
 )
 @session_options()
 def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions]) -> int:
-    """Check FILE and report all errors at once. Works without a daemon.
+    """Check configuration FILE and report all errors. Works without a daemon.
 
     Examples:
       clusterctl config validate site.yaml
@@ -160,7 +160,7 @@ def _validate_online(session: Session, file: ConfigFile) -> ValidationAnswer | N
 )
 @session_options()
 def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) -> int:
-    """Show what applying FILE would change; exit 10 if anything, else 0.
+    """Show what applying FILE would change; exit 10 if there are changes, else 0.
 
     Examples:
       clusterctl config diff site.yaml
@@ -222,7 +222,9 @@ def log(session: Session) -> None:
     "--out", metavar="FILE", help="Write the configuration to FILE instead of stdout."
 )
 @click.option(
-    "--report", is_flag=True, help="Also report the parts that were imported unchanged."
+    "--report",
+    is_flag=True,
+    help="Also report the CIB elements that were imported unchanged.",
 )
 @session_options("text", "json", "yaml")
 def import_(
@@ -233,12 +235,12 @@ def import_(
     *,
     report: bool,
 ) -> int:
-    """Convert a Pacemaker CIB to an equivalent configuration.
+    """Convert a Pacemaker CIB to an equivalent clusterd configuration.
 
-    Works without a daemon and does not change the cluster. Parts that were changed or
-    not imported are reported with their line in the CIB. The file may be compressed
-    with bzip2, and may hold only the configuration section. Exits with 64 if it is not
-    a valid CIB.
+    Works without a daemon and does not change the cluster. CIB elements that were
+    altered or not imported are reported with their line in the CIB. The file may be
+    compressed with bzip2, and may hold only the configuration section. Exits with 64
+    if it is not a valid CIB.
 
     Examples:
       clusterctl config import cib.xml > site.yaml

@@ -64,7 +64,7 @@ def _select_draft(name: str | None) -> Draft:
 @click.argument("name")
 @session_options("text", "json", "yaml")
 def new(session: Session, name: str) -> None:
-    """Create draft NAME from the current configuration and switch to it.
+    """Copy the configuration to draft NAME, which later commands then edit.
 
     Examples:
       clusterctl config draft new spring
@@ -86,7 +86,7 @@ def new(session: Session, name: str) -> None:
 @_NAME
 @session_options("text", "json", "yaml")
 def use(session: Session, name: str | None) -> None:
-    """Switch to draft NAME, or back to the cluster if no name is given.
+    """Make later commands edit draft NAME; without NAME, the live configuration.
 
     Examples:
       clusterctl config draft use spring
@@ -100,7 +100,7 @@ def use(session: Session, name: str | None) -> None:
 @draft.command("list")
 @session_options(*FORMATS)
 def list_drafts(session: Session) -> None:
-    """List your drafts.
+    """List your configuration drafts.
 
     Examples:
       clusterctl config draft list
@@ -121,7 +121,7 @@ def list_drafts(session: Session) -> None:
 @_NAME
 @session_options()
 def diff(session: Session, name: str | None) -> int:
-    """Show what the draft would change; exit 10 if anything, else 0.
+    """Show what the draft would change; exit 10 if there are changes, else 0.
 
     Examples:
       clusterctl config draft diff
@@ -141,7 +141,7 @@ def diff(session: Session, name: str | None) -> int:
 def commit(
     session: Session, name: str | None, **options: Unpack[ConfigEditOptions]
 ) -> int:
-    """Apply the draft, merging concurrent changes, and then delete it.
+    """Apply and delete the draft, keeping changes made since it was created.
 
     Examples:
       clusterctl config draft commit --dry-run
@@ -158,7 +158,7 @@ def commit(
 @_NAME
 @session_options("text", "json", "yaml")
 def drop(session: Session, name: str | None) -> None:
-    """Delete a draft.
+    """Delete a configuration draft without applying it.
 
     Examples:
       clusterctl config draft drop spring

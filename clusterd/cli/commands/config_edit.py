@@ -64,7 +64,7 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
 @click.command(cls=Command)
 @config_command
 def edit(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
-    """Edit the configuration in your editor, review the plan and apply it.
+    """Edit the configuration in your editor, preview the changes and apply them.
 
     If there are errors, you can edit again. Edits that are not applied are saved to a
     file.

@@ -38,7 +38,7 @@ def _path(text: str) -> Path:
 def set_value(
     session: Session, assignments: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
-    """Set any configuration value by its path; VALUE is one line of YAML.
+    """Set the configuration key at PATH to VALUE, which is one line of YAML.
 
     Examples:
       clusterctl config set defaults/stickiness=strongly
@@ -63,7 +63,7 @@ def set_value(
 def unset(
     session: Session, paths: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
-    """Remove any configuration value by its path.
+    """Remove the configuration key at PATH.
 
     Examples:
       clusterctl config unset defaults/stickiness
@@ -82,7 +82,7 @@ def unset(
 @click.command(cls=Command)
 @session_options("yaml", "json", "commands")
 def export(session: Session) -> None:
-    """Print the configuration as canonical YAML, as JSON or as commands.
+    """Print the configuration as normalized YAML, JSON or clusterctl commands.
 
     To print it as it was written, use `config show`.
 

@@ -283,8 +283,9 @@ def add_set_constraint(
 ) -> int:
     """Add a constraint on sets of resources; `/` separates the sets.
 
-    In an order constraint, each set waits for the previous one. Fields before the first
-    resource apply to the constraint; later fields apply to their set.
+    In an order constraint, each set waits for the previous one. KEY=VALUE options
+    before the first resource apply to the whole constraint; later ones apply to the
+    set in which they appear.
 
     Examples:
       clusterctl constraint set order db cache sequential=false / api worker
@@ -319,7 +320,7 @@ def _sets(words: tuple[str, ...]) -> Iterator[Tree]:
 @click.argument("name", shell_complete=_complete)
 @config_command
 def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
-    """Delete constraint NAME, as shown by `list` and `explain`.
+    """Delete constraint NAME, as named by `constraint list` and `explain`.
 
     Examples:
       clusterctl constraint delete location-vip-node1

@@ -33,7 +33,7 @@ def context() -> None:
     """Select a remote cluster to work with.
 
     A context holds the addresses of a remote cluster and your credentials for it. It
-    is added from the access file that `clusterctl user create` prints.
+    is created from the credentials file that `clusterctl user create` prints.
 
     Examples:
       clusterctl context add alice.access
@@ -49,7 +49,7 @@ def context() -> None:
 )
 @session_options()
 def add(session: Session, file: str, name: str | None) -> None:
-    """Add a remote cluster from credentials FILE (- for stdin) and switch to it.
+    """Save a remote cluster's credentials FILE (- for stdin) and use that cluster.
 
     Examples:
       clusterctl context add alice.access
@@ -74,7 +74,9 @@ def add(session: Session, file: str, name: str | None) -> None:
 
 @context.command()
 @click.argument("name", required=False, shell_complete=complete_contexts)
-@click.option("--none", "is_none", is_flag=True, help="Switch to the local daemon.")
+@click.option(
+    "--none", "is_none", is_flag=True, help="Send further commands to the local daemon."
+)
 @session_options()
 def use(session: Session, name: str | None, *, is_none: bool) -> None:
     """Send further commands to the remote cluster saved as context NAME.

@@ -55,8 +55,8 @@ class ExplainOptions(TypedDict):
 )
 @click.option(
     "--why-not", "why_not_node", metavar="NODE", shell_complete=complete_nodes,
-    help="Explain why the resource does not run on NODE: show each placement check up"
-    " to the first failure.",
+    help="Explain why the resource does not run on NODE: list the placement conditions"
+    " up to the first that NODE does not meet.",
 )  # fmt: skip
 @click.option(
     "--cib",
@@ -67,7 +67,7 @@ class ExplainOptions(TypedDict):
 @click.option(
     "--transition",
     metavar="ID",
-    help="Use the saved scheduler input of the given transition.",
+    help="Explain a past transition, from its saved scheduler input.",
 )
 @click.option(
     "--saved",

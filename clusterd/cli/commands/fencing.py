@@ -49,7 +49,7 @@ fencing.add_lazy_commands("fencing_level", "level")
 @fencing.command()
 @session_options(*DOCUMENT_FORMATS)
 def status(session: Session) -> int:
-    """Show the fence devices, each node's timeouts and recent fencing actions.
+    """Show the fence devices, fencing timeouts and recent fencing actions.
 
     Exits with 2 if a node cannot be fenced.
 
@@ -97,7 +97,7 @@ def test(session: Session, node: str, dry_run: bool) -> int:  # noqa: FBT001  # 
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @session_options(*FORMATS)
 def history(session: Session, node: str | None) -> None:
-    """List past fencing actions with their reasons, newest last.
+    """List past fencing actions and why each node was fenced, newest last.
 
     Examples:
       clusterctl fencing history
@@ -149,7 +149,7 @@ def list_devices(session: Session) -> None:
 @click.argument("name")
 @session_options(*FORMATS)
 def show(session: Session, name: str) -> None:
-    """Show one device and the nodes it can fence.
+    """Show one fence device and the nodes it can fence.
 
     Examples:
       clusterctl fencing device show ipmi1

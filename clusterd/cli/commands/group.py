@@ -29,7 +29,7 @@ _MEMBERS = click.argument(
 
 @click.group(cls=Group)
 def group() -> None:
-    """Manage groups, whose members run on one node and start in order.
+    """Manage groups: resources that run on the same node and start in order.
 
     Examples:
       clusterctl group create office vip scheduler
@@ -43,7 +43,7 @@ group.add_command(show)
 @group.command("list")
 @session_options(*FORMATS)
 def list_groups(session: Session) -> None:
-    """List the groups.
+    """List the resource groups.
 
     Examples:
       clusterctl group list
@@ -61,7 +61,7 @@ def create(
     members: tuple[str, ...],
     **options: Unpack[ConfigEditOptions],
 ) -> int:
-    """Create group NAME from MEMBERS, listed in start order.
+    """Create group NAME from the resources MEMBERS, listed in start order.
 
     Examples:
       clusterctl group create office vip scheduler --dry-run
@@ -79,7 +79,9 @@ def create(
 @click.argument("name", shell_complete=complete_resources)
 @_MEMBERS
 @click.option(
-    "--before", metavar="MEMBER", help="Insert the new members before the given member."
+    "--before",
+    metavar="MEMBER",
+    help="Insert the new resources before this resource of the group.",
 )
 @config_command
 def add(
@@ -89,7 +91,7 @@ def add(
     before: str | None,
     **options: Unpack[ConfigEditOptions],
 ) -> int:
-    """Add MEMBERS to group NAME, at the end unless --before is given.
+    """Add resources to group NAME, at the end unless --before is given.
 
     Examples:
       clusterctl group add office cache
@@ -145,7 +147,7 @@ def remove(
     "--meta",
     multiple=True,
     metavar="FIELD=VALUE",
-    help="Meta attribute for all members.",
+    help="Meta attribute for all resources of the group.",
 )
 @config_command
 def update(session: Session, name: str, **options: Unpack[UpdateOptions]) -> int:

@@ -42,7 +42,7 @@ class EventDocument(TypedDict):
 
 @click.group(cls=DefaultGroup)
 def history() -> None:
-    """Show past incidents, each with its cause and effects.
+    """Show past incidents, such as failures and moves, with their effects.
 
     `history NAME` is short for `history list NAME`.
 
@@ -56,7 +56,10 @@ def history() -> None:
 @history.command("list")
 @click.argument("names", nargs=-1, shell_complete=complete_names)
 @click.option(
-    "--since", metavar="TIME", help="Only incidents since this time: 2h (ago) or 06:00."
+    "--since",
+    metavar="TIME",
+    help="Show only incidents since a time of day (06:00) or within a past"
+    " duration (2h).",
 )
 @click.option(
     "--limit", type=click.IntRange(1, HISTORY_MAX), default=20, show_default=True,
@@ -175,7 +178,9 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
     "-f", "--follow", is_flag=True, help="Keep printing new events until Ctrl-C."
 )
 @click.option(
-    "--since", metavar="TIME", help="Only events since this time: 2h (ago) or 06:00."
+    "--since",
+    metavar="TIME",
+    help="Show only events since a time of day (06:00) or within a past duration (2h).",
 )
 @click.option(
     "--since-index", type=int, help="Only events after the given Raft log index."
@@ -198,7 +203,7 @@ def events(
     *,
     follow: bool,
 ) -> None:
-    """Print or follow cluster events. With -o json, one object per line.
+    """Print past cluster events, or stream new ones; -o json prints one per line.
 
     Examples:
       clusterctl events --since 1h

@@ -101,7 +101,7 @@ def _refuse_options(name: str, given: dict[str, object]) -> None:
 @lb.command("list")
 @session_options(*FORMATS)
 def list_balancers(session: Session) -> None:
-    """List the load balancers and how many of their members are up.
+    """List the load balancers and how many of their backend servers are up.
 
     Examples:
       clusterctl lb list
@@ -121,7 +121,8 @@ def list_balancers(session: Session) -> None:
         session.print_lines((*first, *gap, *second))
     else:
         session.inform(
-            "no load balancer is declared, and no clusterd:HAProxy resource is running"
+            "the configuration has no `load-balancers`, and no clusterd:HAProxy"
+            " resource is running"
         )
 
 
@@ -139,20 +140,20 @@ def _as_balancer(summary: LoadBalancerSummary) -> BalancerDocument:
 @_NAME
 @click.option(
     "--pool", metavar="POOL", shell_complete=complete_pools,
-    help="Show only this pool, with all of its members.",
+    help="Show only this pool, with all of its backend servers.",
 )  # fmt: skip
-@click.option(
-    "--all", "is_full", is_flag=True, help="Show all rows, even of long tables."
-)
+@click.option("--all", "is_full", is_flag=True, help="Do not shorten long tables.")
 @session_options(*FORMATS)
 def show(session: Session, name: str, pool: str | None, *, is_full: bool) -> int:
-    """Show the listeners, pools and members of NAME, with health and traffic.
+    """Show load balancer NAME: listeners, pools, server health and traffic.
 
-    The figures are those of the node that holds the address; other nodes are mentioned
-    if they disagree. OPEN counts sessions, and TOTAL requests or TCP connections. For
-    an HAProxy resource, it shows the servers as each node sees them.
+    The figures come from the node that holds the virtual IP; other nodes are
+    mentioned if they disagree. Column OPEN counts current sessions; TOTAL counts HTTP
+    requests or TCP connections. For a `clusterd:HAProxy` resource, the servers are
+    shown as each node sees them.
 
-    Exits with 2 if a pool or backend cannot serve, and with 3 if that is unknown.
+    Exits with 2 if the load balancer is down or a pool or backend has no usable
+    server, and with 3 if that cannot be determined.
 
     Examples:
       clusterctl lb show web
@@ -216,14 +217,15 @@ def _show_resource(session: Session, resource: str) -> int:
 @click.argument("name", shell_complete=complete_balancers)
 @click.option(
     "--node", metavar="NODE", shell_complete=complete_nodes,
-    help="Node whose configuration to print. [default: the node with the address]",
+    help="Node whose HAProxy configuration to print. [default: the node that holds the"
+    " virtual IP]",
 )  # fmt: skip
 @session_options()
 def render(session: Session, name: str, node: str | None) -> None:
     """Print the HAProxy configuration that is generated for load balancer NAME.
 
-    File names are placeholders, and keys are left out. It needs the same role as
-    `config show`.
+    File names are placeholders, and TLS keys are left out. Requires the same user
+    role as `config show`.
 
     Examples:
       clusterctl lb render web
@@ -247,12 +249,13 @@ _drain_command = combine(
 def drain(
     session: Session, name: str, server: str, **options: Unpack[DrainOptions]
 ) -> int:
-    """Stop sending new connections to a member; existing ones may finish.
+    """Stop sending new connections to a backend server; open ones may finish.
 
-    MEMBER is a name from `lb show`, a resource listed as a member, or a node or IP
-    address (all of its ports). Without POOL, it is drained in every pool. The drain is
-    listed in `status` and lasts until `enable`, even across reloads and failovers.
-    --wait returns when no proxy has a connection to the member.
+    MEMBER is a server name from `lb show`, a resource listed in a pool's `members`,
+    or a node or IP address (all of its ports). Without POOL, the server is drained in
+    every pool. The drain is listed in `status` and lasts until `enable`, even across
+    reloads and failovers. --wait returns when no HAProxy instance has a connection to
+    the server.
 
     For an HAProxy resource, write BACKEND/SERVER. That drain applies to all instances,
     until `enable` is run or HAProxy reloads its configuration.
@@ -275,7 +278,7 @@ def drain(
 def enable(
     session: Session, name: str, server: str, **options: Unpack[DrainOptions]
 ) -> int:
-    """Resume sending connections to a member that `drain` has taken out.
+    """Resume sending connections to a backend server after `lb drain`.
 
     Examples:
       clusterctl lb enable web http/192.0.2.21:8080

@@ -64,12 +64,13 @@ _listener_options = combine(
     ),
     click.option(
         "--member", "members", multiple=True, metavar="MEMBER[,KEY=VALUE]...",
-        help="IP:PORT, [IPv6]:PORT or RESOURCE:PORT, with optional keys such as"
-        " weight or role; repeatable. The default port is the listener's.",
+        help="Backend server: IP:PORT, [IPv6]:PORT or RESOURCE:PORT, with optional"
+        " settings such as weight or role; repeatable. The default port is the"
+        " listener's.",
     ),
     click.option(
         "--check", metavar="PATH",
-        help="Path for HTTP health checks; by default only the port is checked.",
+        help="URL path for HTTP health checks; by default the check is a TCP connect.",
     ),
 )  # fmt: skip
 
@@ -94,7 +95,9 @@ def _new_listener(options: ListenerOptions, settings: Mapping[str, str]) -> Tree
     checks = dict.fromkeys(("check", "check/path"), options["check"])
     for key, value in {"port": True, "members": members, **checks}.items():
         if value and key in settings:
-            raise CommandLineError(f"`{key}` is given both as an option and as a key")
+            raise CommandLineError(
+                f"`{key}` is given both as an option and as KEY=VALUE"
+            )
     if options["check"]:
         settings = {"check/path": options["check"], **settings}
     return balancer_parts.new_listener(options["port"], members, settings)
@@ -124,10 +127,10 @@ def _create(text: str, path: Path, tree: Tree, noun: str, hint: str) -> list[Edi
 )  # fmt: skip
 @config_command
 def create(session: Session, name: str, **options: Unpack[CreateOptions]) -> int:
-    """Create load balancer NAME with one listener.
+    """Create load balancer NAME with one listener (an HAProxy frontend).
 
-    KEY is any key of a listener in the configuration, as for `lb set`. HAProxy checks
-    the result before it is committed.
+    KEY is any configuration key of a listener, as for `lb set`. HAProxy validates the
+    generated configuration before the change is committed.
 
     Examples:
       clusterctl lb create web --address 192.0.2.10 --port 80 --member 192.0.2.21:8080 --member 192.0.2.22:8080 --check /health
@@ -156,7 +159,8 @@ def create(session: Session, name: str, **options: Unpack[CreateOptions]) -> int
 def remove(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Stop and remove load balancer NAME and the constraints that refer to it.
 
-    Its members keep running, and so does an address that it shares.
+    Its backend servers keep running, and so does a virtual IP that is a separate
+    resource.
 
     Examples:
       clusterctl lb remove web --dry-run
@@ -179,15 +183,15 @@ class SetOptions(ConfigEditOptions):
 @_REQUIRED_SETTINGS
 @click.option(
     "--listener", metavar="NAME", shell_complete=complete_listeners,
-    help="Set the keys of this listener.",
+    help="Change the settings of this listener.",
 )  # fmt: skip
 @click.option(
     "--pool", metavar="NAME", shell_complete=complete_pools,
-    help="Set the keys of this pool.",
+    help="Change the settings of this pool.",
 )  # fmt: skip
 @config_command
 def set_keys(session: Session, name: str, **options: Unpack[SetOptions]) -> int:
-    """Set keys of load balancer NAME, or of one of its listeners or pools.
+    """Change settings of load balancer NAME, or of one of its listeners or pools.
 
     Write nested keys with slashes, and lists and mappings as one line of YAML. An empty
     VALUE removes the key.
@@ -232,7 +236,7 @@ def listener() -> None:
 def add_listener(
     session: Session, name: str, listener_name: str, **options: Unpack[ListenerOptions]
 ) -> int:
-    """Add LISTENER to load balancer NAME, with its own members or an existing pool.
+    """Add LISTENER to load balancer NAME, with new servers or an existing pool.
 
     Examples:
       clusterctl lb listener add web admin --port 8081 --member 192.0.2.21
@@ -258,7 +262,7 @@ def remove_listener(
     listener_name: str,
     **options: Unpack[ConfigEditOptions],
 ) -> int:
-    """Remove LISTENER, and the members written inside it, from load balancer NAME.
+    """Remove LISTENER, including its own `members` list, from load balancer NAME.
 
     Examples:
       clusterctl lb listener remove web admin
@@ -272,10 +276,10 @@ def remove_listener(
 
 @click.group(cls=Group)
 def member() -> None:
-    """Add, change and remove the members of a load balancer's pools.
+    """Add, change and remove the backend servers (pool members) of a load balancer.
 
-    MEMBER is IP:PORT, [IPv6]:PORT or RESOURCE:PORT. Members that are written inside a
-    listener form a pool with its name. POOL and PORT may be omitted where that is
+    MEMBER is IP:PORT, [IPv6]:PORT or RESOURCE:PORT. A listener's own `members` list
+    is a pool with the listener's name. POOL and PORT may be omitted where that is
     unambiguous.
 
     Examples:
@@ -295,7 +299,7 @@ def add_member(
     settings: tuple[str, ...],
     **options: Unpack[ConfigEditOptions],
 ) -> int:
-    """Add MEMBER to a pool of load balancer NAME.
+    """Add backend server MEMBER to a pool of load balancer NAME.
 
     KEY is weight, backup, role or node-attribute.
 
@@ -323,7 +327,7 @@ def set_member(
     settings: tuple[str, ...],
     **options: Unpack[ConfigEditOptions],
 ) -> int:
-    """Set keys of MEMBER in load balancer NAME; an empty VALUE removes the key.
+    """Change settings of backend server MEMBER; an empty VALUE removes the setting.
 
     Examples:
       clusterctl lb member set web 192.0.2.23:8080 weight=5 backup=
@@ -343,7 +347,7 @@ def set_member(
 def remove_member(
     session: Session, name: str, member: str, **options: Unpack[ConfigEditOptions]
 ) -> int:
-    """Remove MEMBER from load balancer NAME; its running requests may finish.
+    """Remove backend server MEMBER from load balancer NAME; open requests may finish.
 
     Examples:
       clusterctl lb member remove web http/192.0.2.23:8080

@@ -50,7 +50,12 @@ def metrics(session: Session) -> None:
     help="Show only log lines that match PATTERN.",
 )
 @click.option(
-    "-n", "--lines", type=int, default=100, show_default=True, help="Number of lines."
+    "-n",
+    "--lines",
+    type=int,
+    default=100,
+    show_default=True,
+    help="Number of most recent log lines to show.",
 )
 def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> int:
     """Show the local daemon's log from the systemd journal.

@@ -20,9 +20,15 @@ from clusterd.cli.session import Session
 
 @click.command(cls=Command)
 @click.argument("state", type=click.Choice(["on", "off"]))
-@click.option("--node", help="Only this node.", shell_complete=complete_nodes)
 @click.option(
-    "--resource", help="Only this resource.", shell_complete=complete_resources
+    "--node",
+    help="Apply to this node instead of the whole cluster.",
+    shell_complete=complete_nodes,
+)
+@click.option(
+    "--resource",
+    help="Apply to this resource instead of the whole cluster.",
+    shell_complete=complete_resources,
 )
 @expiry_options
 @message_option

@@ -29,8 +29,8 @@ def move(
 ) -> int:
     """Move RESOURCE to NODE, or to the best other node.
 
-    No constraint is added. If the resource would immediately move back, the move is
-    rejected with the reason. For a promotable clone, the promoted role moves.
+    No constraint is added. If the resource would immediately move back, the command
+    fails and says why. For a promotable clone, the promoted role moves.
 
     Examples:
       clusterctl move vip                  to the best other node

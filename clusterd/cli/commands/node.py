@@ -95,7 +95,7 @@ def show(session: Session, name: str) -> None:
 @click.argument("name", shell_complete=complete_nodes)
 @change_command
 def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
-    """Confirm that a lost node is powered off, so that others can take over.
+    """Confirm that a lost node is powered off, so that its resources can fail over.
 
     This is manual fencing. If the node is still running, its resources may run on two
     nodes at once.
@@ -118,7 +118,7 @@ def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -
 @click.option(
     "--off",
     is_flag=True,
-    help="Power the node off, regardless of the configured action.",
+    help="Power the node off, even if the configured fencing action is a reboot.",
 )
 @click.option(
     "--override", type=click.Choice(["quorum"]), multiple=True,
@@ -136,8 +136,8 @@ def fence(
 ) -> int:
     """Power off or reset a node immediately through its fence devices.
 
-    Its resources start on other nodes. To drain a healthy node, use `clusterctl
-    standby`.
+    Its resources start on other nodes. To move resources off a healthy node, use
+    `clusterctl standby`.
 
     Examples:
       clusterctl node fence node1

@@ -27,7 +27,7 @@ def attr() -> None:
     """List, set and delete node attributes.
 
     Configuration rules and promotion scores read them. Attributes set by agents are
-    usually transient: they are deleted when their node leaves.
+    usually transient: they are deleted when their node goes offline.
 
     Examples:
       clusterctl node attr list
@@ -74,9 +74,9 @@ def _row(attribute: AttributeDocument) -> tuple[Cell, ...]:
     "--kind",
     type=_KINDS,
     default="permanent",
-    help="permanent: kept until deleted; transient: deleted when the node leaves;"
-    " private: transient and hidden from the scheduler; utilization: a node"
-    " capacity; cluster: permanent and cluster-wide.",
+    help="Kind of attribute. permanent: kept until deleted; transient: deleted when"
+    " the node goes offline; private: transient and hidden from the scheduler;"
+    " utilization: a node capacity; cluster: permanent and cluster-wide.",
 )
 @change_command
 def set_attribute(

@@ -41,7 +41,7 @@ def _node_setting_command(name: str, field: str, help_text: str) -> click.Comman
 label = _node_setting_command(
     "label",
     "attributes",
-    """Set labels of NODE in the configuration, for use in constraint rules.
+    """Set labels (node attributes in the configuration) of NODE, for use in rules.
 
     An empty value removes a label. For values that change often, use `node attr`.
 
@@ -53,7 +53,7 @@ label = _node_setting_command(
 utilization = _node_setting_command(
     "utilization",
     "utilization",
-    """Set the capacity of NODE, which resources consume as their utilization.
+    """Set the capacity of NODE, such as CPUs or memory, for resource placement.
 
     Examples:
       clusterctl node utilization node1 cpu=8 memory=64

@@ -81,9 +81,9 @@ def list_operations(session: Session) -> None:
 @click.argument("resource", shell_complete=complete_resources)
 @session_options(*FORMATS)
 def show(session: Session, resource: str) -> int:
-    """Show the running operations of RESOURCE, their reasons and processes.
+    """Show the running operations of RESOURCE and why each was scheduled.
 
-    Exits with 2 if there are none.
+    Also lists the resource's process IDs. Exits with 2 if no operation is running.
 
     Examples:
       clusterctl operation show db
@@ -163,8 +163,8 @@ def _render_detail(detail: OperationDetailDocument, now: float, width: int) -> L
 def cancel(session: Session, resource: str, node: str | None) -> None:
     """Cancel running operations of RESOURCE: kill the agent and record a failure.
 
-    Normal failure handling follows: after a start, another node is tried; after a stop,
-    the resource's processes are killed.
+    Normal failure handling follows: after a cancelled start, another node is tried;
+    after a cancelled stop, the resource's processes are killed.
 
     Examples:
       clusterctl operation cancel db

@@ -125,7 +125,7 @@ def show(session: Session, name: str) -> None:
 def set_properties(
     session: Session, assignments: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
-    """Set properties.
+    """Set cluster properties.
 
     Examples:
       clusterctl property set no-quorum-policy=freeze --dry-run

@@ -54,9 +54,10 @@ def list_resources(session: Session) -> None:
 @click.argument("name", shell_complete=complete_resources)
 @session_options("wide", "table", "json", "yaml", "tsv", "name")
 def show(session: Session, name: str) -> None:
-    """Show a resource, its members, and its CPU and memory usage.
+    """Show the state of a resource and its CPU and memory usage.
 
-    CPU is the total CPU time since the processes started.
+    For a group or clone, each resource or instance in it is listed. CPU is the total
+    CPU time since the processes started.
 
     Examples:
       clusterctl resource show haproxy

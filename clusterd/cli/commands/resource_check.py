@@ -48,7 +48,8 @@ def check(ctx: click.Context, session: Session, name: str) -> int:
 def debug(ctx: click.Context, session: Session, name: str, action: str) -> int:
     """Run ACTION of resource NAME on this node and show the agent's output.
 
-    Actions that change the resource are allowed only in maintenance mode.
+    Actions that change the resource's state, such as start and stop, are allowed only
+    in maintenance mode.
 
     Examples:
       clusterctl maintenance on --resource db

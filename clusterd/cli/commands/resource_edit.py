@@ -80,7 +80,7 @@ def create(
     """Create resource NAME, managed by AGENT.
 
     Agent parameters follow as NAME=VALUE; NAME=@FILE reads a value, such as a secret,
-    from a file. Repeating the command changes nothing.
+    from a file. Running the same command again has no effect.
 
     Examples:
       clusterctl resource create vip clusterd:VIP ip=203.0.113.10 prefix=24
@@ -153,7 +153,7 @@ def _clone_edit(name: str, *, is_promotable: bool) -> Edit:
 @_PARAMS
 @_OPERATIONS
 @_META
-@click.option("--agent", help="Change the agent.")
+@click.option("--agent", help="Switch the resource to this agent.")
 @config_command
 def update(
     session: Session,
@@ -212,9 +212,10 @@ def _operation_path(text: str, path: Path) -> Path:
 def delete(
     session: Session, names: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
-    """Delete resources, their members and the constraints that refer to them.
+    """Delete resources and the constraints that refer to them.
 
-    Running resources are stopped first.
+    Deleting a group or clone also deletes the resources in it. Running resources are
+    stopped first.
 
     Examples:
       clusterctl resource delete vip --dry-run   preview the deletion

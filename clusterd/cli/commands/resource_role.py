@@ -84,7 +84,9 @@ start = _meta_command(
 @click.command(cls=Command)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
 @click.option(
-    "--safe", is_flag=True, help="Fail if other resources would be interrupted."
+    "--safe",
+    is_flag=True,
+    help="Refuse the stop if it would also interrupt other resources.",
 )
 @config_command
 def stop(
@@ -118,7 +120,7 @@ def stop(
                 "not stopped because of --safe: the stop would also interrupt"
                 f" {', '.join(others)}"
             )
-            hint = "to see the full plan, use --dry-run without --safe"
+            hint = "to see all resulting actions, use --dry-run without --safe"
             raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
 
     return edit_config(session, edit, options, reject_side_effects if safe else None)

@@ -41,22 +41,22 @@ class RestartOptions(ChangeOptions):
 )
 @click.option(
     "--rolling", is_flag=True,
-    help="Restart one node at a time, and stop at the first failure.",
+    help="Restart the resource on one node at a time, and abort at the first failure.",
 )  # fmt: skip
 @click.option(
     "--pause", type=Duration(), default=0.0,
     help="With --rolling: how long to watch for failures on each node before"
-    " restarting the next.",
+    " continuing with the next.",
 )  # fmt: skip
 @message_option
 @change_command
 def restart(
     session: Session, names: tuple[str, ...], **options: Unpack[RestartOptions]
 ) -> int:
-    """Restart resources in place, along with their dependents.
+    """Restart resources and their dependents without moving them.
 
     The configuration is not changed. If this command is killed, the cluster finishes
-    the current restart, but a rolling restart does not continue.
+    the current restart, but --rolling does not continue to the next node.
 
     Examples:
       clusterctl resource restart db -m "new certificate"
@@ -87,8 +87,9 @@ def reload(
 ) -> int:
     """Reload resource NAME through its agent, without restarting it.
 
-    Use this after changing the service's own configuration file, for example. Changed
-    resource parameters are applied automatically.
+    Use this after changing the service's own configuration file, for example. It is
+    not needed after changing resource parameters, which the cluster applies
+    automatically.
 
     Examples:
       clusterctl resource reload haproxy

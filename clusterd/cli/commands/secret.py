@@ -40,7 +40,8 @@ def set_secret(session: Session, name: str) -> int:
     """Store secret NAME on all nodes, reading it from a prompt or stdin.
 
     It takes effect at the next agent call. A load balancer that uses the secret loads
-    it at once, so a value that it cannot use is refused.
+    it at once, so the command rejects a value that is invalid for it, such as a
+    malformed certificate.
 
     Examples:
       clusterctl secret set ipmi

@@ -75,13 +75,15 @@ FORMATS = ("view", "corpus", "dot", "scores")
 @click.option(
     "--cib", "files", multiple=True, metavar="FILE",
     help="Use a CIB file (from `cibadmin --query`) instead of the live state; - is"
-    " stdin. More files may follow.",
+    " stdin. Further CIB files may be given as arguments.",
 )  # fmt: skip
 @click.option(
     "--config", metavar="FILE",
     help="Simulate the live cluster as if configuration FILE had been applied.",
 )  # fmt: skip
-@click.option("--cib-dir", metavar="DIR", help="Simulate every *.xml file in DIR.")
+@click.option(
+    "--cib-dir", metavar="DIR", help="Simulate every CIB file (*.xml) in DIR."
+)
 @click.option(
     "--transition", metavar="ID",
     help="Rerun the scheduler on the saved input of a past transition, and report"
@@ -115,9 +117,10 @@ FORMATS = ("view", "corpus", "dot", "scores")
 def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
     """Show what the cluster would do now, or after simulated events.
 
-    Nothing is changed, and no daemon is needed for CIB files or saved inputs. Steps
-    with the same number run in parallel. Exits with 10 if there are actions, 0 if there
-    are none, and 64 if a file cannot be read (the other files are still shown).
+    Nothing is changed, and no daemon is needed for CIB files or saved scheduler
+    inputs. In the output, steps with the same number would run in parallel. Exits
+    with 10 if there are actions, 0 if there are none, and 64 if a file cannot be read
+    (the other files are still shown).
 
     Examples:
       clusterctl simulate --node-fail node2
@@ -136,7 +139,8 @@ def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
     failures = tuple(map(parse_result, options["op_fail"]))
     if failures and options["output_format"] != "view":
         raise CommandLineError(
-            "--op-fail requires --format view, because it shows two transitions"
+            "--op-fail requires --format view, because the other formats cannot show"
+            " two transitions"
         )
     run = _Simulator(
         events=parse_events(options),

@@ -107,7 +107,7 @@ def _drain_summary(session: Session, nodes: Sequence[str]) -> str:
 def online(
     session: Session, nodes: tuple[str, ...], **options: Unpack[ChangeOptions]
 ) -> int:
-    """End standby and maintenance of NODES.
+    """Take NODES out of standby and maintenance mode.
 
     Examples:
       clusterctl online node1

@@ -101,7 +101,7 @@ def grant(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
 @click.argument("name", shell_complete=_complete)
 @change_command
 def standby(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
-    """Gracefully stop the resources that need ticket NAME, before revoking it.
+    """Put ticket NAME in standby: stop its resources, without revoking it yet.
 
     Examples:
       clusterctl ticket standby payroll --wait

@@ -48,8 +48,9 @@ class CallerDocument(TypedDict):
 def user() -> None:
     """Manage users for remote access.
 
-    Role `read` can view everything except data that may contain secrets. `operate` can
-    also move resources, drain nodes and clear failures. `admin` can do everything.
+    Role `read` can view everything except data that may contain secrets. `operate`
+    can also move resources, put nodes in standby and clear failures. `admin` can do
+    everything.
 
     Examples:
       clusterctl user create alice --role operate > alice.access
@@ -133,7 +134,7 @@ def remove(session: Session, name: str) -> None:
 @user.command()
 @session_options(*FORMATS)
 def whoami(session: Session) -> None:
-    """Show your user name and role.
+    """Show your user name and access role.
 
     Examples:
       clusterctl user whoami

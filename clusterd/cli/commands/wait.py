@@ -44,8 +44,8 @@ def wait(
 ) -> int:
     """Wait until no operations are pending, or node or resource NAME reaches a state.
 
-    The exit code is 1 if a rollout halts meanwhile.
-    For this command, `--timeout` is the same as `--wait`.
+    Exits with 1 if, during the wait, a failure halts the rolling update of a clone's
+    parameters. For this command, `--timeout` is the same as `--wait`.
 
     Examples:
       clusterctl wait

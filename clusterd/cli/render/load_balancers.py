@@ -65,14 +65,17 @@ def _styled(word: str) -> Span:
 
 def _proxy_notes(document: LoadBalancerSummary) -> Iterator[str]:
     if document["last_known"]:
-        yield "this node has no quorum; modes and placement are as last known"
+        yield (
+            "this node has no quorum; which servers are drained and where"
+            " resources run may be out of date"
+        )
     for each in document["proxies"]:
         node, cause = each["node"], f": {each['error']}" if each["error"] else ""
         if each["version"] not in (0, document["version"]):
             versions = f"v{each['version']}, not v{document['version']}"
             yield f"{node} still serves configuration {versions}{cause}"
         elif cause:
-            yield f"{node} could not apply the latest change{cause}"
+            yield f"{node} could not load the latest configuration{cause}"
         if each["trouble"]:
             yield f"no statistics from {node}: {each['trouble']}"
 
@@ -143,7 +146,7 @@ def _heading(document: LoadBalancerDocument) -> Iterator[Line]:
     )
     if nodes := " ".join(each["node"] for each in document["proxies"]):
         seen_by = document["seen_by"]
-        view = f" Health, and traffic since the last reload, as {seen_by} sees them."
+        view = f" Health and traffic (since the last reload) are from {seen_by}."
         yield line(f"Proxies on {nodes}.{view if seen_by else ''}")
     if document["state"] == "stopped" or document["holder"] is None:
         yield line(f"Not serving traffic; see: clusterctl explain {_address(document)}")

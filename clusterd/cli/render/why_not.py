@@ -98,7 +98,7 @@ def _advice(result: WhyNot, blocking: Check) -> Iterator[Line]:
     match blocking.subject:
         case Subject.HOME:
             lost = blocking.source
-            yield line(f"It will start when fencing of {lost} succeeds.")
+            yield line(f"The resource will start when fencing of {lost} succeeds.")
             certain = f"If you are CERTAIN that {lost} is powered off:"
             yield line(f"{certain}  clusterctl node confirm-off {lost}")
         case Subject.FAILURES:
@@ -110,8 +110,10 @@ def _advice(result: WhyNot, blocking: Check) -> Iterator[Line]:
         case Subject.NODE:
             yield line(f"To inspect the node:  clusterctl node show {result.node}")
         case Subject.MANAGED:
-            yield line(f"To see why it is unmanaged:  clusterctl status {resource}")
+            yield line(
+                f"To see why the resource is unmanaged:  clusterctl status {resource}"
+            )
         case Subject.QUORUM:
-            yield line("It will start when quorum is restored.")
+            yield line("The resource will start when quorum is restored.")
         case _:
             return

@@ -107,7 +107,7 @@ def test_leave_without_quorum_requires_override(
     )
 
     assert (refused.code, left.code) == (7, 0)
-    assert "run on one: clusterctl node remove n1" in left.stderr
+    assert "run on one of them: clusterctl node remove n1" in left.stderr
 
 
 def test_cluster_stop_start_and_rename(server: ApiServerThread, tmp_path: Path) -> None:

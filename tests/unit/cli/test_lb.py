@@ -37,7 +37,7 @@ load-balancers:
 """
 SHOWN = """\
 web  degraded  192.0.2.10 on n1  configuration v2
-Proxies on n1 n2 n3. Health, and traffic since the last reload, as n1 sees them.
+Proxies on n1 n2 n3. Health and traffic (since the last reload) are from n1.
 ! n3 still serves configuration v1, not v2: port 81 is in use
 
 LISTENER  PORT  PROTOCOL  POOLS               OPEN  TOTAL  IN  OUT  ERRORS
@@ -126,7 +126,7 @@ def test_show_uses_another_node_if_the_holder_hangs(
     shown = run("lb show web --timeout 0.5s")
 
     assert shown.code == 3
-    assert "as n2 sees them" in shown.stdout
+    assert "are from n2" in shown.stdout
     assert "no statistics from n1: no response" in shown.stdout
 
 

@@ -47,6 +47,17 @@ class DrainHold:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class PoolFailure:
+    """The ready servers of one pool that fail their health check."""
+
+    servers: tuple[str, ...]
+    """The first few of them."""
+    count: int
+    is_total: bool = False
+    """No other server takes new clients."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ProxyReport:
     """The result of the latest `sync` of the proxy on one node."""
 
@@ -64,6 +75,8 @@ class ProxyReport:
     """The draining servers that still have connections."""
     down: tuple[str, ...] = ()
     """The servers of `single` pools that fail their health check."""
+    failures: Mapping[str, PoolFailure] = field(default_factory=dict)
+    """The failed checks of the other pools, by pool. Only `status` uses them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
+from clusterd.model.balancer_state import PoolFailure
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import NodeName
 
@@ -66,6 +67,8 @@ class SyncResult:
     """The open connections of draining servers, including those of old workers."""
     down: tuple[str, ...] = ()
     """The servers of `single` pools that fail their health check."""
+    failures: Mapping[str, PoolFailure] = field(default_factory=dict)
+    """The failed checks of the other pools, by pool; limited in size."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

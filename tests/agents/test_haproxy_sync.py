@@ -18,6 +18,7 @@ from typing import Any
 import pytest
 
 from clusterd.builtin_agents.haproxy.client import HAProxyClient, query_socket
+from clusterd.model.balancer_state import PoolFailure
 from clusterd.model.load_balancer import (
     Algorithm,
     HealthCheck,
@@ -202,6 +203,22 @@ def test_reload_keeps_health_and_reports_a_failed_standby(
     assert served == {"a": 2}
     assert unchecked == SyncResult()
     assert proxy.count(PORT, 2) == {"b": 2}
+
+
+def test_sync_reports_failed_checks_of_an_ordinary_pool(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    b.health = 500
+    check = HealthCheck(path="/health", interval=0.05)
+    proxy.run("start", spec_of(proxy, {a: READY, b: READY}, check=check))
+    wait_until("b to fail its check", lambda: status_of(proxy, b) == "DOWN")
+
+    partial = proxy.sync()
+    total = proxy.sync(spec_of(proxy, {a: OFF, b: READY}, check=check))
+
+    failure = PoolFailure(servers=(b.label,), count=1)
+    assert partial == SyncResult(failures={"app": failure})
+    assert total == SyncResult(failures={"app": replace(failure, is_total=True)})
 
 
 def test_refused_version_leaves_the_previous_one_with_the_new_modes(

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass, field
 
+from clusterd.balancing.failures import pool_failures
+from clusterd.balancing.modes import single_pools
 from clusterd.model.proxy import ProxySpec, ServerMode, SyncResult
 from clusterd.node.effects import CallGate, SyncProxy
 from clusterd.node.inputs import GateCalled, ProxySynced
@@ -56,7 +58,13 @@ class FakeProxy:
             for server, count in self.connections.items()
             if self.modes.get(server) is ServerMode.DRAIN
         }
-        result = SyncResult(error=error, busy=busy, down=tuple(sorted(self.down)))
+        single = single_pools(spec)
+        result = SyncResult(
+            error=error,
+            busy=busy,
+            down=tuple(sorted(e for e in self.down if e.partition("/")[0] in single)),
+            failures=pool_failures(spec, self.down),
+        )
         return ProxySynced(balancer=name, result=result)
 
     def gate(self, effect: CallGate) -> GateCalled | None:

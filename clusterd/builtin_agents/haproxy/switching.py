@@ -3,6 +3,7 @@
 import time
 from collections import Counter
 
+from clusterd.balancing.failures import pool_failures
 from clusterd.balancing.modes import (
     find_writers,
     must_close,
@@ -51,15 +52,18 @@ def apply_modes(workers: Workers, spec: ProxySpec) -> SyncResult:
         pools = {each.name for each in spec.balancer.pools}
         sessions += _close_in_old_workers(workers, spec, pools)[1]
     single = single_pools(spec)
-    busy, down = {}, []
+    busy, down, failing = {}, [], set()
     for server in spec.servers:
         name, reported = runtime_name(server), f"{server.pool}/{server.name}"
         if server.mode is ServerMode.DRAIN and sessions[name]:
             busy[reported] = sessions[name]
         status = actual[name].status if name in actual else ""
-        if server.pool in single and status.startswith("DOWN"):
-            down.append(reported)
-    return SyncResult(busy=busy, down=tuple(down))
+        if status.startswith("DOWN"):
+            failing.add(reported)
+            if server.pool in single:
+                down.append(reported)
+    failures = pool_failures(spec, failing)
+    return SyncResult(busy=busy, down=tuple(down), failures=failures)
 
 
 def _close_in_old_workers(

@@ -2,13 +2,14 @@
 
 from dataclasses import dataclass, replace
 
-from clusterd.model.balancer_state import BalancerState, ProxyReport
+from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
 from clusterd.model.load_balancer import Algorithm, LoadBalancer
 from clusterd.model.names import NodeName
 from clusterd.model.proxy import ProxySpec, ServerMode
 from clusterd.model.status import Operation
 from clusterd.node.effects import SyncProxy
 from clusterd.node.inputs import ProxySynced
+from clusterd.node.load_balancers.failures import FailureFilter
 from clusterd.state.load_balancers.followed import address_holder, running_proxy
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.replicated import Replicated
@@ -19,6 +20,14 @@ DRAIN_POLL = (0.1, 5.0)
 """The shortest and longest interval, in seconds, between polls of a draining server."""
 DRAIN_POLL_FRACTION = 0.1
 """The interval as a fraction of the time for which the server has been draining."""
+HEALTH_POLL = (5.0, 30.0)
+"""The shortest and longest interval, in seconds, between polls of ordinary pools."""
+HEALTH_POLL_PER_SERVER = 0.025
+"""That interval, in seconds for each server."""
+RECOVERY_SPEEDUP = 5
+RECOVERY_WATCH = 30.0
+"""For these seconds after a failure is reported, polls are RECOVERY_SPEEDUP times as
+frequent, so that `status` soon shows the recovery of a member that was starting."""
 RETRY = (0.5, 30.0)
 """The first and longest delay, in seconds, before a failed `sync` is repeated."""
 REPORT_RESEND = 5.0
@@ -36,7 +45,7 @@ class _Goal:
     started: int
     """`ServingInstance.since` of the local proxy; 0 if it cannot be called."""
     watches_checks: bool
-    """It holds the address, so its health checks decide on the writers."""
+    """It holds the address, so its health checks decide on writers and status."""
     request: int
 
 
@@ -63,6 +72,7 @@ class ProxySyncer:
         self._failures = 0
         self._sync_at: float | None = None
         self._report: ProxyReport | None = None
+        self._filter = FailureFilter()
         self._proposed: ProxyReport | None = None
         self._resend_at: float | None = None
         self.completed = -1
@@ -99,7 +109,7 @@ class ProxySyncer:
             started=0 if proxy is None else proxy.since,
             watches_checks=proxy is not None
             and address_holder(state, balancer, known) == self._node
-            and _check_interval(balancer) is not None,
+            and any(each.check is not None for each in balancer.pools),
             request=self._requested,
         )
         if goal == old and (self._sync_at is None or now < self._sync_at):
@@ -136,9 +146,6 @@ class ProxySyncer:
         if result is not None and any(result.busy.values()):
             wanted = (now - self._changed_at) * DRAIN_POLL_FRACTION
             delays.append(min(DRAIN_POLL[1], max(DRAIN_POLL[0], wanted)))
-        if goal.watches_checks:
-            delays.append(_check_interval(spec.balancer) or RETRY[1])
-        self._sync_at = now + min(delays) if delays else None
         # A call also fails when the proxy or the runner has just ended.
         is_first_quick_failure = (
             result is None
@@ -146,10 +153,23 @@ class ProxySyncer:
             and now - self._began_at < SYNC_TIMEOUT
         )
         if goal.started and not is_first_quick_failure:
-            self._report = self._updated_report(goal, spec, synced)
+            self._report = self._updated_report(goal, spec, synced, now)
+        if goal.watches_checks:
+            delays.append(self._health_interval(spec, now))
+            delays.append(_check_interval(spec.balancer) or HEALTH_POLL[1])
+        self._sync_at = now + min(delays) if delays else None
+
+    def _health_interval(self, spec: ProxySpec, now: float) -> float:
+        wanted = len(spec.servers) * HEALTH_POLL_PER_SERVER
+        interval = min(HEALTH_POLL[1], max(HEALTH_POLL[0], wanted))
+        changed_at = self._filter.changed_at
+        is_recent = changed_at is not None and now - changed_at < RECOVERY_WATCH
+        if is_recent and self._report is not None and self._report.failures:
+            return interval / RECOVERY_SPEEDUP
+        return interval
 
     def _updated_report(
-        self, goal: _Goal, spec: ProxySpec, synced: ProxySynced
+        self, goal: _Goal, spec: ProxySpec, synced: ProxySynced, now: float
     ) -> ProxyReport:
         old = self._report or ProxyReport(started=goal.started, attempted=0)
         result = synced.result
@@ -163,6 +183,12 @@ class ProxySyncer:
         down: list[str] = []
         if goal.watches_checks and result.down:
             down = sorted({f"{e.pool}/{e.name}" for e in in_use} & set(result.down))
+        failures: dict[str, PoolFailure] = {}
+        if goal.watches_checks:
+            is_new = old.applied != goal.revision
+            failures = self._filter.update(
+                old.failures, result.failures, now, has_new_spec=is_new
+            )
         return ProxyReport(
             started=goal.started,
             attempted=goal.revision,
@@ -171,6 +197,7 @@ class ProxySyncer:
             error=error[:ERROR_MAX],
             busy=tuple(sorted(name for name, count in result.busy.items() if count)),
             down=tuple(down),
+            failures=failures,
         )
 
     def next_report(

@@ -1,15 +1,19 @@
 """Report load balancer problems, drained servers and delayed stops in the status."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
-from clusterd.model.balancer_state import BalancerState, ProxyReport
+from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
 from clusterd.model.load_balancer import LoadBalancer, Pool
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.proxy import ServerMode
 from clusterd.model.status import Operation
 from clusterd.state.documents import HoldDocument, ProblemDocument, Severity
-from clusterd.state.load_balancers.followed import instance_key, proxy_nodes
+from clusterd.state.load_balancers.followed import (
+    address_holder,
+    instance_key,
+    proxy_nodes,
+)
 from clusterd.state.load_balancers.servers import (
     PoolServer,
     canonical_ip,
@@ -74,15 +78,39 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
         failing = failing_servers(state, balancer, known)
         used = {each.pool for each in balancer.listeners}
         used |= {route.pool for each in balancer.listeners for route in each.routes}
+        failures = _pool_failures(state, balancer, known)
         for pool in [each for each in balancer.pools if each.name in used]:
+            subject = f"pool {balancer.name}/{pool.name}"
+            unserved = f"{subject} has no member that can serve"
+            failure = failures.get(pool.name)
             if not has_usable_server(state, known, pool, failing):
-                text = f"pool {balancer.name}/{pool.name} has no member that can serve"
                 cause = _why_unserved(state, known, pool)
-                found.append(_problem("error", balancer, text, cause))
+                found.append(_problem("error", balancer, unserved, cause))
+            elif failure is not None and failure.is_total:
+                found.append(_problem("error", balancer, unserved, _describe(failure)))
+            elif failure is not None:
+                text = f"{subject} has failing members"
+                found.append(_problem("warning", balancer, text, _describe(failure)))
         for server in failing:
             text = f"server {balancer.name}/{server} fails its health check"
             found.append(_problem("warning", balancer, text))
     return found
+
+
+def _pool_failures(
+    state: Replicated, balancer: LoadBalancer, known: BalancerState
+) -> Mapping[str, PoolFailure]:
+    holder = address_holder(state, balancer, known)
+    report = None if holder is None else known.reports.get(holder)
+    return {} if report is None else report.failures
+
+
+def _describe(failure: PoolFailure) -> str:
+    listed = ", ".join(failure.servers)
+    if failure.count == 1:
+        return f"{listed} fails its health check"
+    more = failure.count - len(failure.servers)
+    return f"{listed}{f' and {more} more' if more else ''} fail their health check"
 
 
 def _why_unserved(state: Replicated, known: BalancerState, pool: Pool) -> str:

@@ -8,6 +8,7 @@ from tests.unit.node.harness import N1, N2, N3
 from tests.unit.node.load_balancers.cluster import CLONE, NODES, Cluster, text
 
 CHANGED = text("members: [{resource: app-clone, weight: 2}]")
+UNCHECKED = text("check: false\nmembers: [{resource: app-clone}]")
 
 
 def syncs_during(cluster, seconds):
@@ -17,8 +18,8 @@ def syncs_during(cluster, seconds):
     return {node: cluster.proxy(node).calls.count("sync") for node in NODES}
 
 
-def test_idle_cluster_neither_syncs_nor_writes_to_the_log():
-    cluster = Cluster()
+def test_idle_cluster_without_checks_neither_syncs_nor_writes_to_the_log():
+    cluster = Cluster(UNCHECKED)
     cluster.world.run(2.0)
     index = cluster.state.index
 
@@ -39,7 +40,7 @@ def test_only_the_address_holder_polls_a_single_pool_without_log_entries():
 
 
 def test_polling_slows_down_for_a_long_drain_and_ends_with_it():
-    cluster = Cluster()
+    cluster = Cluster(UNCHECKED)
     cluster.proxy(N1).connections["http/n2:80"] = 1
     cluster.do(SetDrain(balancer="web", target="n2:80"), seconds=0.0)
 

@@ -1,0 +1,37 @@
+"""Summarize failed health checks by pool, in a size that fits the agent's output."""
+
+from collections.abc import Collection
+
+from clusterd.balancing.modes import single_pools
+from clusterd.model.balancer_state import PoolFailure
+from clusterd.model.proxy import ProxySpec, ServerMode
+
+POOLS_MAX = 50
+SERVERS_MAX = 4
+"""Servers that are named for each pool."""
+
+
+def pool_failures(spec: ProxySpec, down: Collection[str]) -> dict[str, PoolFailure]:
+    """Summarize the `down` servers (`POOL/NAME`) of the pools that are not `single`.
+
+    Of more than POOLS_MAX pools, those that cannot serve are kept first.
+    """
+    single = single_pools(spec)
+    members = {each.name: each.members for each in spec.balancer.pools}
+    failing: dict[str, list[str]] = {}
+    serving: set[str] = set()
+    for server in spec.servers:
+        if server.pool in single or server.mode is not ServerMode.READY:
+            continue
+        if f"{server.pool}/{server.name}" in down:
+            failing.setdefault(server.pool, []).append(server.name)
+        elif members[server.pool][server.member].weight:
+            serving.add(server.pool)
+    return {
+        pool: PoolFailure(
+            servers=tuple(failing[pool][:SERVERS_MAX]),
+            count=len(failing[pool]),
+            is_total=pool not in serving,
+        )
+        for pool in sorted(failing, key=lambda each: each in serving)[:POOLS_MAX]
+    }

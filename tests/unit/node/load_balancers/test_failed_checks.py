@@ -1,0 +1,81 @@
+"""Failed health checks of ordinary pools in `status`, and their cost."""
+
+from clusterd.state.command import SetDrain
+from tests.unit.node.load_balancers.cluster import NODES, Cluster, text
+from tests.unit.node.load_balancers.test_sync import syncs_during
+
+A, B = "http/10.0.0.1:80", "http/10.0.0.2:80"
+UNSERVED = "pool web/http has no member that can serve"
+A_FAILS = [("pool web/http has failing members", "10.0.0.1:80 fails its health check")]
+
+
+def cluster_of(count=2):
+    members = ", ".join(f"10.0.{n // 200}.{n % 200 + 1}:80" for n in range(count))
+    cluster = Cluster(text(f"members: [{members}]", resources=""))
+    return cluster, cluster.proxy(cluster.where("web")[0]).down
+
+
+def test_only_the_address_holder_polls_and_writes_no_log_entry():
+    cluster, _ = cluster_of()
+    index, (holder,) = cluster.state.index, cluster.where("web")
+
+    syncs = syncs_during(cluster, 10.0)
+
+    assert syncs == {node: 2 if node == holder else 0 for node in NODES}
+    assert cluster.state.index == index
+
+
+def test_pool_whose_members_all_fail_is_an_error_until_one_recovers():
+    cluster, down = cluster_of()
+
+    down |= {A, B}
+    cluster.world.run(5.1)
+    assert cluster.status()["health"] != "OK"
+    assert cluster.problems() == [
+        (UNSERVED, "10.0.0.1:80, 10.0.0.2:80 fail their health check")
+    ]
+
+    down.remove(B)
+    cluster.world.run(1.1)
+    assert cluster.problems() == A_FAILS
+
+    cluster.do(SetDrain(balancer="web", target="10.0.0.1:80"))
+    assert cluster.problems() == []
+
+
+def test_large_pool_is_polled_less_often_and_names_only_some_members():
+    cluster, down = cluster_of(400)
+    down |= set(cluster.proxy(NODES[0]).modes)
+
+    assert sum(syncs_during(cluster, 10.0).values()) == 1
+    [(problem, cause)] = cluster.problems()
+    assert problem == UNSERVED
+    assert cause.endswith("10.0.0.4:80 and 396 more fail their health check")
+
+
+def test_brief_failure_of_one_member_is_not_reported():
+    cluster, down = cluster_of()
+    index = cluster.state.index
+
+    down.add(A)
+    cluster.world.run(5.0)
+    down.clear()
+    cluster.world.run(5.0)
+
+    assert cluster.state.index == index
+
+
+def test_flapping_member_stays_reported_without_further_log_entries():
+    cluster, down = cluster_of()
+    index = cluster.state.index
+
+    for _ in range(5):
+        down.add(A)
+        cluster.world.run(11.0)
+        down.clear()
+        cluster.world.run(6.0)
+
+    assert cluster.state.index == index + 3
+    assert cluster.problems() == A_FAILS
+    cluster.world.run(65.0)
+    assert cluster.problems() == []

@@ -235,11 +235,25 @@ def test_refused_version_leaves_the_previous_one_with_the_new_modes(
     proxy.run("start")
 
     assert refused.error.startswith("pools.app.haproxy.backend.1: ")
-    assert "bogus-keyword" in refused.error
+    assert "bogus-keyword" not in refused.error
+    assert str(proxy.file("error")) in refused.error
+    assert "bogus-keyword" in proxy.file("error").read_text()
+    assert proxy.file("error").stat().st_mode & 0o777 == 0o600
     assert again == refused
     assert proxy.file("refused").read_text() == record
     assert served == proxy.count(PORT, 4) == {"b": 4}
     assert "bogus" not in proxy.file("haproxy.cfg").read_text()
+
+
+@pytest.mark.long
+def test_failed_launch_does_not_quote_a_raw_line(proxy: Proxy, a: Member) -> None:
+    unbindable = RawLines(frontend=(f"bind unix@{proxy.directory}/absent/socket",))
+    proxy.write(spec_of(proxy, {a: READY}, {"raw": unbindable}))
+
+    started = proxy.resource.having(bind_wait="0s").run("start")
+
+    assert (started.code, "absent" in started.stderr) == (1, False)
+    assert "absent/socket" in proxy.file("error").read_text()
 
 
 def test_renewed_certificate_is_loaded_and_a_bad_one_is_not(
@@ -342,6 +356,7 @@ def test_actions_fail_clearly_without_a_proxy_or_a_loadable_spec(
 
     assert (started.code, proxy.resource.run("sync").code, mixed.code) == (1, 7, 6)
     assert "pools.app.haproxy.backend.1" in started.reason
+    assert "bogus" not in started.stderr
 
 
 def test_stop_lets_a_request_to_a_local_address_finish(proxy: Proxy, a: Member) -> None:
@@ -456,7 +471,8 @@ def test_reload_that_fails_after_the_check_keeps_the_old_worker(
 
     refused = proxy.sync(spec_of(proxy, {a: READY}, {"raw": unbindable}))
 
-    assert "absent/socket" in refused.error
+    assert refused.error.startswith("HAProxy reported an error; see ")
+    assert "absent/socket" in proxy.file("error").read_text()
     assert proxy.get(PORT).member == "a"
     assert "absent" not in proxy.file("haproxy.cfg").read_text()
     assert proxy.sync(spec_of(proxy, {a: READY})) == SyncResult()

@@ -30,7 +30,7 @@ from clusterd.builtin_agents.haproxy.versions import (
     read_spec,
 )
 from clusterd.builtin_agents.haproxy.workers import Workers
-from clusterd.model.load_balancer import ListenerProtocol
+from clusterd.model.load_balancer import ListenerProtocol, RawLines
 from clusterd.model.proxy import ProxyProblem, ProxySpec, SyncResult
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed, NotInstalled
@@ -164,7 +164,10 @@ class DeclaredProxy:
     def _launch(self, version: Version, launch: Callable[[], Process]) -> Process:
         _require_free_ports(version.spec, None)
         self._write(version)
-        process = launch()
+        try:
+            process = launch()
+        except Failed as error:
+            raise Failed(self._public_reason(version, error)) from None
         self._store.keep_only(version)
         return process
 
@@ -183,7 +186,7 @@ class DeclaredProxy:
         except (Failed, OSError) as error:
             if self._workers.version() != version.name or running.name == version.name:
                 self._relay_to(running.spec)
-                raise self._remember_failure(version, str(error)) from None
+                raise self._remember_failure(version, error) from None
         finally:
             replace_file(self._site.server_state, EMPTY_STATE)
         self._workers.await_handover()
@@ -208,13 +211,31 @@ class DeclaredProxy:
         try:
             self._store.verify(version, self._program(), self._remaining() / 2)
         except Failed as error:
-            raise self._remember_failure(version, str(error)) from None
+            raise self._remember_failure(version, error) from None
         remove(str(record))
 
-    def _remember_failure(self, version: Version, reason: str) -> NotLoadableError:
+    def _remember_failure(self, version: Version, error: Exception) -> NotLoadableError:
+        reason = self._public_reason(version, error)
         record = f"{self._key(version)}\n{time.monotonic()}\n{reason}"
         replace_file(self._call.file("refused"), record, mode=0o600)
         return NotLoadableError(ProxyProblem(text=reason))
+
+    def _public_reason(self, version: Version, error: Exception) -> str:
+        """Return HAProxy's error as role `read` may see it.
+
+        Any of its messages may quote a raw line, so with raw lines only the YAML paths
+        are returned, and the text goes to a private file.
+        """
+        balancer = version.spec.balancer
+        scopes = [balancer.raw, *(e.raw for e in balancer.listeners)]
+        if all(e == RawLines() for e in (*scopes, *(e.raw for e in balancer.pools))):
+            return str(error)
+        file = self._call.file("error")
+        replace_file(file, f"{error}\n", mode=0o600)
+        problems = error.problems if isinstance(error, NotLoadableError) else ()
+        paths = ", ".join([".".join(each.path) for each in problems if each.path][:3])
+        text = f"HAProxy reported an error; see {file} on {version.spec.node}"
+        return f"{paths}: {text}" if paths else text
 
     def _key(self, version: Version) -> str:
         return f"{version.name} {Path(self._program()).stat().st_mtime_ns}"

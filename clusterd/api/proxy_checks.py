@@ -1,11 +1,12 @@
 """Validate changed load balancer settings with HAProxy, on the nodes that run it.
 
 A load balancer that no node can load is an error; one that only some cannot load is a
-warning. Unreachable nodes never reject a configuration.
+warning. Unreachable nodes never reject a configuration, nor does an occupied port that
+the same change may free.
 """
 
 import asyncio
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
@@ -36,6 +37,7 @@ SECONDS_MAX = 30.0
 STRAGGLER_WAIT = 1.0
 """Once a node has passed, the others get as long again, and at least these seconds."""
 
+_FREEING_ACTIONS = (ActionKind.STOP, ActionKind.RELOAD)
 _PASSED = ProxyCheck()
 _Results = Mapping[NodeName, ProxyCheck | None]
 """None stands for a node that did not respond."""
@@ -83,11 +85,48 @@ async def _check_all(
             for balancer, nodes in zip(balancers, placed, strict=True)
         )
     )
+    before = context.backend.state().configuration.load_balancers
     return [
         (balancer, *finding)
         for balancer, nodes, result in zip(balancers, placed, results, strict=True)
-        for finding in _findings(balancer, nodes, result)
+        for finding in _findings(
+            balancer, nodes, result, _port_excuse(before, balancer, transition)
+        )
     ]
+
+
+def _port_excuse(
+    before: Collection[LoadBalancer],
+    balancer: LoadBalancer,
+    transition: Transition | None,
+) -> Callable[[ProxyProblem], bool]:
+    """Return the test for an occupied port that must not reject the change.
+
+    The committed load balancers may hold the port or have it as an older problem. Which
+    ports other resources hold is unknown, so any that stops or reloads may free it.
+    """
+    own = {balancer.proxy, *(each.resource for each in balancer.addresses)}
+    may_free_any = transition is None or any(
+        each.kind in _FREEING_ACTIONS
+        and each.instance is not None
+        and history_name(each.instance) not in own
+        for each in transition.actions
+    )
+    peer_ports = {each.peers_port for each in before}
+    declared = {
+        (address.ip, listener.port)
+        for each in before
+        for address in each.addresses
+        for listener in each.listeners
+    }
+    return lambda problem: (
+        problem.occupied is not None
+        and (
+            may_free_any
+            or problem.occupied in declared
+            or problem.occupied[1] in peer_ports
+        )
+    )
 
 
 def _time_limit(context: RequestContext) -> float:
@@ -153,10 +192,15 @@ async def _check_nodes(
 
 
 def _findings(
-    balancer: LoadBalancer, placed: Collection[NodeName], results: _Results
+    balancer: LoadBalancer,
+    placed: Collection[NodeName],
+    results: _Results,
+    is_excused: Callable[[ProxyProblem], bool],
 ) -> Iterator[tuple[Severity, ProxyProblem]]:
     answers = [found for each in placed if (found := results[each]) is not None]
-    is_error = bool(answers) and _PASSED not in answers
+    is_error = bool(answers) and all(
+        each.trouble or not all(map(is_excused, each.problems)) for each in answers
+    )
     nodes_of: dict[tuple[bool, ProxyProblem], list[NodeName]] = {}
     for node, result in results.items():
         trouble = "no response" if result is None else result.trouble
@@ -165,9 +209,12 @@ def _findings(
             nodes_of.setdefault((bool(trouble), each), []).append(node)
     for (is_unchecked, problem), nodes in nodes_of.items():
         outcome = "could not be checked" if is_unchecked else "cannot be loaded"
+        if is_excused(problem):
+            outcome = "needs a port to become free"
         text = f"`{balancer.name}` {outcome} on {', '.join(nodes)}: {problem.text}"
         is_cause = any(each in placed and results[each] is not None for each in nodes)
-        severity = Severity.ERROR if is_error and is_cause else Severity.WARNING
+        is_fatal = is_error and is_cause and not is_excused(problem)
+        severity = Severity.ERROR if is_fatal else Severity.WARNING
         yield severity, replace(problem, text=text)
 
 

@@ -81,3 +81,5 @@ class ProxyProblem:
 
     text: str
     path: tuple[str, ...] = ()
+    occupied: tuple[str, int] | None = None
+    """The IP address and port, if the error is that another program listens there."""

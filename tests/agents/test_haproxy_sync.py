@@ -293,6 +293,20 @@ def test_occupied_port_is_an_error_until_it_is_free(proxy: Proxy, a: Member) -> 
     assert proxy.get(PORT + 1).member == "a"
 
 
+def test_check_reports_an_occupied_port_but_not_its_own(
+    proxy: Proxy, a: Member
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY}))
+
+    with socket.create_server((proxy.ip, PORT + 1), reuse_port=True):
+        own = proxy.check(spec_of(proxy, {a: READY}))
+        [other] = proxy.check(spec_of(proxy, {a: READY}, {"port": PORT + 1}))
+
+    assert own == ()
+    assert other.path == ("listeners", "in", "port")
+    assert other.occupied == (proxy.ip, PORT + 1)
+
+
 def test_check_names_the_keys_that_cause_errors(proxy: Proxy, a: Member) -> None:
     proxy.secret("empty").write_text("no certificate")
     raw = RawLines(

@@ -27,6 +27,8 @@ class FakeProxies:
     slow: set[str] = field(default_factory=set)
     """The nodes on which the check exceeds its time limit."""
     missing_secrets: set[str] = field(default_factory=set)
+    occupied: set[int] = field(default_factory=set)
+    """The ports on which another program listens on every node."""
     down: set[tuple[str, str]] = field(default_factory=set)
     """The (node, server) pairs whose health check fails."""
     busy: tuple[str, ...] = ()
@@ -35,7 +37,7 @@ class FakeProxies:
     """The (load balancer, node) pairs that were checked so far."""
 
     async def check(self, spec: ProxySpec, seconds: float) -> ProxyCheck:
-        """Reject lines with BAD_KEYWORD, and missing secrets."""
+        """Reject lines with BAD_KEYWORD, missing secrets and occupied ports."""
         self.checked.append((spec.balancer.name, spec.node))
         if spec.node in self.hung:
             await asyncio.Event().wait()
@@ -54,6 +56,15 @@ class FakeProxies:
             ProxyProblem(text=f"cannot read secret `{name}`", path=path)
             for name, path in secret_uses(spec.balancer)
             if name in self.missing_secrets
+        ]
+        problems += [
+            ProxyProblem(
+                text="port in use",
+                path=("listeners", each.name, "port"),
+                occupied=(spec.balancer.addresses[0].ip, each.port),
+            )
+            for each in spec.balancer.listeners
+            if each.port in self.occupied
         ]
         return ProxyCheck(problems=tuple(problems))
 

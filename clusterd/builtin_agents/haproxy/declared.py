@@ -15,8 +15,10 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from clusterd.balancing.config_file import listener_path
 from clusterd.balancing.haproxy_config import endpoints
 from clusterd.balancing.modes import with_modes_of
+from clusterd.balancing.problems import PROBLEMS_MAX
 from clusterd.balancing.server_state import EMPTY_STATE, health_state
 from clusterd.balancing.site import Site
 from clusterd.balancing.syntax import host
@@ -136,6 +138,13 @@ class DeclaredProxy:
     def check(self) -> tuple[ProxyProblem, ...]:
         """Return why the spec would not load, without touching the proxy."""
         spec = read_spec(self._spec_path)
+        running = None
+        if Service(self._call).process() is not None:
+            running = self._store.load(self._store.last_name())
+        occupied = _occupied_ports(spec, running.spec if running else None)
+        return (*self._check_file(spec), *occupied[:PROBLEMS_MAX])
+
+    def _check_file(self, spec: ProxySpec) -> tuple[ProxyProblem, ...]:
         if not Path(spec.peer_certificate).is_file():  # Written after the commit.
             spec = replace(spec, peer_certificate="")
         with tempfile.TemporaryDirectory(dir=self._call.directory) as directory:
@@ -307,11 +316,23 @@ def encode_problems(problems: tuple[ProxyProblem, ...]) -> str:
 
 
 def _require_free_ports(spec: ProxySpec, running: ProxySpec | None) -> None:
+    if occupied := _occupied_ports(spec, running):
+        raise NotLoadableError(ProxyProblem(text=occupied[0].text))
+
+
+def _occupied_ports(spec: ProxySpec, running: ProxySpec | None) -> list[ProxyProblem]:
+    """Return a problem for each port that a program other than `running` holds."""
     ours = endpoints(running) if running else {}
-    for (ip, port), purpose in endpoints(spec).items():
-        if (ip, port) not in ours and is_occupied(ip, port):
-            text = f"{purpose}: another program is listening on {host(ip)}:{port}"
-            raise NotLoadableError(ProxyProblem(text=text))
+    paths = {e.port: (*listener_path(e), "port") for e in spec.balancer.listeners}
+    return [
+        ProxyProblem(
+            text=f"{purpose}: another program is listening on {host(ip)}:{port}",
+            path=paths.get(port, ("peers-port",)),
+            occupied=(ip, port),
+        )
+        for (ip, port), purpose in endpoints(spec).items()
+        if (ip, port) not in ours and is_occupied(ip, port)
+    ]
 
 
 def _create_lists(site: Site) -> None:

@@ -163,6 +163,49 @@ def test_standby_node_is_checked_but_cannot_approve(served: Served) -> None:
     ]
 
 
+def test_occupied_port_is_an_error_at_its_line(running: Served) -> None:
+    running.backend.proxies.occupied = {444}
+
+    response = ask(running, "config-apply", text=TEXT.replace("443", "444"))
+
+    assert findings(response) == [
+        ("error", 7, "cannot be loaded on n1, n2, n3: port in use")
+    ]
+    assert not response["changed"]
+
+
+def test_port_that_another_load_balancer_gives_up_is_a_warning(tmp_path: Path) -> None:
+    text = """\
+nodes: {n1: {}, n2: {}, n3: {}}
+load-balancers:
+  web: {address: 192.0.2.10, listeners: {in: {port: 81, members: [192.0.2.21:80]}}}
+  old: {address: 192.0.2.11, listeners: {in: {port: 81, members: [192.0.2.21:80]}}}
+"""
+    served = Served(FakeBackend.with_nodes("n1", "n2", "n3", text=text), tmp_path)
+    served.backend.proxies.occupied = {81}
+    swapped = text.replace(".10,", ".x,").replace(".11,", ".10,").replace(".x,", ".11,")
+
+    response = ask(served, "config-apply", text=swapped)
+
+    assert response["changed"]
+    assert [each[0] for each in findings(response)] == ["warning", "warning"]
+
+
+@pytest.mark.parametrize("is_removed", [True, False])
+def test_occupied_port_is_a_warning_if_the_change_stops_a_resource(
+    tmp_path: Path, is_removed: bool
+) -> None:
+    old = "resources: {old: {agent: ocf:clusterd:HAProxy}}\n"
+    text = TEXT.partition("load-balancers")[0] + old
+    served = Served(FakeBackend.with_nodes("n1", "n2", "n3", text=text), tmp_path)
+    served.backend.proxies.occupied = {443}
+
+    response = ask(served, "config-validate", text=TEXT + ("" if is_removed else old))
+
+    expected = "warning" if is_removed else "error"
+    assert [each[:2] for each in findings(response)] == [(expected, 7)]
+
+
 def test_stopped_load_balancer_is_checked_too(served: Served) -> None:
     text = WRONG + "    meta: {target-role: stopped}\n"
 

@@ -193,7 +193,7 @@ load-balancers:
 
 @pytest.mark.parametrize("is_removed", [True, False])
 def test_occupied_port_is_a_warning_if_the_change_stops_a_resource(
-    tmp_path: Path, is_removed: bool
+    tmp_path: Path, *, is_removed: bool
 ) -> None:
     old = "resources: {old: {agent: ocf:clusterd:HAProxy}}\n"
     text = TEXT.partition("load-balancers")[0] + old

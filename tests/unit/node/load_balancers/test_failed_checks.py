@@ -1,5 +1,7 @@
 """Failed health checks of ordinary pools in `status`, and their cost."""
 
+import pytest
+
 from clusterd.state.command import SetDrain
 from tests.unit.node.load_balancers.cluster import NODES, Cluster, text
 from tests.unit.node.load_balancers.test_sync import syncs_during
@@ -65,6 +67,7 @@ def test_brief_failure_of_one_member_is_not_reported():
     assert cluster.state.index == index
 
 
+@pytest.mark.long
 def test_flapping_member_stays_reported_without_further_log_entries():
     cluster, down = cluster_of()
     index = cluster.state.index

@@ -98,14 +98,14 @@ def check_addresses(
     errors = [
         replace(
             locate_diagnostic(
-                f"resource `{primitive.name}`: `{written}` is a cluster address of"
-                f" member {owners[ip]}; moving the address would disconnect that"
-                " member",
+                f"resource `{primitive.name}`: `{written}` is the address that node"
+                f" {owners[ip]} uses for cluster traffic; moving it would disconnect"
+                " that node",
                 text,
                 file,
             ),
             code=Code.MEMBER_ADDRESS,
-            hint="give the resource an address that no member uses for cluster traffic",
+            hint="give the resource an address that no node uses for cluster traffic",
         )
         for primitive in loaded.configuration.primitives()
         for ip, written in dict(
@@ -201,8 +201,9 @@ def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) ->
     if kept := list(_postponed_on_doubt(expanded, state)):
         expanded = expand_clones(new, max(1, len(nodes)), postponed, kept)
         messages += (
-            f"`{name}` was started without its group's `on-doubt` setting (what to do"
-            " on quorum loss); stop it and start it again to apply the setting"
+            f"`{name}` was started without its group's meta attribute `on-doubt` (what"
+            " to do on quorum loss); stop it and start it again to apply the"
+            " attribute"
             for name in kept
         )
     return _warn(replace(loaded, configuration=expanded), messages, text, file)
@@ -256,7 +257,8 @@ def _postponed_reason(clone: Clone, state: Replicated) -> str:
     if not any(each is not None and may_be_active(each) for each in histories):
         return ""
     return (
-        "it was started as one; stop it and start it again to make it globally unique"
+        "it was started as an anonymous clone; stop it and start it again to make it"
+        " globally unique"
     )
 
 
@@ -287,7 +289,7 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
             yield f"`{each.name}`: remote and guest nodes are not supported yet"
     for top in configuration.resources:
         if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):
-            yield f"`{top.name}` cannot run on a live cluster yet: {why}"
+            yield f"`{top.name}` can be simulated, but not run yet: {why}"
         if not isinstance(top, Clone):
             continue
         if top.globally_unique is False and top.maximum_per_node > 1:
@@ -306,7 +308,8 @@ def with_member_names(loaded: Loaded, text: str, file: str, renames: Renames) ->
             locate_diagnostic(each, text, file),
             code=Code.NO_EFFECT,
             severity=Severity.WARNING,
-            hint="use the members' names throughout the file to avoid this warning",
+            hint="use the node names that `clusterctl node list` shows throughout the"
+            " file to avoid this warning",
         )
         for each in (*messages, *remaining_mentions(new, renames))
     )
@@ -337,7 +340,10 @@ def warn_non_members(
         )
         hint = f"the members are {', '.join(sorted(members))}"
         if similar:
-            hint = f"the member is named `{similar}`; use that name throughout the file"
+            hint = (
+                f"the cluster knows this node as `{similar}`; use that name throughout"
+                " the file"
+            )
         found.append(
             replace(
                 locate_diagnostic(message, text, file),

@@ -88,7 +88,7 @@ class RequestContext:
             if not live.has_quorum:
                 raise no_quorum(live, is_unknown=True) from None
             text = f"the change was not confirmed within {self.request.timeout:g} s"
-            text, hint = f"{text}; it may still be applied", "clusterctl history"
+            text, hint = f"{text}; it may yet take effect", "clusterctl history"
             raise request_error(
                 "E-TIMEOUT", text, hint, Exit.TIMEOUT, is_unknown=True
             ) from None

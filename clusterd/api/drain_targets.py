@@ -81,7 +81,7 @@ def drain_target(arguments: Arguments, state: Replicated) -> DrainTarget:
             for each in servers
             for word in _names(each.server)
         }
-        text = f'load balancer {balancer.name} has no member "{written}"'
+        text = f'load balancer {balancer.name} has no pool member "{written}"'
         hint = f"clusterctl lb show {balancer.name} --all"
         raise _not_found(text, written, sorted(names), hint)
     return DrainTarget(balancer=balancer, pool=pool, name=name, servers=selected)

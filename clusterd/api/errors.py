@@ -100,7 +100,7 @@ def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedErr
         text, hint = f"{removed_text(live.node)} and cannot make changes", REMOVED_HINT
     else:
         outcome = (
-            "the change may still be applied" if is_unknown else "nothing was changed"
+            "the change may yet take effect" if is_unknown else "nothing was changed"
         )
         age = "" if live.freshness is None else f" (data is {live.freshness:.0f} s old)"
         text = f"no quorum; {outcome}. {_describe_votes(live)}"

@@ -135,13 +135,15 @@ def remaining_mentions(configuration: Configuration, renames: Renames) -> Iterat
             for key, value in (pair for params in sets for pair in params.items()):
                 for name in sorted(renames.keys() & _WORD.findall(value))[:1]:
                     yield (
-                        f"`{each.name}`: parameter `{key}` still contains {name}; if"
-                        f" the agent compares it with node names, use {renames[name]}"
+                        f"`{each.name}`: parameter `{key}` still contains the old node"
+                        f" name {name}; if the agent compares it with node names, use"
+                        f" {renames[name]}"
                     )
         elif not each.params.keys() & {"pcmk_host_list", "pcmk_host_map"}:
             yield (
-                f"`{each.name}` gets the node names that `clusterctl node list` shows;"
-                " if the device uses the names in this file, set pcmk_host_map"
+                f"fence device `{each.name}` is given the node names that `clusterctl"
+                " node list` shows; if the device uses the names in this file, set"
+                " pcmk_host_map"
             )
     for level in configuration.fencing_levels:
         if level.pattern:

@@ -57,7 +57,10 @@ async def check_proxies(
         findings = await _check_all(context, simulated, changed)
     else:
         # `haproxy -c` runs as root, and raw lines make it read files and run Lua.
-        skipped = "was not checked with HAProxy, which requires role `admin`"
+        skipped = (
+            "was not validated with `haproxy -c`; only users with role `admin` may"
+            " run that check"
+        )
         findings = [
             (each, Severity.WARNING, ProxyProblem(text=f"`{each.name}` {skipped}"))
             for each in changed

@@ -37,8 +37,8 @@ class RemoteClient(Client):
                 return self._dial(node, address, timeout)
             except ssl.SSLCertVerificationError:
                 cause = (
-                    "the node's certificate is not from the CA in your access file"
-                    " (credentials)"
+                    "the node's certificate was not issued by the CA in your"
+                    " credentials file"
                 )
                 command = f"clusterctl user create {self.author}"
                 hint = f"to get new credentials, run on a cluster node: {command}"

@@ -28,7 +28,7 @@ def check_secret(
         if value is None:
             raise not_safe(
                 f"secret {name} is used by {where}; it was not deleted",
-                "remove it from the configuration first",
+                "first remove the references to the secret from the configuration",
             )
         try:
             validity = check_ca_pem(value) if kind == "ca" else check_server_pem(value)

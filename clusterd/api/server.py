@@ -186,7 +186,9 @@ class ApiServer(ABC):
                     )
                 return await method.run(context, emit)
         except TimeoutError:
-            raise timed_out("the request did not complete", request.timeout) from None
+            raise timed_out(
+                "the API request did not complete", request.timeout
+            ) from None
 
     def _reauthorize(self, caller: Caller, writer: asyncio.StreamWriter) -> None:
         """Raise RequestRefusedError if the user was removed or changed roles."""

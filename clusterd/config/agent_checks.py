@@ -152,8 +152,8 @@ def _check_inherited(
         if problem:
             report.warn(
                 Code.BAD_PARAMETER,
-                f"parameter `{name}` of `{primitive.name}` is not {problem}; its value"
-                " comes from a rule, group or clone",
+                f"parameter `{name}` of `{primitive.name}` is not {problem}; the value"
+                " is set by a rule or inherited from a group or clone",
                 report.span_of("resources", primitive.name),
             )
 

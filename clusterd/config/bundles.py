@@ -70,7 +70,7 @@ def _port(item: MappingReader) -> PortMapping:
         item.warn_no_effect("port", "with `range`")
         item.warn_no_effect("internal-port", "with `range`")
     elif not item.has("port"):
-        message = "this entry has no effect without `port` or `range`"
+        message = "this port mapping has no effect without `port` or `range`"
         item.report.warn(Code.NO_EFFECT, message, item.span)
     return PortMapping(**_texts(item))
 
@@ -80,7 +80,10 @@ def _storage(item: MappingReader) -> StorageMapping:
         item.warn_no_effect("source-dir-root", "with `source-dir`")
     has_source = item.has("source-dir") or item.has("source-dir-root")
     if not (has_source and item.has("target-dir")):
-        message = "nothing is mounted without both a source and `target-dir`"
+        message = (
+            "this storage mapping has no effect without both a source directory and"
+            " `target-dir`"
+        )
         item.report.warn(Code.NO_EFFECT, message, item.span)
     return StorageMapping(**_texts(item))
 

@@ -110,7 +110,7 @@ class CollectiveReader:
                 f"`{name}` is a {section.rstrip('s')}; group members must be primitive"
                 " resources",
                 item.span,
-                f"list the primitive resources in `{name}` instead",
+                f"replace `{name}` with the primitive resources that it contains",
             )
             return None
         if not self._claim(name, group, path):
@@ -202,8 +202,8 @@ class CollectiveReader:
             f"`{name}` belongs to a load balancer and cannot be in a group, clone or"
             " bundle",
             at,
-            "use constraints, or define the address under `resources` and name it in"
-            " the load balancer's `address`",
+            "use constraints instead, or define the virtual IP under `resources` and"
+            " put its name in the load balancer's `address` key",
         )
         return True
 

@@ -217,7 +217,7 @@ class ConstraintReader:
             return False
         self._report.error(
             Code.SELF_REFERENCE,
-            f"the constraint names `{left}` on both sides",
+            f"the constraint relates `{left}` to itself",
             entry.span,
             "name two different resources",
         )
@@ -278,7 +278,7 @@ def _reject_with_sets(entry: MappingReader, keys: tuple[str, ...]) -> None:
                 Code.BAD_VALUE,
                 f"`sets` and `{key}` cannot be used together",
                 entry.key_span(key),
-                f"remove `{key}`; with `sets`, the resource sets specify this",
+                f"remove `{key}`, and specify this in the resource sets under `sets`",
             )
 
 
@@ -288,7 +288,7 @@ def _location_score(entry: MappingReader, word: str | None) -> int:
     if word == "requires" and given is not None:
         entry.report.error(
             Code.BAD_VALUE,
-            "`requires` is always mandatory and takes no score",
+            "a constraint with `requires` is always mandatory and takes no score",
             entry.key_span("score"),
             "remove `score`, or use `prefers` instead of `requires`",
         )

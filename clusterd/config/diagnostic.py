@@ -87,7 +87,7 @@ class Code(Enum):
 
 
 _MEANINGS = {
-    Code.UNKNOWN_KEY: "A key that is not allowed here.",
+    Code.UNKNOWN_KEY: "A YAML key is not allowed in this section.",
     Code.UNKNOWN_RESOURCE: "A reference to an undefined resource.",
     Code.UNKNOWN_NODE: "A reference to a node that is not listed under `nodes`.",
     Code.DUPLICATE_KEY: "A key appears twice in one mapping.",
@@ -99,7 +99,7 @@ _MEANINGS = {
     Code.UNSUPPORTED_YAML: "Unsupported YAML, such as tags or merge keys.",
     Code.TOO_MANY: "Further diagnostics were omitted.",
     Code.CLAIMED_TWICE: "A resource is in more than one group, clone or bundle.",
-    Code.WRONG_KIND: "The wrong type of resource, such as a group in a group.",
+    Code.WRONG_KIND: "Unsupported resource nesting, such as a group in a group.",
     Code.ORDER_LOOP: "Order constraints form a cycle.",
     Code.COLOCATION_LOOP: "Colocation constraints form a cycle.",
     Code.CONTRADICTION: "Two constraints contradict each other.",
@@ -109,7 +109,7 @@ _MEANINGS = {
     Code.NO_EFFECT: "A setting has no effect.",
     Code.UNKNOWN_AGENT: "An agent is not installed or cannot be used.",
     Code.MISSING_PARAMETER: "A required agent parameter is missing.",
-    Code.STANDARD: "An unknown or incomplete agent standard.",
+    Code.STANDARD: "An agent name has an unknown standard, or lacks its provider.",
     Code.FENCING: "A fence device or its timeouts are misconfigured.",
     Code.CIB_UNSAFE: "A CIB has a document type declaration or exceeds a limit.",
     Code.CIB_ROOT: "The document is not a CIB, or has no configuration.",

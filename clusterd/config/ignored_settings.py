@@ -38,7 +38,10 @@ def ignored_settings(configuration: Configuration) -> Iterator[str]:
 
 def _properties(properties: Properties) -> Iterator[str]:
     if properties.watchdog:
-        yield "`watchdog` has no effect; start the daemons with --watchdog"
+        yield (
+            "property `watchdog` has no effect; start clusterd on each node with"
+            " --watchdog"
+        )
     if properties.concurrent_fencing is False:
         yield (
             "`concurrent-fencing` has no effect; each fence device runs one action at"
@@ -62,7 +65,9 @@ def _properties(properties: Properties) -> Iterator[str]:
 
 
 def _probes(configuration: Configuration) -> Iterator[str]:
-    always = "single-instance resources are probed on every node before they start"
+    always = (
+        "resources that must not run twice are probed on every node before they start"
+    )
     if configuration.properties.startup_probes is False:
         yield f"`startup-probes` has a limited effect: {always}"
     for each in configuration.constraints:
@@ -81,12 +86,12 @@ def _meta(owner: str, meta: Meta, rules: Iterable[Ruled]) -> Iterator[str]:
     names = {*meta.extra, *(name for each in rules for name in each.meta)}
     if meta.requires is not None or "requires" in names:
         yield (
-            f"`{owner}`: `requires` has no effect; the meta attributes `on-doubt` and"
-            " `release` control what happens on quorum loss"
+            f"`{owner}`: meta attribute `requires` has no effect; on quorum loss,"
+            " `on-doubt` sets whether the resource stops and `release` sets how"
         )
     for name in _OWN_META:
         if name in names:
-            yield f"`{owner}`: `{name}` has no effect in a rule or under extra"
+            yield f"`{owner}`: `{name}` has no effect in a rule or under `extra`"
 
 
 def _primitive(configuration: Configuration, primitive: Primitive) -> Iterator[str]:
@@ -101,4 +106,7 @@ def _primitive(configuration: Configuration, primitive: Primitive) -> Iterator[s
         for each in ancestry(configuration, primitive)
         for rule in each.rules
     ):
-        yield f"`{name}`: fencing does not use parameters from conditional `rules`"
+        yield (
+            f"`{name}`: fence device parameters that are set by a conditional rule are"
+            " ignored"
+        )

@@ -175,11 +175,11 @@ def _scalar_definitions() -> dict[str, Json]:
     words = "|".join(re.escape(each) for each in SCORE_WORDS)
     return {
         "duration": {
-            "description": "Numbers with units (10s, 1m30s, 10 min), ISO 8601, or 0.",
+            "description": "A duration with units (10s, 1m30s), in ISO 8601, or 0.",
             "anyOf": [{"type": "string", "pattern": DURATION_PATTERN}, {"const": 0}],
         },
         "score": {
-            "description": "An integer, mandatory, strongly, inf or -inf.",
+            "description": "An integer, `mandatory`, `strongly`, `inf` or `-inf`.",
             "anyOf": [
                 {"type": "integer", "minimum": -INFINITY, "maximum": INFINITY},
                 {"type": "string", "pattern": f"^({words})$"},

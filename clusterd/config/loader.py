@@ -248,7 +248,10 @@ def _read_property(table: MappingReader, spec: PropertySpec) -> object:
 def _fencing_level(entry: MappingReader, symbols: SymbolTable) -> FencingLevel:
     written = [key for key in ("node", "pattern", "attribute") if entry.has(key)]
     if len(written) != 1:
-        text = "a fencing level needs exactly one of `node`, `pattern` and `attribute`"
+        text = (
+            "a fencing level needs exactly one of the keys `node`, `pattern` and"
+            " `attribute`"
+        )
         entry.report.error(
             Code.BAD_VALUE if written else Code.MISSING_KEY, text, entry.span
         )

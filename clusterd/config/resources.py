@@ -76,7 +76,7 @@ def _meta(table: MappingReader) -> Meta:
             f" {meta.on_doubt.value}`",
             table.value_span("release"),
             "remove `release`: it sets how the resource is stopped when quorum is"
-            " lost, but this resource keeps running",
+            " lost, but this resource is set to keep running then",
         )
     return meta
 

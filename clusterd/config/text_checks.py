@@ -159,7 +159,8 @@ def _check_sizes(values: Mapping[str, str], path: Path, report: Report) -> None:
         limit = VARIABLE_BYTES_MAX - len(f"{_PREFIXES[path[-1]]}{name}=\0")
         if (size := len(text.encode())) > limit:
             message = (
-                f"`{name}` has {size} bytes; its environment variable can hold {limit}"
+                f"`{name}` has {size} bytes; the environment variable that passes it"
+                f" to the agent can hold {limit}"
             )
             report.error(Code.TOO_LARGE, message, report.span_of(*path, name), hint)
             fits = False
@@ -181,7 +182,7 @@ def check_utilization(configuration: Configuration, report: Report) -> None:
         name, at = path[-1], report.span_of(*path)
         found = _AMOUNT.fullmatch(text)
         if found is None:
-            hint = "use whole numbers in a unit that is small enough, such as MiB"
+            hint = "use a smaller unit, such as MiB, so that the amount is an integer"
             add(Code.BAD_VALUE, f"`{name}`: `{text[:40]}` is not an integer", at, hint)
             continue
         if not found[1].strip("+-0"):

@@ -29,8 +29,8 @@ def check_vip_addresses(configuration: Configuration, report: Report) -> None:
             if value != own and (expected := expected_address(value, "")):
                 report.warn(
                     Code.BAD_PARAMETER,
-                    f"parameter `ip` of `{vip.name}` is not {expected}; its value"
-                    " comes from a rule, group or clone",
+                    f"parameter `ip` of `{vip.name}` is not {expected}; the value is"
+                    " set by a rule or inherited from a group or clone",
                     report.span_of("resources", vip.name),
                 )
 
@@ -56,7 +56,7 @@ def expected_address(value: str, prefix: str) -> str | None:
     except ValueError:
         return "an IPv4 or IPv6 address"
     if "%" in text:
-        return "an address without a zone (use parameter `nic`)"
+        return "an address without a `%interface` suffix (use parameter `nic`)"
     if not slash:
         return None
     if length not in map(str, range(1, bits + 1)):

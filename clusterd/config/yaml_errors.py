@@ -84,7 +84,10 @@ def _marked(
     at = Span(mark.line + 1, mark.column + 1)
     if _has_tab(text, mark):
         report.error(
-            Code.TAB, "tabs are not allowed here", at, "indent with spaces only"
+            Code.TAB,
+            "YAML does not allow a tab at this position",
+            at,
+            "indent with spaces only",
         )
         return
     if report_unquoted_ipv6("".join(split_lines(text)[mark.line :][:1]), at, report):

@@ -273,7 +273,7 @@ class Engine:
         """Return how this node knows that it was removed; empty for a member."""
         own = self._standing(self.identity.name, self.identity.raft_id)
         if own in (Standing.LEAVING, Standing.REMOVED):
-            return "the removal is recorded in this node's Raft log"
+            return "this node's own Raft log records its removal"
         # A leader outranks the report: the peer may have split off by `recover`.
         reporter = self._removal_reporter
         if reporter is not None and self.machine.facts(boot_time()).leader is None:

@@ -294,7 +294,7 @@ class Lifecycle:
         origin, missed = await destruction.wait()
         text = (
             f"cluster {engine.identity.cluster} destroyed by {origin}; deleting this"
-            " node's identity, keys, Raft log, secrets and saved transitions"
+            " node's identity, keys, Raft log, secrets and saved scheduler inputs"
         )
         self._log(Note(name="audit", level=Level.NOTICE, text=text))
         async with self._busy:

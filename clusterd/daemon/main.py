@@ -201,8 +201,8 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd",
         description="The cluster daemon. It replicates the cluster state, runs the"
-        " resources assigned to this node, and stops its single-instance"
-        " resources when it loses quorum.",
+        " resources assigned to this node, and stops those that must not run twice when"
+        " the node loses quorum.",
         epilog="Manage it with clusterctl. A new node waits for `clusterctl cluster "
         "init` or `clusterctl cluster join TOKEN`.",
     )
@@ -238,7 +238,7 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         "--run",
         type=Path,
         default=defaults.run,
-        help="directory for sockets; must be on a tmpfs",
+        help="directory for the daemon's Unix sockets; must be on a tmpfs",
     )
     parser.add_argument(
         "--secrets",
@@ -260,8 +260,9 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         nargs="?",
         const=Path("/dev/watchdog"),
         metavar="DEVICE",
-        help="watchdog device that resets this machine if it cannot stop its"
-        " single-instance resources in time (without DEVICE: /dev/watchdog)",
+        help="watchdog device that resets this machine if, after quorum loss,"
+        " resources that must not run twice are not stopped in time (without"
+        " DEVICE: /dev/watchdog)",
     )
     parser.add_argument(
         "--cgroup",

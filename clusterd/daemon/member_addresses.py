@@ -59,7 +59,7 @@ class MemberAddresses:
             self._reserved.write(ips)
         except OSError as error:
             text = (
-                "cannot save the list of member addresses, which keeps virtual IPs"
-                f" from using them: {error.strerror}"
+                "cannot save the list of cluster node addresses that virtual IPs must"
+                f" not use: {error.strerror}"
             )
             self._log(Note(name="guard-trouble", level=Level.WARNING, text=text))

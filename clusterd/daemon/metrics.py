@@ -85,7 +85,7 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     heard = [({"node": e["name"]}, e["reachable"]) for e in status["nodes"]]
     yield metric_family(
         "node_reachable",
-        "1 if this node receives heartbeats from the labelled node.",
+        "1 if this node receives heartbeats from the node named in the label.",
         heard,
     )
     yield _gauge(
@@ -154,7 +154,9 @@ def _node_metrics(engine: Engine) -> Iterable[Metric]:
     )
     peers = [({"peer": name}, e) for name, e in engine.network.statistics().items()]
     connected = [(labels, each.connected) for labels, each in peers]
-    yield metric_family("peer_connected", "1 if the peer is connected.", connected)
+    yield metric_family(
+        "peer_connected", "1 if this node is connected to the peer node.", connected
+    )
     rtt = [(labels, each.rtt) for labels, each in peers if each.rtt is not None]
     yield metric_family(
         "peer_rtt_seconds", "Round-trip time of the last ping to the peer.", rtt

@@ -45,6 +45,13 @@ _SERVED_WITHOUT_LEADER = (
     peer_commands.CANCEL,
     fence_calls.PREFIX,
 )
+_PURPOSES = {
+    proxy_calls.CHECK: "validate an HAProxy configuration",
+    peer_commands.SECRET: "set or delete a secret",
+    peer_commands.LEGACY_DESTROY: "destroy the cluster",
+    certificates.PREFIX: "rotate the cluster CA",
+}
+"""Log wording for the requests that need a leader."""
 _UNKNOWN_REQUEST = b"{}"
 _LEADER_WAIT = 0.4
 """Seconds; shorter than the timeout of any sender."""
@@ -88,8 +95,11 @@ class PeerRpcDispatcher:
         if prefix is None:
             return _UNKNOWN_REQUEST
         if prefix not in _SERVED_WITHOUT_LEADER and not await self._has_leader():
-            kind = prefix.decode().strip(" :")
-            text = f"refused `{kind}` request from {sender}: this node has no quorum"
+            purpose = _PURPOSES.get(prefix, f"run `{prefix.decode().strip(' :')}`")
+            text = (
+                f"refused a request from node {sender} to {purpose}: this node has no"
+                " quorum"
+            )
             self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
             return b"it has no quorum"
         return await self._handlers[prefix](sender, request)

@@ -180,9 +180,9 @@ class ProxyAdapter:
         with suppress(ValueError, KeyError, TypeError):
             done = json.loads(output)
             parts = [
-                f"load balancer {balancer}: waited {done['waited']:.2f} s for open"
-                f" requests, then closed {done['closed']} idle and {done['cut']} busy"
-                " connections",
+                f"load balancer {balancer}: waited {done['waited']:.2f} s for HTTP"
+                f" requests in progress, then closed {done['closed']} idle and"
+                f" {done['cut']} busy connections",
                 *done["warnings"],
             ]
             level = Level.WARNING if done["cut"] or done["warnings"] else Level.INFO

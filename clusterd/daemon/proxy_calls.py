@@ -119,7 +119,10 @@ class ProxyCalls:
                     output = await proxies.call(call)
             return ProxyCheck(problems=_PROBLEMS.decode(output.encode()))
         except TimeoutError:
-            late = f"the HAProxy check timed out after {request.seconds:.1f} s"
+            late = (
+                "the HAProxy configuration check timed out after"
+                f" {request.seconds:.1f} s"
+            )
             return ProxyCheck(trouble=late)
         except (OSError, CertificateError, DecodingError, ProxyCallError) as error:
             return ProxyCheck(trouble=str(error))
@@ -138,7 +141,7 @@ class ProxyCalls:
             found = find_balancer(state, name)
             started = None if found is None else proxy_call(state, found[0], node)
             if started is None:
-                return ProxyStatistics(trouble="the proxy is not running")
+                return ProxyStatistics(trouble="HAProxy is not running")
             try:
                 with self._scratch_directory() as directory:
                     file = Path(directory, "statistics.json")

@@ -26,13 +26,13 @@ SAMPLES_PER_STEP = 200
 _COUNTERS = {
     "total_sessions": ("sessions", "Sessions of the {}."),
     "requests": ("requests", "HTTP requests that the {} has answered."),
-    "bytes_in": ("request_bytes", "Bytes from the clients of the {}."),
-    "bytes_out": ("response_bytes", "Bytes to the clients of the {}."),
+    "bytes_in": ("request_bytes", "Bytes received from clients, per {}."),
+    "bytes_out": ("response_bytes", "Bytes sent to clients, per {}."),
     "responses_5xx": ("responses_5xx", "HTTP responses of the {} with status 5xx."),
 }
 _ERRORS = {
     "listener": "Invalid or incomplete requests to the listener.",
-    "member": "Failed connections to the member, and failed responses.",
+    "member": "Failed connections to the pool member, and failed responses.",
 }
 
 
@@ -90,17 +90,17 @@ def _families(
     ]
     yield metric_family(
         "lb_proxy_responding",
-        "1 if this node's proxy returned its statistics.",
+        "1 if this node's HAProxy returned its statistics.",
         [(labels, not each["trouble"]) for labels, each in proxies],
     )
     yield metric_family(
         "lb_proxy_outdated",
-        "1 if this node's proxy could not apply the current configuration.",
+        "1 if this node's HAProxy could not apply the current configuration.",
         [(labels, bool(each["error"])) for labels, each in proxies],
     )
     yield metric_family(
         "lb_proxy_active",
-        "1 if this node holds the load balancer's address.",
+        "1 if this node holds the load balancer's virtual IP.",
         [({"balancer": each["name"]}, each["holder"] == node) for each in documents],
     )
     responding = [each for each in documents if each["seen_by"] is not None]
@@ -116,7 +116,8 @@ def _listener_families(documents: Sequence[LoadBalancerDocument]) -> Iterator[Me
     ]
     yield metric_family(
         "lb_listener_up",
-        "1 if this node's proxy has loaded the listener.",
+        "1 if this node's HAProxy has the listener (frontend) in its running"
+        " configuration.",
         [(labels, each["traffic"] is not None) for labels, each in listeners],
     )
     yield from _traffic_families("listener", [(k, e["traffic"]) for k, e in listeners])
@@ -140,7 +141,8 @@ def _member_families(documents: Sequence[LoadBalancerDocument]) -> Iterator[Metr
     ]
     yield metric_family(
         "lb_pool_usable_members",
-        "Number of members that take new clients, for each pool that a listener uses.",
+        "Number of pool members that accept new connections, for each pool that a"
+        " listener uses.",
         [
             (labels, sum(each["usable"] for each in pool["members"]))
             for labels, pool in pools
@@ -154,17 +156,18 @@ def _member_families(documents: Sequence[LoadBalancerDocument]) -> Iterator[Metr
     ]
     yield metric_family(
         "lb_member_up",
-        "1 if the member takes new clients: it is enabled and passes its check.",
+        "1 if the pool member accepts new connections: it is enabled and passes its"
+        " health check.",
         [(labels, each["usable"]) for labels, each in members],
     )
     yield metric_family(
         "lb_member_failing",
-        "1 if the member fails its health check.",
+        "1 if the pool member fails its health check.",
         [(labels, each["health"] == "down") for labels, each in members],
     )
     yield metric_family(
         "lb_member_weight",
-        "Configured weight of the member.",
+        "Configured weight of the pool member.",
         [(labels, each["weight"]) for labels, each in members],
     )
     yield from _traffic_families("member", [(k, e["traffic"]) for k, e in members])

@@ -127,8 +127,8 @@ class ExecutorMachine:
                 self._log(
                     "runner-lost",
                     Level.WARNING,
-                    "lost the connection to the process that runs resource agents;"
-                    " none can run until it is back",
+                    "lost the connection to the process that runs resource agents; no"
+                    " agent can run until it is restored",
                 )
             case Wake():
                 pass  # Handled by `_process_queues`.

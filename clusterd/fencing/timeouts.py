@@ -239,7 +239,7 @@ def _step_items(
             ChainItem(
                 level=tier.index,
                 device=name,
-                what=f"{what} (recovery does not wait for this)",
+                what=f"{what} (resource recovery does not wait for this step)",
                 seconds=limit,
                 source=source,
                 counts=False,

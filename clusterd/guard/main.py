@@ -103,7 +103,7 @@ def _open_filter() -> LeaseFilter | None:
     except OSError as error:
         _log(
             f"cannot use nftables ({error.strerror}); after quorum loss, IP addresses"
-            " stay active until their kernel lifetime ends, so failover is slower"
+            " stay active until their valid_lft expires, so failover is slower"
         )
         return None
     return lease_filter

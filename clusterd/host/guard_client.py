@@ -326,8 +326,8 @@ class GuardClient:
             case {"event": "superseded"}:
                 self._log(
                     "guard-taken",
-                    "another clusterd daemon on this node took over the self-fencing"
-                    " process; is clusterd running twice?",
+                    "another clusterd daemon on this node took control of the"
+                    " self-fencing process; is clusterd running twice?",
                 )
             case _:
                 self._warn(

@@ -35,4 +35,7 @@ class ReservedAddresses:
 
 def reserved_reason(ip: str) -> str:
     """Return the error message for a resource that is configured with `ip`."""
-    return f"{ip} is a member's cluster address and cannot be managed as a resource"
+    return (
+        f"{ip} is used by a node for cluster traffic and cannot be managed as a"
+        " resource"
+    )

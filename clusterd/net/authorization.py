@@ -74,8 +74,8 @@ class Authorizer:
                 case Standing.UNKNOWN:
                     await asyncio.sleep(_POLL_INTERVAL)
         return (
-            f"`{caller.node}` is not a member according to the receiving node's Raft"
-            " log"
+            f"`{caller.node}` is not a cluster member according to the receiving"
+            " node's Raft log"
         )
 
     def allows_heartbeat(self, sender: NodeName, message: Renew | RenewAck) -> bool:

@@ -102,6 +102,7 @@ def _read_private(path: Path) -> bytes:
     if mode & 0o077:
         raise CertificateError(
             f"{path}: private key is accessible to other users (mode {mode:03o})",
-            f"run `chmod 600 {path}`; if the key may have leaked, join the node again",
+            f"run `chmod 600 {path}`; if the key may have leaked, join the node to the"
+            " cluster again",
         )
     return content

@@ -45,7 +45,7 @@ class NoReachableMemberError(JoinError):
     def __init__(self, causes: Mapping[str, str]) -> None:
         lines = "; ".join(f"{address}: {cause}" for address, cause in causes.items())
         super().__init__(
-            f"no member could be reached ({lines})",
+            f"no cluster node could be reached ({lines})",
             "check that a member is running and its join port (peer port + 1) is open",
         )
         self.causes = causes

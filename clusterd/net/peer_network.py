@@ -221,7 +221,8 @@ class PeerNetwork:
         if peer is None:
             raise PeerUnreachableError(
                 to,
-                "the peer is not a cluster member, or this node does not know it yet",
+                "the peer is not a cluster member, or this node has not yet learned"
+                " that it joined",
             )
         try:
             return await peer.active_link.request(body, timeout)

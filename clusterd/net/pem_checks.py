@@ -38,7 +38,9 @@ def check_server_pem(text: str) -> Validity:
     if not any(matches):
         raise CertificateError("its private key does not match the certificate")
     if not matches[0]:
-        raise CertificateError("the key's certificate must be the first of the chain")
+        raise CertificateError(
+            "the certificate that matches the private key must come first in the chain"
+        )
     if isinstance(key, rsa.RSAPrivateKey) and key.key_size < RSA_BITS_MIN:
         raise CertificateError(
             f"its RSA key has {key.key_size} bits; at least {RSA_BITS_MIN} are required"

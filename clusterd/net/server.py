@@ -269,7 +269,7 @@ class PeerServer:
             await self._refuse(
                 context,
                 f"the client certificate belongs to a user (`{name.decode()}`), but"
-                " only nodes may connect here",
+                " only nodes may connect to this port",
             )
         return NodeName(name.decode())
 

@@ -98,8 +98,8 @@ class TwoNodeTakeover:
         if self._state is None:
             return Refused(
                 why=Refusal.NO_QUORUM,
-                text="this node has not seen a Raft leader since it started: the"
-                " other node may have committed changes that are missing here",
+                text="this node has not seen a Raft leader since it started: the other"
+                " node may have committed changes that this node lacks",
                 hint="start the other node",
             )
         return self._apply(released)

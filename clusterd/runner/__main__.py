@@ -69,7 +69,8 @@ def _parse(arguments: Sequence[str]) -> Settings:
         type=float,
         dest="idle_timeout",
         metavar="SECONDS",
-        help="exit after this long with no daemon connected and no resource to watch",
+        help="exit after this many seconds with no daemon connected and no resource"
+        " process to track",
     )
     parser.add_argument(
         "--warm",

@@ -45,7 +45,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         )
     if state.format < FORMAT_2 and command.configuration.load_balancers:
         return state, not_safe(
-            "load balancers are not available until the upgrade is finalized",
+            "load balancers are not available until the rolling upgrade is finalized",
             hint="clusterctl cluster upgrade finalize",
         )
     if (refused := refuse_orphans(state, command.configuration)) is not None:

@@ -272,8 +272,8 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
     member = _in_session(state, command, MemberState.ONLINE)
     if member is None:
         return state, not_safe(
-            f"{command.node} is not online, or has rejoined since (session"
-            f" {command.session})"
+            f"{command.node} is not online, or has rejoined the cluster in the"
+            f" meantime (membership session {command.session} has ended)"
         )
     lost = replace(
         member,
@@ -304,8 +304,8 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
     cleared = replace(member, cleared=(*member.cleared, command.release))
     event = entry(
         "node-cleared",
-        f"resources with `release: {command.release.value}` are now known to be"
-        f" stopped on {member.name}",
+        f"resources with stop method `release: {command.release.value}` are now known"
+        f" to be stopped on {member.name}",
         command.wall,
         node=member.name,
         cause="its lease ran out",
@@ -469,7 +469,7 @@ def check_remaining_voters(without: str, members: Iterable[Member]) -> Refused |
             return None
         return not_safe(
             f"{without}, all online voters would be witnesses (vote-only nodes), which"
-            " cannot coordinate the cluster",
+            " cannot be the coordinator (Raft leader)",
             hint="to delete the whole cluster: clusterctl cluster destroy",
         )
     return not_safe(

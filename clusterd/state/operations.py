@@ -63,7 +63,7 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
     if member.session != operation.session:
         return (
             f"{operation.node} has rejoined the cluster since the operation was"
-            f" scheduled (in session {operation.session})"
+            f" scheduled (in membership session {operation.session})"
         )
     name = history_name(operation.instance)
     history = state.status.of(operation.node, name)

@@ -34,7 +34,10 @@ def set_constraint(
             text = f'no resource "{new.resource}"'
             return state, Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
         if old is None and len(known) >= CONSTRAINTS_MAX:
-            text = f"too many runtime constraints (the limit is {CONSTRAINTS_MAX})"
+            text = (
+                "too many constraints created with cibadmin (the limit is"
+                f" {CONSTRAINTS_MAX})"
+            )
             return state, Refused(why=Refusal.BUSY, text=text)
         kept = (*kept, replace(new, index=state.index))
     hold = new or old
@@ -55,8 +58,8 @@ def refuse_orphans(state: Replicated, configuration: Configuration) -> Refused |
     for name, hold in constraint_holds(state.status).items():
         if hold.resource and configuration.top_of(hold.resource) is None:
             return not_safe(
-                f"cannot remove or rename {hold.resource}: its runtime constraint"
-                f" {name} would be lost",
+                f"cannot remove or rename {hold.resource}: its constraint {name},"
+                " created with cibadmin, would be lost",
                 hint=f"clusterctl resource unban {hold.resource} --constraint {name}",
             )
     return None

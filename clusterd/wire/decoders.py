@@ -192,12 +192,15 @@ def _register_member(
     match shape:
         case reflect.Record(type):
             if type.__name__ in tagged:
-                raise TypeError(f"two members of a union are called {type.__name__}")
+                raise TypeError(f"two types in a union are named {type.__name__}")
             tagged[type.__name__] = read
         case reflect.Scalar(type) if type not in plain:
             plain[type] = read
         case _:
-            raise TypeError(f"{kind!r} is ambiguous as a member of a union")
+            raise TypeError(
+                f"{kind!r} cannot be told apart from the other types in a union when"
+                " decoding"
+            )
 
 
 def _tagged(data: dict[str, Json], tagged: dict[str, Decoder]) -> Any:

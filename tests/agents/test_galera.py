@@ -187,7 +187,7 @@ def test_slow_or_full_server_is_degraded_but_keeps_running(
         def reason() -> str:
             return second.run("monitor", interval=10).reason
 
-        _wait("slowness", lambda: "% of the time, caused by this member" in reason())
+        _wait("slowness", lambda: "% of the time, caused by this node" in reason())
         assert second.run("monitor", interval=10).code == 191
     finally:
         reader.kill()

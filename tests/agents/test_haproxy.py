@@ -205,7 +205,7 @@ def test_reload_that_cannot_bind_keeps_the_old_worker(
         outcome = balancer.run("reload")
 
     assert outcome.code == 1
-    assert "keeps serving" in outcome.reason
+    assert "keeps running with its old configuration" in outcome.reason
     assert str(taken) in outcome.reason
     assert get(port) == "one"
     assert balancer.run("monitor", interval=10).code == 0

@@ -323,7 +323,7 @@ def test_cluster_address_is_neither_started_nor_stopped(machines, tmp_path):
     outcomes = [resource.run(action) for action in ("monitor", "start", "stop")]
 
     assert [each.code for each in outcomes] == [7, 6, 0]
-    assert "cluster address" in outcomes[1].reason
+    assert "for cluster traffic" in outcomes[1].reason
     assert "192.0.2.1/24" in left.addresses()
 
 
@@ -479,7 +479,7 @@ def test_removed_interface_means_stopped(tmp_path: Path) -> None:
         pytest.param({"ip": "300.1.1.1"}, "IPv4 or IPv6", id="malformed"),
         pytest.param({"ip": f"{IPV4}/24", "prefix": "25"}, "is 25", id="two prefixes"),
         pytest.param({"ip": f"{IPV4}/x"}, "not a prefix length", id="bad prefix"),
-        pytest.param({"prefix": "33"}, "too long", id="prefix beyond IPv4"),
+        pytest.param({"prefix": "33"}, "too large", id="prefix beyond IPv4"),
         pytest.param({"prefix": "many"}, "whole number", id="not a number"),
         pytest.param({"nik": "eth0"}, "did you mean `nic`", id="misspelt"),
         pytest.param({"collision_check": "fial"}, "did you mean `fail`", id="choice"),

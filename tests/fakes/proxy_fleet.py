@@ -43,7 +43,7 @@ class FakeProxies:
             await asyncio.Event().wait()
         if spec.node in self.slow:
             return ProxyCheck(
-                trouble=f"the HAProxy check timed out after {seconds:g} s"
+                trouble=f"the HAProxy configuration check timed out after {seconds:g} s"
             )
         if spec.node in self.without_haproxy:
             return ProxyCheck(problems=(ProxyProblem(text="HAProxy is not installed"),))

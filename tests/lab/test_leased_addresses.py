@@ -260,9 +260,9 @@ def test_cluster_address_is_never_leased_or_removed(guard, hosts):
     ReservedAddresses(guard.socket).write([SERVER])
     own = Hold(resource="own", address=Address(ip=SERVER, prefix=24, nic=NIC))
 
-    with pytest.raises(AddressRefusedError, match="cluster address"):
+    with pytest.raises(AddressRefusedError, match="for cluster traffic"):
         guard.leases.check(own, later())
-    with pytest.raises(AddressRefusedError, match="cluster address"):
+    with pytest.raises(AddressRefusedError, match="for cluster traffic"):
         guard.leases.expect(Expect(resource="own", ip=SERVER), later())
     guard.leases.release(SERVER, NIC)
 

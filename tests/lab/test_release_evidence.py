@@ -296,8 +296,8 @@ def test_service_started_through_systemctl_is_stop(node):
     assert bystander.evidence == "process"
     assert (
         unnamed.evidence_detail
-        == "the resource started helper.service, which only the agent's stop action"
-        " can stop"
+        == "the resource started systemd unit helper.service, which only the"
+        " agent's stop action can stop"
     )
 
 

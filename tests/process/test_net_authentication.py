@@ -208,7 +208,7 @@ def test_user_certificate_is_rejected_on_the_peer_port() -> None:
         assert (
             caught.value.details()
             == "the client certificate belongs to a user (`user:alice`), but only"
-            " nodes may connect here"
+            " nodes may connect to this port"
         )
 
     run(scenario)

@@ -194,7 +194,9 @@ def test_access_file_from_before_a_ca_rotation_gets_a_hint(
         with pytest.raises(ApiError) as refused:
             await asyncio.to_thread(client.request, "status")
 
-        assert "is not from the CA in your access file" in refused.value.fault.text
+        assert (
+            "not issued by the CA in your credentials file" in refused.value.fault.text
+        )
         assert refused.value.fault.hint.endswith("clusterctl user create alice")
 
     site.run(scenario)

@@ -13,7 +13,7 @@ from clusterd.model.user import Role
 from clusterd.state.balancers import Balancer
 from clusterd.state.resource_state import parts_of
 
-methods = MethodGroup("HAProxy resources with their own configuration")
+methods = MethodGroup("HAProxy resources with a hand-written haproxy.cfg")
 
 SERVER_STATES = ("ready", "drain", "maint")
 

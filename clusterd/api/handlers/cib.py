@@ -60,7 +60,9 @@ def set_constraint(request: Request, state: Replicated, now_wall: float) -> Chan
             " clusterctl config apply"
         )
     if name.startswith(("hold-", "move-")):
-        raise usage_error(f"{name} is reserved for bans, pins and moves")
+        raise usage_error(
+            f"the constraint id {name} is reserved for bans, pins and moves"
+        )
     if element is not None:
         location = read_location(name, element)
         hold = Hold(

@@ -142,7 +142,7 @@ async def recover(context: RequestContext) -> Json:
         are = "is" if len(reachable) == 1 else "are"
         text = (
             f"{', '.join(reachable)} {are} still reachable; `cluster recover` requires"
-            " all other nodes to be gone"
+            " all other nodes to be permanently down"
         )
         raise not_safe(
             text,

@@ -121,7 +121,9 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
 async def _wait_for_change(context: RequestContext, since: int) -> None:
     left = context.deadline - asyncio.get_running_loop().time()
     if left <= 0:
-        raise timed_out("the requested state was not reached", context.request.timeout)
+        raise timed_out(
+            "the cluster did not reach the requested state", context.request.timeout
+        )
     with suppress(TimeoutError):
         async with asyncio.timeout(min(left, POLL_INTERVAL)):
             await context.backend.changed(since)
@@ -167,7 +169,10 @@ def _converged(context: RequestContext) -> Condition:
             return False
         if errors := proxy_errors(state):
             text = "; ".join(f"{each['text']}: {each['cause']}" for each in errors)
-            hint = "the change is committed; each proxy retries until it can apply it"
+            hint = (
+                "the change is committed; each node retries until its HAProxy has"
+                " applied it"
+            )
             raise request_error("E-BALANCER", text, hint)
         return True
 

@@ -154,7 +154,7 @@ def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) ->
     setup = read_fencing_config(state.configuration, {}, nodes=nodes).configure
     view = preview_target(DeviceRegistry(setup), node, action)
     if not view.chain.tiers:
-        return view.problem or "no fence device covers it"
+        return view.problem or "no fence device can fence the node"
     is_alone = all(
         each.name == node or each.state is not MemberState.ONLINE
         for each in state.members

@@ -165,7 +165,10 @@ def enable(request: Request, state: Replicated, now_wall: float) -> Change:
     for pool, server in target.servers:
         resource = server.member.resource or ""
         if (pool, resource) in held and not target.is_resource:
-            text = f"{pool}/{server.name} is drained because all of {resource} is"
+            text = (
+                f"{pool}/{server.name} cannot be enabled alone: all instances of"
+                f" {resource} are drained"
+            )
             hint = f"clusterctl lb enable {name} {pool}/{resource}"
             raise request_error("E-NO-HOLD", text, hint)
         keys = ((pool, resource), (pool, server.name))

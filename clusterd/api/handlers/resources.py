@@ -66,7 +66,7 @@ async def list_agents(context: RequestContext) -> Json:
     """Return the metadata of the agents installed on this node."""
     found = await context.await_read(
         context.backend.agents(),
-        "reading the metadata of the installed agents did not finish",
+        "the installed agents did not return their metadata",
     )
     ordered = sorted(found, key=lambda each: str(each.name))
     return {"agents": [_agent_document(each) for each in ordered]}
@@ -227,7 +227,9 @@ def fail(request: Request, state: Replicated, now_wall: float) -> Change:
     name = known_resource(arguments.text("resource"), state)
     member = known_member(arguments.text("node"), state)
     if parts_of(name, state) != {name}:
-        raise usage_error(f"{name} is not a primitive; name one of its members")
+        raise usage_error(
+            f"{name} is not a primitive resource; name one of the primitives in it"
+        )
     history = state.status.of(member.name, name)
     start = history.last_start if history and is_active(history) else None
     if start is None or member.state is not MemberState.ONLINE:
@@ -363,7 +365,8 @@ def _clear_holds(
         return Change(summary=(f"{resource} is not {_HOLD_PHRASES[kind]} {where}",))
     commands = _clear_commands(held, request, now_wall)
     summary = (
-        f"{resource} is no longer kept stopped until node {each.node} returns"
+        f"{resource} no longer waits for node {each.node} to return and may start"
+        " elsewhere"
         if each.kind is HoldKind.WAIT
         else f"{resource} is no longer {_HOLD_PHRASES[kind]} {each.node}"
         for each in held
@@ -444,8 +447,9 @@ async def cancel_operations(context: RequestContext) -> Json:
     for each in wanted:
         if waits_for := describe_wait(waits, context.state(), each, now_wall):
             text = (
-                f"{each.operation} of {each.instance} on {each.node} has no agent to"
-                f" kill yet: it waits for {waits_for}; nothing was cancelled"
+                f"{each.operation} of {each.instance} on {each.node} was not"
+                " cancelled: its agent has not started yet, because the operation"
+                f" waits for {waits_for}"
             )
             raise request_error("E-NOT-RUNNING", text, "clusterctl operation list")
     ids = {each.operation_id for each in wanted}

@@ -50,7 +50,7 @@ class ContainerAddress:
         """Return why the address is unreachable; empty if it is usable."""
         network, present = self._locate()
         if not present:
-            return f"container address {self._ip} is not on this node"
+            return f"container address {self._ip} is not configured on this node"
         link = network.link(present[0].index)
         return (
             ""

@@ -76,7 +76,7 @@ class Unmounter:
         ):
             holders = find_namespace_users(number)
             by = f" by {pids(holders[:10])}" if holders else ""
-            raise Failed(f"{device} is unmounted here, but still in use{by}")
+            raise Failed(f"{device} is unmounted on this node, but still in use{by}")
 
     def _retry_while_busy(
         self, work: "Callable[[], str]", find: "Callable[[], list[Process]]"

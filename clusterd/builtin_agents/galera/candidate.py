@@ -104,7 +104,7 @@ class Candidate:
         claimants = [name for name, word in seen.items() if word == BOOTSTRAPPING]
         if claimants != [local] or self._is_served(seen):
             self.publish(previous)
-            raise Failed("another member is bootstrapping Galera at the same time")
+            raise Failed("another node is bootstrapping Galera at the same time")
         log_info(f"this node is bootstrapping the Galera cluster: {result.why}")
 
     def score_waiting_members(self) -> None:

@@ -259,10 +259,13 @@ def _choose_newest(
     standalone: "Sequence[str]",
 ) -> ElectionResult:
     if standalone:
-        return ElectionResult(standalone[0], "it is the only member with databases")
+        return ElectionResult(
+            standalone[0], "it is the only Galera node with databases"
+        )
     if not positions:
         return ElectionResult(
-            members[0], "it is listed first in `members`, and no member has data"
+            members[0],
+            "it is listed first in parameter `members`, and no Galera node has data",
         )
     known = [name for name in members if name in positions]
     best = max(

@@ -70,7 +70,7 @@ class GaleraServer:
         cause = (
             "another member"
             if queued == "0"
-            else f"this member, which is {queued} write sets behind"
+            else f"this node, which is {queued} write sets behind"
         )
         return f"flow control paused writes {share} % of the time, caused by {cause}"
 

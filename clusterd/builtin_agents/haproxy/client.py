@@ -83,12 +83,12 @@ class HAProxyClient:
             response = query_socket(self._master, "reload\n", seconds)
         except OSError:
             response = ""
-        problem = "the old HAProxy worker is still serving"
+        problem = "the HAProxy worker from before the reload is still active"
         while time.monotonic() < until:
             said = response or _read_from(log, mark)
             if "Loading failure" in said or said.startswith("Success=0"):
                 raise Failed(
-                    "reload failed; the old worker keeps serving:"
+                    "reload failed; HAProxy keeps running with its old configuration:"
                     f" {summarize_alerts(said)}"
                 )
             try:

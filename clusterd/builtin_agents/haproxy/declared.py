@@ -260,7 +260,8 @@ class DeclaredProxy:
         elif self._site.account and not _is_searchable(self._call.directory):
             log_warning(
                 f"HAProxy's workers cannot access {self._call.directory}; after a"
-                " reload, old workers will still use the old list of servers"
+                " reload, old workers will keep sending requests to the backend"
+                " servers of the old configuration"
             )
             names = set()
         self._workers.set_list(self._site.relayed_pools, names)

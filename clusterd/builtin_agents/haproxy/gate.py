@@ -137,7 +137,8 @@ class Gate:
             query_socket(self._admin, ";".join(commands) + "\n", _COMMAND_TIMEOUT)
         except OSError as error:
             result.warn(
-                "cannot change whether HAProxy sends `Connection: close`", error
+                "cannot switch HAProxy's `Connection: close` response header on or off",
+                error,
             )
 
     def _drain(

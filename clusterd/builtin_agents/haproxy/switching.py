@@ -34,7 +34,7 @@ def retire_writers(workers: Workers, spec: ProxySpec) -> None:
             return
         if time.monotonic() > until:
             raise Failed(
-                "cannot close the connections to the previously active member of a"
+                "cannot close the connections to the previously active server of a"
                 " pool with `algorithm: single`"
             )
 

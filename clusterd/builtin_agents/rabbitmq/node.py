@@ -149,7 +149,7 @@ class RabbitNode:
                 if len(_health(node).running) > 1:
                     node.call("rabbit_maintenance", "drain")
         except OSError as error:
-            log_warning(f"stopping without draining the node: {error}")
+            log_warning(f"stopping RabbitMQ without draining it first: {error}")
 
     def ctl(self, *words: str, node: str = "") -> "Result":
         """Run `rabbitmqctl` for `node`, by default this one.

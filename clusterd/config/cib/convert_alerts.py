@@ -102,7 +102,9 @@ def _resource(
     for each in meta:
         text = f"`{each}` of alert `{name}`: `{_AGENT}` has no such setting"
         report.left_behind(line, text)
-    text = f"alert `{name}` is now a `{_AGENT}` resource; `{path}` runs as root"
+    text = (
+        f"alert `{name}` was converted to a `{_AGENT}` resource; `{path}` runs as root"
+    )
     report.review(
         line, f"{text} on one node (Pacemaker runs it as hacluster on every node)"
     )

@@ -200,7 +200,7 @@ def _unused_reason(parent: Element, child: Element, seen: set[object]) -> str | 
     if child.tag == "lifetime" and parent.tag != "rsc_location":
         return "only a location constraint can have a lifetime"
     if child.tag == "rule" and parent.tag == "rsc_location" and _names_node(parent):
-        return "the constraint's `node` and `score` override the rule"
+        return "the constraint's `node` and `score` override its rule"
     for tags in _ONE_OF.get(parent.tag, ()):
         if child.tag in tags:
             if tags in seen:

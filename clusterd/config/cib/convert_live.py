@@ -222,7 +222,10 @@ class _Adapter:
                 self.report.ignored(line, f"parameter `{name}` of `{device.name}`")
         if (provides := params.pop("provides", None)) is not None:
             meta = replace(meta, extra={"provides": provides, **meta.extra})
-            text = f"parameter `provides` of `{device.name}` is now a meta attribute"
+            text = (
+                f"parameter `provides` of `{device.name}` was converted to a meta"
+                " attribute"
+            )
             self.report.changed(line, text)
         return replace(device, params=params, meta=meta)
 
@@ -253,7 +256,10 @@ class _Adapter:
                 text = f"property `{name}` tunes Pacemaker's daemons and has no effect"
                 self.report.review(self._line(name), text)
             elif name not in _UNSUPPORTED_OPTIONS and name not in _BOOKKEEPING:
-                text = f"property `{name}` is unknown or invalid; kept under `extra`"
+                text = (
+                    f"property `{name}` is unknown or invalid; it is kept under the"
+                    " YAML key `extra`"
+                )
                 self.report.review(self._line(name), text)
         has_device = any(each.agent.is_fence for each in configuration.primitives())
         if properties.fencing is not False and not (has_device or properties.watchdog):
@@ -272,9 +278,10 @@ class _Adapter:
         for each in members:
             if "." in each.name:
                 text = (
-                    f"node `{each.name}`: `config apply` matches it to a member with"
-                    " the short host name, but leaves agent parameters as they are; to"
-                    f" keep the name, pass `--name {each.name}` to `init` or `join`"
+                    f"node `{each.name}`: `config apply` maps it to the cluster node"
+                    " with the same short host name, but leaves agent parameters as"
+                    f" they are; to keep the name, pass `--name {each.name}` to `init`"
+                    " or `join`"
                 )
                 self.report.review(self._line(each.name), text)
 
@@ -288,10 +295,13 @@ class _Adapter:
 def _unsupported(configuration: Configuration) -> Iterator[tuple[str, str]]:
     for each in configuration.primitives():
         if each.agent.is_remote_node or each.meta.remote_node:
-            yield each.name, "defines a remote or guest node, which is only simulated"
+            yield (
+                each.name,
+                ("defines a remote or guest node, which can only be simulated"),
+            )
     for top in configuration.resources:
         if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):
-            yield top.name, f"cannot run on a live cluster: {why}"
+            yield top.name, f"can be simulated, but not run: {why}"
         if not isinstance(top, Clone) or not top.lacks_named_instances:
             continue
         # A fence agent is not told its instance number, so only the count matters.
@@ -299,7 +309,10 @@ def _unsupported(configuration: Configuration) -> Iterator[tuple[str, str]]:
         if is_fence and top.maximum_per_node == 1:
             continue
         if why := anonymous_reason(top, configuration):
-            yield top.name, f"runs as an anonymous clone, not a unique one: {why}"
+            yield (
+                top.name,
+                f"runs as an anonymous clone, not a globally unique one: {why}",
+            )
 
 
 def _drbd_notes(configuration: Configuration) -> Iterator[tuple[str, str]]:

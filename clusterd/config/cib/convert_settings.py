@@ -48,8 +48,8 @@ def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]
     if ruled:
         report.changed(
             0,
-            "these cluster properties depend on rules and are now under the key"
-            f" `rules`: {', '.join(sorted(ruled))}",
+            "these cluster properties depend on rules and were placed under the YAML"
+            f" key `rules`: {', '.join(sorted(ruled))}",
         )
     return name, properties
 

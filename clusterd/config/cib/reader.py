@@ -97,7 +97,10 @@ def _cib(document: Document) -> Cib:
     reduced = drop_references(cib, read.obsolete)
     kept = {each.id: each for each in reduced.constraints}
     document.diagnostics.omissions += (
-        (each.line, f"{each.kind} `{each.id}`: it refers to a dropped resource")
+        (
+            each.line,
+            f"{each.kind} `{each.id}`: it refers to a resource that was not imported",
+        )
         for each in cib.constraints
         if read.obsolete and kept.get(each.id) != each
     )

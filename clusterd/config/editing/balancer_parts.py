@@ -48,7 +48,8 @@ def parse_member(text: str) -> MemberName:
     found = _MEMBER.fullmatch(text)
     if found is None or (found[3] is not None and not int(found[3])):
         raise ValueError(
-            f"invalid member `{text}`: expected IP:PORT, [IPv6]:PORT or RESOURCE:PORT"
+            f"invalid pool member `{text}`: expected IP:PORT, [IPv6]:PORT or"
+            " RESOURCE:PORT"
         )
     host, port = found[1] or found[2], int(found[3] or 0)
     if found[1] or host.replace(".", "").isdigit():
@@ -259,7 +260,7 @@ def _with(tree: Tree | None, path: Path, value: Tree) -> Tree:
     if not path:
         return value
     if not isinstance(tree, Block | None):
-        raise EditError(f"cannot set both `{path[0]}` and the key that contains it")
+        raise EditError(f"cannot set both the key `{path[0]}` and its parent key")
     entries: dict[str, Tree] = dict(tree.entries) if tree is not None else {}
     key = str(path[0])
     entries[key] = _with(entries.get(key), path[1:], value)

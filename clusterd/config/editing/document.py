@@ -186,7 +186,7 @@ class _Composer:
         """Return the entries and the offset at which the collection ends."""
         self._depth += 1
         if self._depth > EXPANDED_DEPTH_MAX:
-            raise EditError("values are nested too deep")
+            raise EditError("YAML values are nested too deeply")
         found: list[Entry] = []
         event: Any = next(self._events)
         while not isinstance(event, yaml.CollectionEndEvent):

@@ -125,13 +125,18 @@ class _Expansion:
             _check_given(given, self._usage.names)
             return self._write(root)
         except RecursionError:  # Overlays can chain the aliases of many files.
-            self._top.report.error(Code.TOO_LARGE, "aliases are nested too deep", START)
+            self._top.report.error(
+                Code.TOO_LARGE, "YAML aliases are nested too deeply", START
+            )
         except LimitError:
             pass
         raise ExpansionError(self._diagnostics())
 
     def _diagnostics(self) -> tuple[Diagnostic, ...]:
-        hint = "remove it from `include`, or write `{}` into it if this is intended"
+        hint = (
+            "remove the file from `include`, or write `{}` into it if it is meant to"
+            " be empty"
+        )
         return tuple(
             replace(each, hint=hint)
             if each.code is Code.EMPTY and source is not self._top
@@ -253,5 +258,7 @@ def _check_given(given: Collection[str], known: Collection[str]) -> None:
     for name in given:
         if name not in known:
             hint = suggestion(name, known)
-            message = f"variable `{name}` is not declared or used in the configuration"
+            message = (
+                f"variable `{name}` is neither declared nor used in the configuration"
+            )
             raise UnknownVariableError(f"{message}; {hint}" if hint else message)

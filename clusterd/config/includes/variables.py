@@ -66,7 +66,10 @@ class Usage:
         """Count characters against the limit. Raises LimitError."""
         self.characters += characters
         if self.characters > CHARACTERS_MAX:
-            message = f"includes and variables exceed {CHARACTERS_MAX} characters"
+            message = (
+                "expanding the includes and variables produces more than"
+                f" {CHARACTERS_MAX} characters"
+            )
             report.error(Code.TOO_LARGE, message, at)
             raise LimitError
 

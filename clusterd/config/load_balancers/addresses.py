@@ -81,7 +81,7 @@ def _read_virtual_ip(text: str, prefix: str = "") -> str:
     if expected := expected_address(read_line(text), prefix):
         raise InvalidValueError(
             f"`{text[:60]}` is not {expected}",
-            "write `192.0.2.10` or `192.0.2.10/24`; ports belong to the listeners",
+            "write `192.0.2.10` or `192.0.2.10/24`; set ports under `listeners`",
         )
     return read_ip(text.partition("/")[0])
 
@@ -140,8 +140,8 @@ def resolve_shared(
             Code.WRONG_KIND,
             f"`{name}` is not a resource that holds one IP address",
             at,
-            "name a primitive with the agent VIP, IPaddr2, IPaddr or IPv6addr that is"
-            " not cloned",
+            "name an uncloned primitive whose agent is VIP, IPaddr2, IPaddr or"
+            " IPv6addr",
         )
         return None
     try:
@@ -153,6 +153,7 @@ def resolve_shared(
         Code.BAD_VALUE,
         f"`{name}` has no fixed unicast IP address",
         at,
-        "set its address in `params`, without a secret or a rule",
+        "write the IP address directly in the resource's `params`, not as a secret or"
+        " in a rule",
     )
     return None

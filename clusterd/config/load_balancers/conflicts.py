@@ -37,7 +37,8 @@ def _check_addresses(
                     Code.NOT_UNIQUE,
                     f"{ip} is already the address of `{holder}`",
                     report.span_of("resources", primitive.name, "params", "ip"),
-                    f"to share the address, write `{holder}` instead",
+                    f"to share the address, write the resource name `{holder}` instead"
+                    " of the IP address",
                 )
 
 
@@ -59,7 +60,8 @@ def _check_listener_ports(balancers: Sequence[LoadBalancer], report: Report) -> 
                     f"port {listener.port} is already used by listener"
                     f" `{other[1]}`{where} (line {line})",
                     report.span_of(SECTION, own[0], "listeners", own[1], "port"),
-                    "use another port; `routes` can serve several pools on one port",
+                    "use another port; to reach several pools on one port, give one"
+                    " listener `routes`",
                 )
 
 
@@ -103,8 +105,8 @@ def _check_loops(balancer: LoadBalancer, report: Report) -> None:
                 path = (SECTION, balancer.name, "listeners", pool.name)
             report.error(
                 Code.SELF_REFERENCE,
-                f"member {endpoint_text(member.address, member.port)} is listener"
-                f" `{listener.name}` itself; its traffic would loop",
+                f"member {endpoint_text(member.address, member.port)} is the address"
+                f" of listener `{listener.name}` itself; its traffic would loop",
                 report.span_of(*path, "members"),
                 "list the addresses of the servers behind the load balancer",
             )

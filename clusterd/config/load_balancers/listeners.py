@@ -36,8 +36,8 @@ def read_listeners(
         if pools.setdefault(name, entry) is not entry:
             report.error(
                 Code.DUPLICATE_NAME,
-                f"pool name `{name}` is already used for the members of listener"
-                f" `{name}`",
+                f"pool name `{name}` is taken: the `members` of listener `{name}` form"
+                " a pool of that name",
                 report.span_of(*entry.path),
                 "rename this pool",
             )
@@ -88,13 +88,18 @@ def _listener(name: str, entry: MappingReader, pools: Collection[str]) -> Listen
     routes = read_routes(entry, pools) if protocol is ListenerProtocol.HTTP else ()
     has_own_pool = _has_own_pool(entry)
     if entry.has("pool"):
-        entry.refuse(_POOL_KEYS, "`pool`", "move it to the pool, or remove `pool`")
+        entry.refuse(
+            _POOL_KEYS,
+            "`pool`",
+            "move this key to the pool's definition, or remove the listener's `pool`"
+            " key",
+        )
     elif entry.is_valid and not entry.has("members") and (has_own_pool or not routes):
         entry.report.error(
             Code.MISSING_KEY,
             f"listener `{name}` has neither `members` nor `pool`",
             entry.report.span_of(*entry.path),
-            "add `members: [IP:PORT]`, or name a pool with `pool`",
+            "add `members: [IP:PORT]`, or refer to a pool with `pool: NAME`",
         )
     return Listener(
         name=name,

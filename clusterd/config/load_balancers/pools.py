@@ -110,7 +110,7 @@ class PoolReader:
         else:
             kind = entry.parsed("persistence", _read_persistence) or Persistence.NONE
         if kind is not Persistence.NONE and algorithm is Algorithm.SINGLE:
-            hint = "remove `persistence`: all clients use the same member"
+            hint = "remove `persistence`: all clients use the same pool member"
             entry.refuse(("persistence",), _SINGLE, hint)
         elif protocol is ListenerProtocol.TCP and kind.value.endswith("cookie"):
             entry.report.error(
@@ -139,14 +139,20 @@ class PoolReader:
     def _report_duplicate(self, member: PoolMember, line: int, at: Span) -> None:
         if member.address:
             shown = endpoint_text(member.address, member.port)
-            message = f"duplicate member {shown}; first listed at line {line}"
-            hint = "remove one of the two; `weight` gives a member more traffic"
+            message = f"duplicate pool member {shown}; first listed at line {line}"
+            hint = (
+                "remove the duplicate; to give a pool member more traffic, raise its"
+                " `weight`"
+            )
         else:
             message = (
-                f"the member at line {line} already names a resource with port"
+                f"the pool member at line {line} is also a resource on port"
                 f" {member.port}"
             )
-            hint = "both could run on one node; use another port or pool"
+            hint = (
+                "on the same node, both resources would have the same address and"
+                " port; use another port or pool"
+            )
         self.entry.report.error(Code.DUPLICATE_NAME, message, at, hint)
 
     def _member(
@@ -159,7 +165,7 @@ class PoolReader:
         entry = MappingReader(node, MEMBER, path, self.entry.report)
         kind = entry.exactly_one(("address", "resource"))
         if algorithm is Algorithm.SINGLE:
-            hint = "remove `weight`: one member gets all traffic"
+            hint = "remove `weight`: one pool member gets all traffic"
             entry.refuse(("weight",), _SINGLE, hint)
         port = entry.maybe_integer("port")
         role = entry.maybe_word("role", Role)
@@ -167,7 +173,7 @@ class PoolReader:
         weight, backup = entry.integer("weight"), entry.flag("backup")
         address, resource = "", None
         if kind == "address":
-            hint = "remove it, or use `resource` instead of `address`"
+            hint = "remove this key, or use `resource` instead of `address`"
             entry.refuse(("role", "node-attribute"), "`address`", hint)
             address, own_port = _read_address(entry)
             port = port or own_port
@@ -196,7 +202,7 @@ class PoolReader:
         reason = "listeners with different ports use" if ports else "no listener uses"
         self.entry.report.error(
             Code.MISSING_KEY,
-            f"the member needs a port, because {reason} this pool",
+            f"the pool member needs a port, because {reason} this pool",
             at,
             "write `IP:PORT`, or set `port`",
         )
@@ -242,7 +248,9 @@ def _read_address(member: MappingReader) -> tuple[str, int | None]:
             return read_ip(text), None  # With `port`, IPv6 needs no brackets.
         ip, port = read_endpoint(text)
         if port is not None:
-            raise InvalidValueError("the port is set twice", "remove the key `port`")
+            raise InvalidValueError(
+                "the port is set in both `address` and `port`", "remove the key `port`"
+            )
         return ip, None
 
     return member.parsed("address", read) or ("", None)
@@ -272,7 +280,7 @@ def _read_check(pool: MappingReader) -> HealthCheck | None:
         )
     entry = pool.mapping("check", CHECK)
     if not entry.has("path"):
-        hint = "set `path` to make it an HTTP check"
+        hint = "set `path` to make the health check use HTTP"
         entry.refuse(("method", "host", "expect"), "a TCP check", hint)
     return HealthCheck(
         path=entry.parsed("path", read_path) or "",

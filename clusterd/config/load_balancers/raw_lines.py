@@ -26,10 +26,12 @@ def read_raw_lines(
         elif table.has(key) and key not in also_allowed:
             owner = "listener" if key in LISTENER_KEYS else "pool"
             owners = "" if key == "global" else f"a {owner} or of "
+            detail = " without its own `members`" if key in POOL_KEYS else ""
             entry.report.error(
                 Code.NO_EFFECT,
-                f"`{key}` lines cannot be set on this {entry.shape.name}",
+                f"the key `haproxy.{key}` (raw HAProxy configuration) is not allowed"
+                f" in a {entry.shape.name}{detail}",
                 table.key_span(key),
-                f"move them to `haproxy` of {owners}the load balancer",
+                f"move it under the `haproxy:` key of {owners}the load balancer",
             )
     return RawLines(**found)

@@ -173,8 +173,9 @@ class LoadBalancerReader:
             return True
         self._report.error(
             Code.DUPLICATE_NAME,
-            f"load balancer `{balancer}` needs the name `{name}`, which is already"
-            f" {user} (line {self._report.span_of(section, other).line})",
+            f"load balancer `{balancer}` generates a resource named `{name}`, but that"
+            f" name is already {user} (line"
+            f" {self._report.span_of(section, other).line})",
             at,
             "rename one of the two",
         )
@@ -234,5 +235,5 @@ def _refuse_address_meta(entry: MappingReader) -> None:
     entry.mapping("meta", META).refuse(
         [key for key in META.allowed if key not in PROXY_META_KEYS],
         "a shared address",
-        "set it on the resource that holds the address",
+        "set this meta attribute on the resource that holds the IP address",
     )

@@ -153,6 +153,7 @@ def _read_route_path(text: str) -> str:
         )
     if text.endswith("*"):
         raise InvalidValueError(
-            "`*` is not a wildcard", "remove it: `path` matches a prefix by default"
+            "`*` is not a wildcard",
+            "remove the `*`: `path` matches a prefix by default",
         )
     return text

@@ -35,13 +35,14 @@ _HAPROXY_SECTIONS = frozenset(
 def read_line(text: str) -> str:
     """Read non-empty, printable text of one line."""
     if not text.strip():
-        raise InvalidValueError("the value is empty", "set a value, or remove it")
+        raise InvalidValueError("the value is empty", "set a value, or remove the key")
     if not text.isprintable():
         char = next(each for each in text if not each.isprintable())
         found = "a line break" if char in "\r\n" else f"character U+{ord(char):04X}"
         raise InvalidValueError(
             f"the value contains {found}",
-            "write printable text on one line; raw lines take one list item each",
+            "write printable text on one line; for raw HAProxy configuration, use one"
+            " list item per line",
         )
     if len(text) > TEXT_MAX:
         raise InvalidValueError(f"the value is longer than {TEXT_MAX} characters")
@@ -61,7 +62,7 @@ def read_ip(text: str) -> str:
         ) from None
     if isinstance(ip, IPv6Address) and (ip.scope_id or ip.is_link_local):
         raise InvalidValueError(
-            f"`{text}` is a link-local address or has a zone",
+            f"`{text}` is a link-local address or has a `%interface` suffix",
             "use a global or unique local IPv6 address",
         )
     if ip.is_unspecified or ip.is_multicast or ip == IPv4Address("255.255.255.255"):
@@ -206,7 +207,8 @@ def read_regex(text: str) -> str:
     except (re.error, OverflowError, RecursionError) as error:
         raise InvalidValueError(
             f"invalid regular expression: {error}",
-            "escape special characters with `\\`, in single quotes",
+            "escape special characters with `\\`, and put the regular expression in"
+            " single quotes",
         ) from None
     return text
 
@@ -224,12 +226,12 @@ def read_raw_line(text: str) -> str:
         raise InvalidValueError(
             f"`{keyword}` would open a new HAProxy section",
             "write only the lines inside a section; for further sections, run a"
-            " `clusterd:HAProxy` resource with a file of your own",
+            " `clusterd:HAProxy` resource with your own haproxy.cfg",
         )
     # HAProxy resolves quotes, escapes and variables in the keyword too.
     if keyword and not _KEYWORD.fullmatch(keyword):
         raise InvalidValueError(
-            "a line under `haproxy` must start with a plain HAProxy keyword",
+            "a line under the `haproxy:` key must start with a plain HAProxy keyword",
             "do not quote the keyword; directives such as `.if` are not supported",
         )
     return line

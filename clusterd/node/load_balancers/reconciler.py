@@ -266,7 +266,7 @@ class BalancerReconciler:
 def _timeout_note(operation: Operation, drain: DrainWait, limit: float) -> Note:
     text = (
         f"load balancer {drain.balancer} has not drained {operation.instance} within"
-        f" {limit:g} s (proxy on {', '.join(drain.nodes)}); running"
+        f" {limit:g} s (HAProxy on {', '.join(drain.nodes)}); running"
         f" {operation.operation}, which closes the remaining connections"
     )
     return Note(name="drain-timeout", level=Level.NOTICE, text=text)

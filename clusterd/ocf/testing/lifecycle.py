@@ -103,7 +103,7 @@ def test_what_was_killed_is_found_dead_and_comes_back(subject: Subject) -> None:
     expect(subject.run("start"), 0)
     victims = subject.kill()
     if not victims:
-        pytest.skip("the resource has no process")
+        pytest.skip("the resource has no process to kill")
 
     expect(subject.run("monitor", interval=RECURRING), *NOT_SERVING)
     expect(subject.run("stop"), 0)

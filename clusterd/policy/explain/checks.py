@@ -86,7 +86,7 @@ class Checks:
             return _passes(subject, "no quorum, but the resource does not require it")
         if policy is QuorumPolicy.FREEZE and self.node in self.leaf.active:
             return _passes(
-                subject, "no quorum, but no-quorum-policy freeze keeps it running"
+                subject, "no quorum, but no-quorum-policy=freeze keeps it running"
             )
         text = f"no quorum, and no-quorum-policy is {policy.value}"
         return _fails(subject, text, "ACT-5", "no-quorum-policy")
@@ -159,7 +159,7 @@ class Checks:
     def _colocation_text(self, colocation: Colocation, partner: Resource) -> str:
         name = self.describer.name(partner)
         if colocation.score < 0:
-            return f"must not run with {name}, which is placed there"
+            return f"must not run with {name}, which is placed on that node"
         places = dict.fromkeys(each.name for each in assigned_nodes(partner))
         if not places:
             return f"must run with {name}, which cannot run on any node"
@@ -190,7 +190,7 @@ class Checks:
         subject, leaf, chosen = Subject.SCORE, self.leaf, self.leaf.assigned_node
         own = leaf.table.scores.get(self.node, -INFINITY)
         if chosen is self.node and leaf.next_role is not Role.STOPPED:
-            return _passes(subject, f"this is the best node (score {own:+d})")
+            return _passes(subject, f"this node has the highest score (score {own:+d})")
         if own < 0:
             return _fails(
                 subject, f"its score on this node is negative ({own:+d})", "PLC-39"

@@ -92,7 +92,7 @@ class ActionReasons:
             return changes[action.task](resource)
         match action.task:
             case "notify":
-                text = "another instance of the clone changes state"
+                text = "it is notified because an instance of the clone changes state"
                 return [Reason(text=text, rule="ACT-103")]
             case "cancel":
                 in_maintenance = resource.in_maintenance

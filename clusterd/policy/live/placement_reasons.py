@@ -167,7 +167,7 @@ class PlacementReasons:
         if held is not None:
             yield held
         if self.context.world.options.maintenance and self._all_held is None:
-            text = "cluster maintenance is set in the configuration"
+            text = "maintenance mode is set for the whole cluster in the configuration"
             yield Reason(text=text, rule="INP-45")
         elif is_true(resource.meta.get("maintenance")) and held is None:
             yield Reason(text="maintenance (set in config)", rule="INP-45")

@@ -116,6 +116,6 @@ def _kind(action: Decided) -> ActionKind:
     kind = _KINDS.get(action.task)
     if kind is None:
         raise ValueError(
-            f"action `{action.task}` is not supported on a live cluster: {action!r}"
+            f"action `{action.task}` can be simulated, but not executed: {action!r}"
         )
     return kind

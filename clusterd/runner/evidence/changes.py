@@ -88,8 +88,8 @@ def changes_since(before: Snapshot) -> Iterator[Change]:
             stem = unit.removesuffix(".service")
             names = frozenset({unit, stem, stem.partition("@")[0]})
             detail = (
-                f"the resource started {unit}, which only the agent's stop action can"
-                " stop"
+                f"the resource started systemd unit {unit}, which only the agent's"
+                " stop action can stop"
             )
             yield Change(Evidence(STOP, detail), names, needs_claim=True)
 
@@ -111,8 +111,8 @@ def _network_changes(before: Snapshot, now: Snapshot) -> Iterator[Change]:
     for index, ip in sorted(new_addresses):
         if link := visible.get(index):
             detail = (
-                f"address {ip} on {link.name} does not expire on quorum loss, so the"
-                " agent must remove it"
+                f"address {ip} on {link.name} is not removed automatically on quorum"
+                " loss, so the agent must remove it"
             )
             yield Change(Evidence(STOP, detail), frozenset({ip}))
     for index in sorted(new_links):

@@ -169,8 +169,8 @@ class Inspector:
         if _is_address_agent(request):
             unheld = Evidence(
                 STOP,
-                "the IP address does not expire on quorum loss, so the agent must"
-                " remove it",
+                "the IP address is not removed automatically on quorum loss, so the"
+                " agent must remove it",
             )
             return self._held_address(request) or unheld
         found = self._find_processes(inspection)
@@ -190,8 +190,8 @@ class Inspector:
             or self._held_address(request)
             or Evidence(
                 STOP,
-                "the resource has no process to kill and no IP address that expires on"
-                " quorum loss, so its agent must stop it",
+                "the resource has no process to kill and no IP address that is"
+                " removed automatically on quorum loss, so its agent must stop it",
             )
         )
 
@@ -205,7 +205,7 @@ class Inspector:
                 return [], Evidence(
                     STOP,
                     f"unit {facts.name} cannot be stopped by killing processes, so"
-                    " it needs a regular stop",
+                    " systemd must stop it",
                 )
             members = [pid for each in facts.cgroups for pid in cgroup_members(each)]
             return members, Evidence(PROCESS, f"unit {facts.name}")
@@ -286,8 +286,8 @@ class Inspector:
         except (OSError, ValueError):
             return Evidence(
                 STOP,
-                "no confirmation that the IP address expires on quorum loss, so the"
-                " agent must remove it",
+                "automatic removal of the IP address on quorum loss is not confirmed,"
+                " so the agent must remove it",
             )
         for each in held if isinstance(held, list) else ():
             if each["resource"] == request.instance:

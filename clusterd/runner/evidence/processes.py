@@ -132,7 +132,8 @@ class ProcessFinder:
             for member in sorted(family - done):
                 if not self._timer_slacks.adopt(instance, member) and not is_ours:
                     raise AdoptionError(
-                        f"process {member} cannot be tracked for killing on quorum loss"
+                        f"process {member} cannot be tracked, so it could not be"
+                        " killed on quorum loss"
                     )
             done |= family
             family = _family(pid)
@@ -143,7 +144,8 @@ class ProcessFinder:
     def _check_adoptable(self, pid: int, family: Collection[int]) -> None:
         if os.getpid() in family:
             raise AdoptionError(
-                f"process {pid} is an ancestor of clusterd and cannot be killed"
+                f"process {pid} is an ancestor of the clusterd process and must not be"
+                " killed"
             )
         slacks = self._timer_slacks.instances_by_slack()
         if other := slacks.get(slack_of(pid) or 0):

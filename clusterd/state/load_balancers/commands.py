@@ -25,9 +25,9 @@ def report_proxy(state: Replicated, command: ReportProxy) -> tuple[Replicated, R
     events = []
     if report.error != ("" if old is None else old.error):
         outcome = (
-            "could not apply the latest change"
+            "could not apply the current configuration"
             if report.error
-            else "is up to date again"
+            else "has now applied the current configuration"
         )
         event = entry(
             "proxy-outdated" if report.error else "proxy-updated",
@@ -60,7 +60,10 @@ def set_drain(state: Replicated, command: SetDrain) -> tuple[Replicated, Reply]:
         )
     ]
     if not pools:
-        text = f'load balancer {where} has no member or server "{command.target}"'
+        text = (
+            f"load balancer {where} has no pool member or HAProxy server named"
+            f' "{command.target}"'
+        )
         return state, Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
     kept = [
         e for e in known.drains if e.target != command.target or e.pool not in pools

@@ -51,7 +51,7 @@ def choose_writers(
             writers[pool.name] = new.name
             event = entry(
                 "writer",
-                f"{new.name} is now the writer (only active member) of pool"
+                f"{new.name} is now the only server that gets traffic in pool"
                 f" {balancer.name}/{pool.name}",
                 wall,
                 resource=balancer.name,

@@ -277,11 +277,15 @@ def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
 
 _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("links", "all nodes can reach each other", _links),
-    ("packets", "no MTU-sized test packet was lost", _packets),
+    ("packets", "no MTU-sized test packet between nodes was lost", _packets),
     ("clocks", "synchronized on every node", _clocks),
     ("votes", "quorum survives the loss of a node", _votes),
     ("agents", "every configured agent is installed on every node", _agents),
-    ("units", "systemd starts no single-instance resource at boot", _units),
+    (
+        "units",
+        "no resource that must not run twice is enabled in systemd",
+        _units,
+    ),
     (
         "fencing",
         "every resource that needs fencing to fail over has a fence device",
@@ -290,5 +294,9 @@ _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("versions", "every node runs the same clusterd version", _versions),
     ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
     ("disk", "enough free space for the Raft log", _disk),
-    ("timing", "every node has real-time priority and nftables", _timing),
+    (
+        "timing",
+        "every daemon has real-time priority and can use nftables",
+        _timing,
+    ),
 )

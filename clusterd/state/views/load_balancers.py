@@ -51,7 +51,7 @@ def proxy_errors(state: Replicated) -> list[ProblemDocument]:
             balancer,
             _outdated(known, node, report),
             report.error,
-            f"correct the cause; {node} retries by itself",
+            f"correct the cause; {node} retries automatically",
         )
         for balancer, known in _balancers(state)
         for node, report in sorted(known.reports.items())
@@ -62,7 +62,7 @@ def proxy_errors(state: Replicated) -> list[ProblemDocument]:
 def _outdated(known: BalancerState, node: NodeName, report: ProxyReport) -> str:
     subject = f"the proxy of {known.name} on {node}"
     if report.version in (0, known.version):
-        return f"{subject} could not apply the latest change"
+        return f"{subject} could not apply the current configuration"
     return (
         f"{subject} still serves configuration v{report.version}, not v{known.version}"
     )
@@ -81,7 +81,7 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
         failures = _pool_failures(state, balancer, known)
         for pool in [each for each in balancer.pools if each.name in used]:
             subject = f"pool {balancer.name}/{pool.name}"
-            unserved = f"{subject} has no member that can serve"
+            unserved = f"{subject} has no server that can take traffic"
             failure = failures.get(pool.name)
             if not has_usable_server(state, known, pool, failing):
                 cause = _why_unserved(state, known, pool)
@@ -214,7 +214,7 @@ def describe_wait(
     drain = waits.drain_wait(state, operation)
     if drain is not None and now_wall < (drain.since_wall or now_wall) + drain.limit:
         return (
-            f"load balancer {drain.balancer} to drain it (proxy on"
+            f"load balancer {drain.balancer} to drain it (HAProxy on"
             f" {', '.join(drain.nodes)}; at most {drain.limit:g} s)"
         )
     key = instance_key(operation.node, history_name(operation.instance), None)
@@ -222,7 +222,7 @@ def describe_wait(
         since = state.balancers[balancer.name].instances[key].draining_wall
         if now_wall < since + balancer.move_pause:
             return (
-                f"load balancer {balancer.name} to finish open requests (at most"
-                f" {balancer.move_pause:g} s)"
+                f"load balancer {balancer.name} to finish the requests in progress (at"
+                f" most {balancer.move_pause:g} s)"
             )
     return ""

@@ -136,11 +136,11 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
 
 def _lease_ended(state: Replicated, local: LocalView) -> str:
     if local.is_releasing:
-        done = "the node is stopping its single-instance resources"
+        done = "the node is stopping the resources that must not run twice"
     elif local.unreleased:
-        done = "the node could not stop all of its single-instance resources"
+        done = "the node could not stop all resources that must not run twice"
     else:
-        done = "the node has stopped its single-instance resources"
+        done = "the node has stopped the resources that must not run twice"
     kept = ", ".join(sorted(unleased_resources(state, local.node)))
     if kept and not leased_resources(state, local.node):
         return (

@@ -203,7 +203,7 @@ class _View:
         if basis == "pending":
             return (
                 "to specify how it is stopped on quorum loss, set the meta attribute"
-                " `release` or declare the release class in the agent's metadata"
+                " `release` or declare the stop method in the agent's metadata"
             )
         if basis == "unleased":
             if self._has_fencing:
@@ -244,8 +244,8 @@ def _mechanism(release: Release, basis: ProtectionBasis) -> str:
     match basis:
         case "maintenance":
             return (
-                "in maintenance, it keeps running on quorum loss and is not started"
-                " elsewhere"
+                "while in maintenance mode, it keeps running on quorum loss and is"
+                " not started elsewhere"
             )
         case "unleased":
             return "it keeps running if its node loses quorum; only fencing stops it"

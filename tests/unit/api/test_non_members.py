@@ -10,8 +10,8 @@ from clusterd.model.names import NodeName
 @pytest.mark.parametrize(
     ("configured", "members", "hints"),
     [
-        ("a.example.org b", "a b", ["the member is named `a`"]),
-        ("a b", "A.example.org b", ["the member is named `A.example.org`"]),
+        ("a.example.org b", "a b", ["the cluster knows this node as `a`"]),
+        ("a b", "A.example.org b", ["the cluster knows this node as `A.example.org`"]),
         ("x y", "a", ["the members are a"] * 2),
         ("a not-joined-yet", "a", []),
         ("a.east a.west", "a.east", []),

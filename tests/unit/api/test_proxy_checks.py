@@ -252,7 +252,12 @@ def test_raw_lines_of_a_lesser_role_never_reach_haproxy(
 
     for method in ("config-validate", "config-diff"):
         assert findings(ask(served, method, text=WRONG)) == [
-            ("warning", 3, "was not checked with HAProxy, which requires role `admin`")
+            (
+                "warning",
+                3,
+                "was not validated with `haproxy -c`; only users with role `admin` may"
+                " run that check",
+            )
         ]
     assert served.fault("config-apply", text=WRONG, dry_run=True).code == "E-FORBIDDEN"
     assert served.backend.proxies.checked == []
@@ -297,7 +302,7 @@ def test_unusable_certificate_is_not_distributed(
         key: "no certificate in PEM format",
         own: "no private key",
         other + key: "does not match",
-        other + own + key: "must be the first of the chain",
+        other + own + key: "must come first in the chain",
         own + _encrypted(key): "is encrypted",
         own[:100] + own[130:] + key: "is damaged",
         own + key[:40] + key[70:]: "is damaged",

@@ -72,8 +72,8 @@ def test_reload_failure_reported_by_the_master_is_raised_with_a_hint(
             balancer.reload(str(tmp_path / "log"), 60)
 
     assert str(refusal.value) == (
-        "reload failed; "
-        "the old worker keeps serving: Binding [b.cfg:12] for frontend more: protocol "
+        "reload failed; HAProxy keeps running with its old configuration: "
+        "Binding [b.cfg:12] for frontend more: protocol "
         "tcpv4: cannot bind socket (Cannot assign requested address) for "
         "[192.0.2.7:80]; start the virtual IP that HAProxy binds to first, or set "
         "net.ipv4.ip_nonlocal_bind=1"

@@ -246,7 +246,7 @@ def test_shutdown_lock_holds_resource_until_reboot_or_unpin(
         f"standby {home} --until-reboot --override last-home --wait",
         f"resource unpin vip {home} --wait",
     )[1]
-    assert f"no longer kept stopped until node {home} returns" in released.stdout
+    assert f"no longer waits for node {home} to return" in released.stdout
     assert "vip started on" in released.stderr
 
 

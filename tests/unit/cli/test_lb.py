@@ -283,7 +283,7 @@ def test_listeners_and_keys_can_be_added_and_removed(run: Run) -> None:
         ("member add web 192.0.2.9", 1, "has 2 pools (http, api); write POOL/MEMBER"),
         ("member add web htp/192.0.2.9", 5, "Did you mean http?"),
         ("member add web http/192.0.2.999", 64, "192.0.2.999"),
-        ("member add web http/192.0.2.9:0", 64, "invalid member"),
+        ("member add web http/192.0.2.9:0", 64, "invalid pool member"),
         ("member add web http/2001:db8::1", 64, "[IPv6]:PORT"),
         ("member add web http/192.0.2.9 wieght=2", 64, "wieght"),
         ("member add web http/192.0.2.22:80", 64, "192.0.2.22"),
@@ -302,7 +302,7 @@ def test_listeners_and_keys_can_be_added_and_removed(run: Run) -> None:
         ("set web haproxy/global=nonsense", 64, "unknown keyword 'nonsense'"),
         ("set wep move-pause=1s", 5, "Did you mean web?"),
         ("remove api-clone", 5, 'no load balancer "api-clone"'),
-        ("drain web http/n1", 5, 'no member "http/n1"'),
+        ("drain web http/n1", 5, 'no pool member "http/n1"'),
         ("drain web-proxy api/n1:5000", 1, "clusterctl lb show web"),
     ],
 )

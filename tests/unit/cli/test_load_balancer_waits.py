@@ -80,7 +80,7 @@ def test_cancelling_a_waiting_stop_is_refused(run):
     code, output = run("operation cancel app-clone")
 
     assert code == 1
-    assert "has no agent to kill yet" in output
+    assert "its agent has not started yet" in output
 
 
 def test_status_shows_an_operator_drain(run):

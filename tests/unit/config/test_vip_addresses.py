@@ -34,7 +34,7 @@ def test_valid_address_is_accepted(params: str) -> None:
     [
         ("ip: 192.0.2.300/24", "is not an IPv4 or IPv6 address"),
         ("ip: 192.0.2.9/33", "from 1 to 32"),
-        ("ip: 'fe80::9%eth0'", "without a zone"),
+        ("ip: 'fe80::9%eth0'", "without a `%interface` suffix"),
         ("ip: 192.0.2.9/24, prefix: 25", "`prefix: 25`"),
     ],
 )

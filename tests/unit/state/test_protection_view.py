@@ -104,10 +104,10 @@ def problems(log, **live):
         (
             {"is_releasing": True},
             "started",
-            "the node is stopping its single-instance resources",
+            "the node is stopping the resources that must not run twice",
         ),
         ({"unreleased": ("db",)}, "started", "db may still be running on n2"),
-        ({}, "stopped", "the node has stopped its single-instance resources"),
+        ({}, "stopped", "the node has stopped the resources that must not run twice"),
     ],
 )
 def test_cut_off_node_reports_a_stop_only_when_it_succeeded(live, state, text):

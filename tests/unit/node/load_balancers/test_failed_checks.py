@@ -7,7 +7,7 @@ from tests.unit.node.load_balancers.cluster import NODES, Cluster, text
 from tests.unit.node.load_balancers.test_sync import syncs_during
 
 A, B = "http/10.0.0.1:80", "http/10.0.0.2:80"
-UNSERVED = "pool web/http has no member that can serve"
+UNSERVED = "pool web/http has no server that can take traffic"
 A_FAILS = [("pool web/http has failing members", "10.0.0.1:80 fails its health check")]
 
 

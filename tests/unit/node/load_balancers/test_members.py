@@ -241,7 +241,7 @@ def test_operator_drain_of_a_resource_empties_the_pool_and_ends_with_the_member(
     cluster.do(SetDrain(balancer="web", target="app-clone", pool="http"))
     assert cluster.problems() == [
         (
-            "pool web/http has no member that can serve",
+            "pool web/http has no server that can take traffic",
             "n1:80 is drained, n2:80 is drained, n3:80 is drained",
         )
     ]
@@ -257,9 +257,12 @@ def test_operator_drain_of_a_resource_empties_the_pool_and_ends_with_the_member(
         (SetDrain(balancer="www", target="n1:80"), 'no load balancer "www"'),
         (
             SetDrain(balancer="web", target="n1:81"),
-            'web has no member or server "n1:81"',
+            'web has no pool member or HAProxy server named "n1:81"',
         ),
-        (SetDrain(balancer="web", target="n1:80", pool="api"), "web/api has no member"),
+        (
+            SetDrain(balancer="web", target="n1:80", pool="api"),
+            "web/api has no pool member",
+        ),
     ],
 )
 def test_operator_drain_of_an_unknown_target_is_refused(command, expected):

@@ -54,7 +54,7 @@ def test_stop_waits_until_the_last_connection_has_ended():
     assert N3 in cluster.where("app")
     (operation,) = cluster.status()["operations"]
     assert operation["waits_for"] == (
-        "load balancer web to drain it (proxy on n1; at most 5 s)"
+        "load balancer web to drain it (HAProxy on n1; at most 5 s)"
     )
 
     cluster.proxy(N1).connections.clear()
@@ -260,7 +260,7 @@ def test_address_waits_for_a_silent_gate_no_longer_than_its_limit():
     cluster.proxy(cluster.where("web")[0]).silent.add("gate")
 
     source = move_address(cluster)
-    assert "open requests" in cluster.status()["operations"][0]["waits_for"]
+    assert "requests in progress" in cluster.status()["operations"][0]["waits_for"]
 
     stopped = cluster.world.until(lambda: source not in cluster.where("web"))
     assert stopped - began == pytest.approx(1.0 + GATE_GRACE, abs=0.1)

@@ -193,7 +193,7 @@ def test_failed_call_is_reported_only_when_it_repeats():
     cluster.world.run(0.5)
     assert cluster.problems() == [
         (
-            "the proxy of web on n2 could not apply the latest change",
+            "the proxy of web on n2 could not apply the current configuration",
             "`sync` failed: no socket",
         )
     ]

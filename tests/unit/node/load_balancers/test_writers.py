@@ -34,9 +34,9 @@ def test_writer_is_replaced_when_its_node_is_lost_and_does_not_fail_back():
     assert cluster.where("app") == list(NODES)
     assert cluster.modes() == {"n1:80": "standby", "n2:80": "ready", "n3:80": "standby"}
     assert cluster.events("writer") == [
-        ("n1:80 is now the writer (only active member) of pool web/http", ""),
+        ("n1:80 is now the only server that gets traffic in pool web/http", ""),
         (
-            "n2:80 is now the writer (only active member) of pool web/http",
+            "n2:80 is now the only server that gets traffic in pool web/http",
             "n1:80 is on a node that is lost",
         ),
     ]
@@ -72,7 +72,9 @@ def test_writer_is_kept_while_all_servers_fail_their_checks():
     cluster.world.run(1.1)
 
     assert writer(cluster) == "10.0.0.2:80"
-    assert cluster.problems()[0][0] == "pool web/http has no member that can serve"
+    assert (
+        cluster.problems()[0][0] == "pool web/http has no server that can take traffic"
+    )
 
 
 def restart_all(cluster):

@@ -166,5 +166,5 @@ def test_unsupported_action_raises() -> None:
     probe = decision.graph.synapses[0].action
     probe.task = "teleport"
 
-    with pytest.raises(ValueError, match="`teleport` is not supported"):
+    with pytest.raises(ValueError, match="`teleport` can be simulated"):
         to_transition(state, decision)

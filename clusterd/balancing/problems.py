@@ -45,9 +45,14 @@ def find_problems(
     return tuple(problems[:PROBLEMS_MAX])
 
 
+def _quoted_words(text: str) -> set[str]:
+    """Return the words that an error quotes, without HAProxy's suggested spelling."""
+    return set(_QUOTED.findall(text.partition("did you mean")[0]))
+
+
 def _path_in_line(text: str, line: Line) -> KeyPath:
     """Prefer a raw option that the error quotes, then any raw option of the line."""
-    quoted = set(_QUOTED.findall(text))
+    quoted = _quoted_words(text)
     named = [path for option, path in line.options if quoted & set(option.split())]
     return next(iter(named or [path for _, path in line.options]), line.path)
 
@@ -55,7 +60,7 @@ def _path_in_line(text: str, line: Line) -> KeyPath:
 def _path_by_names(text: str, file: ConfigFile) -> KeyPath:
     """Locate an error without a line number by the proxy and the words it quotes."""
     proxy = _PROXY.search(text)
-    quoted = set(_QUOTED.findall(text))
+    quoted = _quoted_words(text)
     section: KeyPath = ()
     is_inside = proxy is None
     for line in file.lines:

@@ -329,6 +329,16 @@ def test_check_names_the_keys_that_cause_errors(proxy: Proxy, a: Member) -> None
     assert list(proxy.resource.directory.iterdir()) == []
 
 
+def test_check_points_at_a_misspelt_option_and_not_at_the_suggested_one(
+    proxy: Proxy, a: Member
+) -> None:
+    raw = RawLines(server=("maxconn 5", "maxcon 100"))
+
+    [problem] = proxy.check(spec_of(proxy, {a: READY}, raw=raw))
+
+    assert problem.path == ("pools", "app", "haproxy", "server", "1")
+
+
 @pytest.mark.long
 def test_check_reports_missing_secret_reference_and_program(
     proxy: Proxy, a: Member

@@ -20,6 +20,9 @@ from clusterd.state.command import Command, Proposal
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import parts_of
 
+_NODE_CHOICE_RULES = ("PLC-33", "PLC-37")
+"""Their reasons say why a node was chosen, not why another was refused."""
+
 
 def simulate_commands(state: Replicated, commands: Iterable[Command]) -> Replicated:
     """Return the state after applying `commands`. Raises RequestRefusedError."""
@@ -49,8 +52,11 @@ def move_destination(move: Move, transition: Transition, state: Replicated) -> N
 def _placement_obstacle(move: Move, placement: Placement | None) -> str:
     if placement is None:
         return ""
-    if placement.reasons:
-        return placement.reasons[0].text
+    for reason in placement.reasons:
+        if placement.node is None or reason.rule not in _NODE_CHOICE_RULES:
+            return reason.text
+    if move.is_promotion:
+        return ""  # The placement scores do not decide which instance is promoted.
     shown = [s for s in placement.scores if move.node in (None, s.node)]
     return "; ".join(format_score(each) for each in shown)
 

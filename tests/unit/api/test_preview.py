@@ -77,6 +77,20 @@ def test_move_that_would_revert_is_refused_with_scores() -> None:
         require_stable_move(move, N2, later, state)
 
 
+@pytest.mark.parametrize(
+    ("banned", "cause"),
+    [("vip", "banned here"), ("haproxy-clone", "colocated with haproxy-clone")],
+)
+def test_move_to_an_ineligible_node_is_refused_with_the_cause(
+    banned: str, cause: str
+) -> None:
+    ban = f"  location:\n    - {{resource: {banned}, node: n2, score: -INFINITY}}\n"
+    state, move = _moving(f"nodes: {{n2: {{}}}}\n{CONFIGURATION}{ban}")
+
+    with pytest.raises(RequestRefusedError, match=f"on n2 now. n2 total .*{cause}"):
+        move_destination(move, _plan(state), state)
+
+
 def test_move_without_a_location_preference_is_stable() -> None:
     state, move = _moving()
 

@@ -200,8 +200,13 @@ def _report_result(
         settled = None if waited is None else True
         session.print_document(ApplyAnswer, {**response, "settled": settled})
     elif response["changed"]:
-        tail = f"; settled after {format_seconds(waited.seconds)}" if waited else ""
-        session.write(f"Configuration v{response['version']} applied{tail}.")
+        applied = f"Configuration v{response['version']} applied"
+        if waited is None:
+            session.write(f"{applied}.")
+        elif waited.failures():
+            session.write(f"{applied}. {waited.summary()}")
+        else:
+            session.write(f"{applied}; settled after {format_seconds(waited.seconds)}.")
         if response["base"]:
             session.inform(f"To undo: clusterctl config rollback {response['base']}")
     else:

@@ -94,6 +94,21 @@ def test_move_exits_1_when_start_fails_on_target(
     assert "1 operation(s) failed; see: clusterctl explain vip" in moved.stdout
 
 
+def test_configuration_change_reports_a_failed_start_in_its_result(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
+    failing = {(node, "app", "start") for node in ("n1", "n2", "n3")}
+    server.on_loop(lambda: server.backend.failing.update(failing))
+
+    (created,) = console(
+        server.path, tmp_path, "resource create app clusterd:Dummy --wait"
+    )
+
+    assert created.code == 1
+    assert "operation(s) failed; see: clusterctl explain app" in created.stdout
+    assert "settled" not in created.stdout
+
+
 def test_leave_without_quorum_requires_override(
     server: ApiServerThread, tmp_path: Path
 ) -> None:

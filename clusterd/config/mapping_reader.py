@@ -62,9 +62,11 @@ class MappingReader:
 
     def _add_entry(self, key: Scalar, value: Node) -> None:
         if key.text not in self.shape.allowed:
+            is_root = self.shape.name == "root"
+            where = "at the top level" if is_root else f"in `{self.shape.title}`"
             self.report.unknown_name(
                 Code.UNKNOWN_KEY,
-                f"unknown key `{key.text}` in `{self.shape.title}`",
+                f"unknown key `{key.text}` {where}",
                 key.span,
                 name=key.text,
                 known=self.shape.allowed,

@@ -132,6 +132,7 @@ CASES = [
     (member("192.0.2.21:80, »{address: 192.0.2.21}"), "duplicate pool member 192.0.2.21:80"),
     (member("{resource: db}, »{resource: apps}"), "is also a resource on port 80"),
     (member("»db.example.org:80"), "host names are not resolved"),
+    ("»loadbalancers: {}", "unknown key `loadbalancers` at the top level"),
     (member("»192.0.2.21:0"), "not a port"),
     (member("»'fd00::1:80'"), "with brackets and quotes"),
     (member("»[fd00::1]:80"), 'write "[fd00::1]:80"'),

@@ -30,6 +30,8 @@ DAEMON = "bin/clusterd( |$)"
 PERIOD = 0.3
 """Seconds between status polls."""
 API_SOCKET = "run/clusterd/api.sock"
+SECRETS = "/srv/secrets"
+"""On the host's own disk; the default directory is shared with the machine."""
 
 
 class Cluster:
@@ -68,7 +70,7 @@ class Cluster:
     def launch(self, node: Host) -> subprocess.Popen[bytes]:
         """Start the daemon of a node; do not wait for anything."""
         command = [*self.prefix, str(BIN / "clusterd"), "--agents", str(self._agents)]
-        command += ["--log-level", self._log_level, *self.options]
+        command += ["--secrets", SECRETS, "--log-level", self._log_level, *self.options]
         return node.spawn(command, self.log_of(node))
 
     def start(self, node: Host) -> subprocess.Popen[bytes]:

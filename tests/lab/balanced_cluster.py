@@ -246,7 +246,6 @@ def balanced_cluster(frontend: Frontend = PLAIN) -> Iterator[BalancedCluster]:
     """Yield a cluster whose load balancer serves."""
     with lab() as built:
         cluster = Cluster(built)
-        cluster.options = ("--secrets", "/srv/secrets")
         balanced = BalancedCluster(cluster, frontend)
         cluster.start_all()
         cluster.form()

@@ -31,7 +31,6 @@ def cluster() -> Iterator[Cluster]:
     """Three nodes with a backend each, behind a load balancer made by `lb create`."""
     with lab() as built:
         cluster = Cluster(built)
-        cluster.options = ("--secrets", "/srv/secrets")
         for host in built.nodes:
             shutil.copy(ROOT / "scripts/lab/post_backend.py", host.disk / "srv")
         cluster.start_all()

@@ -91,7 +91,6 @@ def shared():
         for source in SOURCES:
             built.client.run(["ip", "address", "add", f"{source}/24", "dev", "eth0"])
         cluster = Cluster(built)
-        cluster.options = ("--secrets", "/srv/secrets")
         cluster.start_all()
         cluster.form()
         applied = apply(cluster)

@@ -6,7 +6,7 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from clusterd.config.diagnostic import Code
-from clusterd.config.report import Report, list_choices
+from clusterd.config.report import Report, list_choices, suggestion
 from clusterd.config.vip_addresses import bare_address
 from clusterd.model.agent import LINUX_HA_BRIDGE, AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration
@@ -50,6 +50,7 @@ def check_agents(
         _check_params(each, agent_metadata, report)
         _check_required(configuration, each, agent_metadata, report)
         _check_inherited(configuration, each, agent_metadata, report)
+        _check_inherited_names(configuration, each, agent_metadata, report)
         _check_operations(each, agent_metadata, report)
     for top in configuration.resources:
         if isinstance(top, Bundle):
@@ -119,11 +120,7 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
                 shown = "this value" if parameter.private else f"`{value[:60]}`"
                 message = f"`{name}`: {shown} is not {problem}"
                 report.error(Code.BAD_PARAMETER, message, at)
-        elif primitive.agent.is_fence and name.startswith("pcmk_"):
-            continue  # The `fencing` package validates these.
-        elif primitive.agent == LINUX_HA_BRIDGE:
-            continue  # Its metadata does not describe the plugin's parameters.
-        elif name not in COMMON_PARAMETERS:
+        elif not _may_be_undeclared(primitive.agent, name):
             report.unknown_name(
                 Code.UNKNOWN_PARAMETER,
                 f"`{primitive.agent}` has no parameter `{name}`",
@@ -133,16 +130,49 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
             )
 
 
+def _may_be_undeclared(agent: AgentName, name: str) -> bool:
+    """Tell whether a parameter is valid although the agent's metadata lacks it."""
+    if agent.is_fence and name.startswith("pcmk_"):
+        return True  # The `fencing` package validates these.
+    # The bridge's metadata does not describe the plugin's parameters.
+    return agent == LINUX_HA_BRIDGE or name in COMMON_PARAMETERS
+
+
+def _check_inherited_names(
+    configuration: Configuration,
+    primitive: Primitive,
+    agent: AgentMetadata,
+    report: Report,
+) -> None:
+    """Report undeclared parameters that come from a rule, a group or a clone.
+
+    Most agents ignore them, so they may be meant for another member. The shipped agents
+    refuse to start with one, which stops the resource on every node.
+    """
+    known = [each.name for each in agent.parameters]
+    is_strict = primitive.agent.provider == "clusterd"
+    record = report.error if is_strict else report.warn
+    possible = possible_params(configuration, primitive)
+    for name in dict.fromkeys(name for each in possible for name in each):
+        if name in primitive.params or agent.parameter(name) is not None:
+            continue
+        if not _may_be_undeclared(primitive.agent, name):
+            record(
+                Code.UNKNOWN_PARAMETER,
+                f"`{primitive.agent}` has no parameter `{name}`, which"
+                f" `{primitive.name}` gets from a rule, group or clone",
+                report.span_of("resources", primitive.name),
+                suggestion(name, known),
+            )
+
+
 def _check_inherited(
     configuration: Configuration,
     primitive: Primitive,
     agent: AgentMetadata,
     report: Report,
 ) -> None:
-    """Warn of invalid values that come from a rule, a group or a clone.
-
-    Unknown names are allowed there: they may be meant for another member.
-    """
+    """Warn of invalid values that come from a rule, a group or a clone."""
     possible = possible_params(configuration, primitive)
     for name, value in dict.fromkeys(p for each in possible for p in each.items()):
         parameter = agent.parameter(name)

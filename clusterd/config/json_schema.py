@@ -51,11 +51,14 @@ def json_schema_text() -> str:
 
 
 def _shape(shape: Shape) -> dict[str, Json]:
+    properties = {each.key: _field(each) for each in shape.fields}
+    if shape is ROOT:
+        properties |= _directives()
     schema: dict[str, Json] = {
         "description": shape.description,
         "type": ["object", "null"],
         "additionalProperties": False,
-        "properties": {each.key: _field(each) for each in shape.fields},
+        "properties": properties,
     }
     required: list[Json] = [each.key for each in shape.fields if each.required]
     if required:
@@ -72,6 +75,21 @@ def _shape(shape: Shape) -> dict[str, Json]:
     if shape.name == "condition":
         schema["oneOf"] = _one_of(*ONE_OF)
     return schema
+
+
+def _directives() -> dict[str, Json]:
+    return {
+        "include": {
+            "description": "Files to merge into this one.",
+            "type": ["string", "array", "null"],
+            "items": {"type": "string"},
+        },
+        "variables": {
+            "description": "Values for ${NAME} in this file and its includes.",
+            "type": ["object", "null"],
+            "additionalProperties": {"type": ["string", "number", "boolean", "null"]},
+        },
+    }
 
 
 def _one_of(*keys: str) -> list[Json]:

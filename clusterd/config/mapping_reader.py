@@ -7,6 +7,7 @@ from typing import TypeVar
 from clusterd.config.diagnostic import Code, Span
 from clusterd.config.field import Field, Kind, Shape
 from clusterd.config.report import Path, Report
+from clusterd.config.schema import DIRECTIVES, ROOT
 from clusterd.config.text_checks import checked_texts
 from clusterd.config.values import (
     InvalidValueError,
@@ -62,14 +63,17 @@ class MappingReader:
 
     def _add_entry(self, key: Scalar, value: Node) -> None:
         if key.text not in self.shape.allowed:
-            is_root = self.shape.name == "root"
-            where = "at the top level" if is_root else f"in `{self.shape.title}`"
+            where, known = f"in `{self.shape.title}`", self.shape.allowed
+            if self.shape is ROOT:
+                where = "at the top level"
+                # A directive gets here only in text that was not expanded.
+                known += () if key.text in DIRECTIVES else DIRECTIVES
             self.report.unknown_name(
                 Code.UNKNOWN_KEY,
                 f"unknown key `{key.text}` {where}",
                 key.span,
                 name=key.text,
-                known=self.shape.allowed,
+                known=known,
             )
             return
         self._values[key.text] = (key, value)

@@ -25,6 +25,11 @@ This page is generated from the schema; do not edit it.
 Unknown keys are always errors. YAML anchors and aliases are supported; tags, merge keys
 (`<<`) and multiple documents in one file are not.
 
+The top-level keys `include` and `variables`
+[assemble a configuration from several files](../howto/change-the-configuration.md).
+An editor checks each file alone and does not expand variables, so it may mark a partial
+override or a `${name}` that `config validate` accepts.
+
 The order of `resources` matters: among resources of equal `priority`, earlier ones are
 placed first. A group or clone takes the position of its first member.
 """

@@ -17,7 +17,6 @@ from clusterd.config.includes.output import Expanded, write_lines
 from clusterd.config.includes.source import Source
 from clusterd.config.includes.tree import Origin, Table, is_empty, overlay
 from clusterd.config.includes.variables import (
-    DIRECTIVES,
     Declared,
     LimitError,
     Substitution,
@@ -26,6 +25,7 @@ from clusterd.config.includes.variables import (
 )
 from clusterd.config.mapping_reader import kind_of
 from clusterd.config.report import START, suggestion
+from clusterd.config.schema import DIRECTIVES
 from clusterd.config.yaml_tree import (
     SIZE_MAX,
     MappingNode,

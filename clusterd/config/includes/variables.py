@@ -20,7 +20,7 @@ from clusterd.config.includes.tree import (
 )
 from clusterd.config.mapping_reader import kind_of
 from clusterd.config.report import Path, Report, split_lines, suggestion
-from clusterd.config.schema import ROOT, SHAPES
+from clusterd.config.schema import DIRECTIVES, ROOT, SHAPES
 from clusterd.config.yaml_tree import (
     NULLS,
     MappingNode,
@@ -32,9 +32,6 @@ from clusterd.config.yaml_tree import (
 
 CHARACTERS_MAX = 2 << 20
 """Characters of all files, counted at every inclusion, and of all inserted values."""
-
-DIRECTIVES = ("include", "variables")
-"""The top-level keys that expansion removes."""
 
 _BARE = re.compile(r"[+-]?[A-Za-z0-9_][A-Za-z0-9_.]*")
 
@@ -140,10 +137,8 @@ class Substitution:
     def _report_undefined(self, name: str, at: Span) -> None:
         report = self._source.report
         near = None if report.is_full else suggestion(name, self._variables)
-        hint = near or (
-            "define it under `variables` in this file or one that includes it, or write"
-            f" `$${{{name}}}` for the literal text"
-        )
+        fix = near or "define it under `variables` in this file or one that includes it"
+        hint = f"{fix} (for the literal text, write `$${{{name}}}`)"
         report.error(Code.VARIABLE, f"variable `${{{name}}}` is not defined", at, hint)
 
     def _add_entry(

@@ -269,3 +269,17 @@ def test_size_of_inserted_values_is_limited(times: int, place: str) -> None:
     text = f"variables: {{v: {'x' * 60_000}}}\na: {'${v}' * times}\n"
 
     assert _errors(text) == [f"C112 main:{place}"]
+
+
+def test_misspelled_directive_is_suggested() -> None:
+    (error,) = load("includes: [common]\n", file="f", metadata=None).diagnostics
+
+    assert error.message == "unknown key `includes` at the top level"
+    assert error.hint == "did you mean `include`?"
+
+
+def test_undefined_variable_hint_names_the_escape_beside_other_variables() -> None:
+    with pytest.raises(ExpansionError) as caught:
+        _expand("variables: {nic: eth0}\ncluster: {name: '${HOME}'}\n")
+
+    assert "`$${HOME}`" in (caught.value.diagnostics[0].hint or "")

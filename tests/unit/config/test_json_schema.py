@@ -71,3 +71,9 @@ def test_examples_match_schema(example: Path) -> None:
 )
 def test_schema_rejects_invalid_configuration(text: str) -> None:
     assert not is_valid(text)
+
+
+def test_schema_accepts_include_and_variables() -> None:
+    assert is_valid("include: [common.yaml]\nvariables: {vip: 192.0.2.1, port: 80}")
+    assert is_valid("include: common.yaml")
+    assert not is_valid("variables: {vip: [192.0.2.1]}")

@@ -87,8 +87,10 @@ def _is_cause(entry: HistoryDocument) -> bool:
     return entry["kind"] not in _CONSEQUENCES and not entry["transition"]
 
 
-def _cause_key(entry: HistoryDocument) -> tuple[str, str]:
-    return entry["kind"], entry["author"]
+def _cause_key(entry: HistoryDocument) -> tuple[str, str, str]:
+    """Return the key that the parts of one cause share; versions never share one."""
+    version = entry["text"] if entry["kind"] == "configured" else ""
+    return entry["kind"], entry["author"], version
 
 
 def _document(incident: _Incident) -> IncidentDocument:

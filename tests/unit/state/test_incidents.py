@@ -74,3 +74,16 @@ def test_release_of_a_lost_node_joins_the_incident_of_its_loss() -> None:
     assert _kinds(events) == [["node-lost", "node-released", "decided"], ["configured"]]
     assert incident_concerns(incidents(events)[0], frozenset({"vip"}))
     assert not incident_concerns(incidents(events)[1], frozenset({"vip"}))
+
+
+def test_failure_belongs_to_the_configuration_version_that_caused_it() -> None:
+    events = [
+        _entry(1, "configured", "configuration v1", author="alice"),
+        _entry(1.5, "started", transition="2-1"),
+        _entry(2, "configured", "configuration v2", author="alice"),
+        _entry(2.5, "failed", transition="2-2"),
+    ]
+
+    found = [(each["what"], each["failures"]) for each in incidents(events)]
+
+    assert found == [("configuration v1", 0), ("configuration v2", 1)]

@@ -63,7 +63,7 @@ class PlacementReport:
     changed: HistoryEntry | None
     """The resource's latest history entry."""
     recovery: tuple[str, ...] = ()
-    """The retries and restarts that are waiting, one sentence each."""
+    """Waiting retries and restarts, and refused reloads, one sentence each."""
 
 
 def explain_resource(
@@ -84,6 +84,8 @@ def explain_resource(
     analysis = WhatIfAnalysis(
         decision=decision, durations=scenario.durations, imagine=imagine
     )
+    if isinstance(scenario, LiveScenario) and not scenario.state.has_quorum:
+        with_what_if = False  # The unreachable nodes would count as online.
     names = {
         each.base_id
         for top in resources_named(decision.world, name)
@@ -119,6 +121,11 @@ def _recovery(scenario: Scenario, names: set[str]) -> Iterator[str]:
             yield f"{place}: {when}"
         elif count.pause and count.restarts:
             yield f"{place}: restarts are delayed by {count.pause:g} s"
+    for history in state.status.history.values():
+        name, refused = history_name(history.instance), history.refused_reload
+        if refused is not None and name in names:
+            cause = refused.reason or f"exit {refused.code.value}"
+            yield f"{name} on {history.node}: its last reload failed: {cause}"
 
 
 def explanation_document(report: PlacementReport) -> ExplanationDocument:

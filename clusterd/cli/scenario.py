@@ -135,10 +135,15 @@ def live_scenario(session: Session, at: float | None = None) -> LiveScenario:
         now_wall=status["now_wall"] if at is None else at,
     )
     cluster, version = replicated.cluster or "cluster", replicated.version
+    stale = (
+        f"warning: no quorum: this uses the last known state on {status['node']};"
+        " resources shown as running may have stopped or moved. See: clusterctl status"
+    )
     return LiveScenario(
         title=f"{cluster}, live state (config v{version})",
         state=state,
         history=replicated.history,
+        warnings=() if state.has_quorum else (stale,),
         witnesses=tuple(each for each in replicated.members if each.is_witness),
         conditions=failover_conditions(replicated),
         # An older daemon does not report its timing profile.

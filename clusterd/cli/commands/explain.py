@@ -109,6 +109,9 @@ def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:
         )
         if isinstance(scenario, LiveScenario) and not options["transition"]:
             _print_waits(session, scenario.state, options["resource"])
+    if isinstance(scenario, LiveScenario):
+        for warning in scenario.warnings:
+            session.inform(warning)
     return Exit.DONE
 
 

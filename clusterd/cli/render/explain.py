@@ -216,13 +216,16 @@ def _outcome(finding: WhatIf, *, is_one: bool) -> str:
     if not finding.serves:
         why = "" if finding.has_quorum else ": there would be no quorum"
         return f"→ it would not run anywhere{why}"
-    if not finding.moves:
+    if not finding.moves and finding.promoted is None:
         return "→ no, it stays"
     ends = [
         f"{each.instance}: {' '.join(each.then) or 'stopped'}" for each in finding.moves
     ]
-    if is_one:
+    if is_one and finding.moves:
         ends = [" ".join(finding.moves[0].then) or "stopped: no other node may run it"]
+    if finding.promoted is not None:
+        nodes = " ".join(finding.promoted)
+        ends.append(f"promoted on {nodes}" if nodes else "no promoted instance")
     time = ""
     if finding.seconds:
         about = "about" if finding.is_known else "at least"

@@ -9,8 +9,12 @@ from clusterd.policy.explain.describer import Describer
 from clusterd.policy.explain.durations import Durations
 from clusterd.policy.explain.report import resources_named
 from clusterd.policy.explain.timeline import interruptions, simulate_execution, timeline
-from clusterd.policy.output.locations import current_locations, locations_after
-from clusterd.policy.world.enums import NodeKind
+from clusterd.policy.output.locations import (
+    Locations,
+    current_locations,
+    locations_after,
+)
+from clusterd.policy.world.enums import NodeKind, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 
@@ -45,6 +49,8 @@ class WhatIf:
     serves: bool
     """It is running on some node afterwards."""
     has_quorum: bool
+    promoted: tuple[str, ...] | None = None
+    """The nodes of the promoted instances afterwards; None if they do not change."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -103,6 +109,8 @@ class WhatIfAnalysis:
             if each.resource in leaves or each.resource in tops
         ]
         seconds = [each.seconds for each in broken if each.seconds is not None]
+        promoted = _promoted_nodes(leaves, after)
+        is_failover = promoted != _promoted_nodes(leaves, before)
         return WhatIf(
             change=event.change,
             node=event.node,
@@ -117,9 +125,23 @@ class WhatIfAnalysis:
             ),
             seconds=max(seconds, default=None),
             is_known=all(each.is_known for each in broken),
-            serves=all(each.seconds is not None for each in broken),
+            # A promotable clone counts as down once it loses its promoted instance.
+            serves=any(after.get(leaf) for leaf in leaves)
+            if is_failover
+            else all(each.seconds is not None for each in broken),
             has_quorum=w.quorate,
+            promoted=promoted if is_failover else None,
         )
+
+
+def _promoted_nodes(leaves: set[Resource], locations: Locations) -> tuple[str, ...]:
+    names = {
+        node.name
+        for leaf in leaves
+        for node, role in locations.get(leaf, {}).items()
+        if role is Role.PROMOTED
+    }
+    return tuple(sorted(names))
 
 
 def _cluster_nodes(leaf: Resource) -> list[Node]:

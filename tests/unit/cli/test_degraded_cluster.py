@@ -145,3 +145,18 @@ def test_rolling_dry_run_previews_one_node_at_a_time(
     assert "0 of 3" not in text.stdout
     assert len(json.loads(data.stdout)["summary"]) == 3
     assert server.backend.replicated.index == before
+
+
+@pytest.mark.parametrize(
+    "command", ["explain vip", "explain vip --why-not n2", "simulate"]
+)
+def test_explain_and_simulate_warn_of_stale_state_without_quorum(
+    server: ApiServerThread, tmp_path: Path, command: str
+) -> None:
+    (current,) = console(server.path, tmp_path, command)
+    server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
+    (stale,) = console(server.path, tmp_path, command)
+
+    assert "last known state" not in current.stderr
+    assert "no quorum: this uses the last known state on n1" in stale.stderr
+    assert "goes down" not in stale.stdout

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from tests.fakes.console import console
 
 CONFIGURATION = """\
@@ -125,3 +127,19 @@ def test_preview_shows_the_start_after_a_failed_start_is_corrected(server, tmp_p
     document = json.loads(planned.stdout)
     assert [each.split()[:2] for each in document["summary"]] == [["start", "db"]]
     assert document["foreseen"]["steps"] >= 1
+
+
+@pytest.mark.parametrize(
+    ("scores", "outcome"),
+    [({"n1": 10, "n2": 5}, "promoted on n2"), ({"n1": 10}, "no promoted instance")],
+)
+def test_explain_predicts_the_failover_of_a_promoted_instance(
+    server, tmp_path, scores, outcome
+):
+    configure(server, tmp_path, "promotable: true")
+    server.backend.rate("web", **scores)
+
+    (explained,) = console(server.path, tmp_path, "explain webs")
+
+    (row,) = (e for e in explained.stdout.splitlines() if "n1 goes down" in e)
+    assert row.endswith(f"web:0: stopped, {outcome}")

@@ -7,6 +7,8 @@ import pytest
 from clusterd.api.handlers import METHODS
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.protocol import Request
+from clusterd.cli.explanation import explain_resource
+from clusterd.cli.scenario import LiveScenario
 from clusterd.config.loader import load
 from clusterd.model.agent import (
     AgentMetadata,
@@ -124,6 +126,20 @@ def test_refused_reload_stops_nothing(backend: FakeBackend) -> None:
 
     _configure(backend, port=81, limit=1)
     assert backend.replicated.status.history["n1/proxy"].refused_reload is None
+
+
+def test_explain_shows_a_refused_reload(backend: FakeBackend) -> None:
+    backend.replicated = replace(backend.replicated, format=FORMAT_2)
+    backend.failing.add(("n1", "proxy", "reload-agent"))
+    _reload(backend)
+    state = backend.replicated.view(has_quorum=True, now_wall=backend.wall)
+
+    report = explain_resource(
+        LiveScenario(title="", state=state), "proxy", None, with_what_if=False
+    )
+
+    (note,) = report.recovery
+    assert note.startswith("proxy on n1: its last reload failed: ")
 
 
 def test_format_1_recovers_a_refused_reload_as_its_members_do(

@@ -1,7 +1,9 @@
-"""Track clone `notify` actions when a transition is recomputed (ACT-100, ACT-104).
+"""Track clone `notify` actions when a transition is recomputed.
 
 Any change replaces the current plan. Without this tracking, every new plan would repeat
 the pre-notifications, and the post-notifications of the old plan would be lost.
+
+Scheduler rules: ACT-100, ACT-104.
 """
 
 from collections.abc import Iterable

@@ -1,1 +1,1 @@
-"""The guard process: stops single-instance resources when the node's lease expires."""
+"""The self-fencing process: stops single-instance resources after quorum loss."""

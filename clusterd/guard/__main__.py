@@ -1,4 +1,4 @@
-"""`python -m clusterd.guard`: start the process that enforces the node's lease."""
+"""`python -m clusterd.guard`: start the self-fencing process."""
 
 import sys
 

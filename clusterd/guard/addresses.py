@@ -1,4 +1,4 @@
-"""Add, renew and remove the virtual IP addresses bound to this node's lease.
+"""Add, renew and remove virtual IP addresses that expire if the node loses quorum.
 
 Two kernel timers run for each address: its lifetime (whole seconds) and the timeout of
 its element in the nftables set `leased` (milliseconds). A renewal extends both. An

@@ -1,4 +1,4 @@
-"""The state machine that tracks the node's lease and stops resources on expiry.
+"""The self-fencing state machine: stop resources when the node's lease expires.
 
 It does no I/O itself. Requests arrive as dataclasses, responses are JSON objects, and
 events for the daemon are collected in `events`.

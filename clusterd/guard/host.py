@@ -1,4 +1,4 @@
-"""Enforce lease expiry on the real host: kill processes and run the agents' stops."""
+"""Carry out self-fencing on the real host: kill processes and run the agents' stops."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-"""Command line and startup of the guard, the process that enforces the node's lease."""
+"""Command line and startup of the self-fencing process."""
 
 import argparse
 import fcntl

@@ -1,4 +1,4 @@
-"""Decide how to stop or kill each resource after lease expiry. No I/O, no waiting.
+"""Decide how to stop or kill each resource when the node self-fences; no I/O.
 
 Force comes first and depends on nothing: instances of class `process` are killed at
 once. The teardown process then stops every resource through its agent. Class `stop` is

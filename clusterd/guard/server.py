@@ -1,4 +1,4 @@
-"""Event loop and control socket of the process that enforces the node's lease.
+"""Event loop and control socket of the self-fencing process.
 
 The newest connection that sends `attach` or a lease is the daemon. Leases from earlier
 ones are rejected, so that an old daemon that thaws cannot end its successor's lease.

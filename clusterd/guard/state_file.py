@@ -1,4 +1,4 @@
-"""Persist the lease and its resources, so that enforcement survives a process restart.
+"""Save the self-fencing process's deadline and resources, to survive its restart.
 
 They are beside the socket, in a directory that is emptied at reboot. The deadline has
 its own file because it changes several times a second, and writing 8 bytes in place

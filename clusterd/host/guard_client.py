@@ -1,4 +1,4 @@
-"""The daemon's client for the lease-enforcing guard process: renewals and events.
+"""The daemon's client for the self-fencing process: lease renewals and events.
 
 The guard outlives the daemon, so the client tries to connect before it spawns one, and
 replaces a guard that dies. Nothing here blocks. A lease is sent immediately or, while

@@ -1,4 +1,4 @@
-"""Messages to and from the lease-enforcing guard process: one JSON object each.
+"""Messages to and from the self-fencing process: one JSON object each.
 
 The socket is a Unix SOCK_SEQPACKET, so one message is one datagram and order is
 kept. JSON lets agents in any language use it. Messages are parsed here into the

@@ -1,4 +1,4 @@
-"""The nftables filter that passes an address's packets only while it is leased.
+"""The nftables filter that drops a virtual IP's packets once the node's lease expires.
 
 There are three tables named `clusterd` (families ip, ip6, arp), each with two sets.
 `guarded` lists the addresses under the lease; `leased` lists those whose lease is

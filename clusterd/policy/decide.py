@@ -1,4 +1,7 @@
-"""Run the scheduler on a CIB: `decide` and its sequence of phases (OVR-2)."""
+"""Run the scheduler on a CIB: `decide` and its sequence of phases.
+
+Scheduler rules: OVR-2.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,8 +1,10 @@
-"""Parameter digests that detect configuration changes in a live cluster (HIS-105).
+"""Parameter digests that detect configuration changes in a live cluster.
 
 An operation is dispatched with the digest of the scheduler's resolved values, and its
 result is later compared with the digest of the same values. The format is frozen: a
 different digest for the same values would restart resources during an upgrade.
+
+Scheduler rules: HIS-105.
 """
 
 from hashlib import sha256

@@ -1,4 +1,4 @@
-"""Build an agent's environment from the request and the runner's settings."""
+"""Build the environment variables for a resource agent call."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""Record running agents, so that a new runner can kill those its predecessor left.
+"""Record running agents, to kill them after a crash of the process that started them.
 
 An agent never runs unrecorded. Before an exec, the runner records a random mark and
 puts it in the agent's environment. A fork, whose new environment is not visible in

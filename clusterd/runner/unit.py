@@ -197,7 +197,7 @@ class _Resource:
             try:
                 self._enforce()
             except (EnforcementError, OSError) as error:  # It must still be stopped.
-                _log(f"{self._name} might be started outside cluster control: {error}")
+                _log(f"cannot prevent systemd from starting {self._name}: {error}")
         units = self._family.instances()
         groups = {group for each in units if (group := each.cgroup())}
         is_shutdown = self._bus.is_shutting_down()

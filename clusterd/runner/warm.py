@@ -1,4 +1,4 @@
-"""Warm start: run Python agents in a fork of the runner, with the SDK preloaded.
+"""Start Python resource agents faster, by forking a process with the SDK preloaded.
 
 The fork behaves like a new interpreter: same arguments, environment, stdio, process
 group, exit code and traceback. An agent is executed normally if its shebang is not

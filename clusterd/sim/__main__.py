@@ -1,4 +1,4 @@
-"""The simulator's command line: run seeds, trace or shrink one, or run mutants."""
+"""The simulator's command line: run, trace or minimize random fault scenarios."""
 
 import argparse
 import gc

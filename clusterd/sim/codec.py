@@ -1,4 +1,4 @@
-"""A caching wrapper around the product's codec, shared by all simulated nodes.
+"""Cache the encoding of Raft log entries and snapshots, to speed up simulations.
 
 All nodes decode the same entries into immutable values, so decoding each once is
 enough. Without the cache, decoding took a third of the run time.

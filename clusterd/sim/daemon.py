@@ -1,4 +1,4 @@
-"""A simulated daemon process: feeds its `NodeMachine` and performs the effects.
+"""A simulated daemon: runs the node's state machine and fakes its I/O.
 
 As in the real daemon, an input that arises while effects are performed is queued, so
 the machine is never re-entered.

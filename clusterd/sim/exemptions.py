@@ -1,4 +1,4 @@
-"""Exempt the simulated faults in which a resource is known to run on two nodes.
+"""List the simulated faults for which a resource on two nodes is an accepted limit.
 
 Two cases of "What is not covered" in docs/explanation/leases.md are simulated:
 

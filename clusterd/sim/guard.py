@@ -1,4 +1,4 @@
-"""A simulated lease-enforcing guard process, around the real decision logic.
+"""Simulate the self-fencing process, around its real decision logic.
 
 This module replaces only `guard.main` and `guard.server`. Every decision is made by the
 classes that the real guard runs.

@@ -1,4 +1,4 @@
-"""The simulated connection between a daemon and its lease-enforcing guard process."""
+"""The simulated connection between a daemon and its self-fencing process."""
 
 from collections.abc import Mapping
 from typing import cast

@@ -1,4 +1,4 @@
-"""Compound faults during lease expiry: failing stops, guard restarts, maintenance."""
+"""Inject simulated faults while a node that lost quorum is stopping its resources."""
 
 from collections.abc import Sequence
 

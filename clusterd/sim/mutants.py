@@ -1,4 +1,4 @@
-"""The catalog of mutants: deliberate bugs that the checkers must catch."""
+"""The list of deliberate bugs (mutants) that the simulator must detect."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""Deliberate bugs in lease enforcement, which the checkers must catch."""
+"""Deliberate bugs in self-fencing, to test that the simulator detects them."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Raft mutants with bugs in votes, terms, commits, snapshots and persistence."""
+"""Deliberate bugs in Raft, to test that the simulator detects them."""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""A simulated runner: runs agents, enforces their timeouts and keeps results.
+"""Simulate the process that runs resource agents and enforces their timeouts.
 
 Like the real one, it outlives the daemon, executes each run ID once and repeats the
 result on request. A new runner has a different `boot` and kills the old one's agents,

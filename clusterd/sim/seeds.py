@@ -1,4 +1,4 @@
-"""Run one seed with an optional mutant; the entry point of worker processes."""
+"""Run one simulation in a worker process, optionally with a deliberate product bug."""
 
 from dataclasses import replace
 

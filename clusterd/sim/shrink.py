@@ -1,4 +1,4 @@
-"""Minimize a failing seed by omitting faults and user actions.
+"""Minimize a failing simulation by omitting faults and user actions.
 
 Each fault and action has its own random stream, so omitting one does not change the
 others. An omission is kept if the same invariant is still violated.

@@ -1,4 +1,4 @@
-"""A simulated operator who temporarily revokes a node's vote, in some seeds."""
+"""A simulated operator who temporarily revokes a node's Raft vote."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,7 @@
-"""Merge CIB nvpair sets by score into plain and rule-dependent values (INP-17)."""
+"""Merge CIB nvpair sets by score into plain and rule-dependent values.
+
+Scheduler rules: INP-17.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

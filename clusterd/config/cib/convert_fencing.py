@@ -1,4 +1,7 @@
-"""Convert a CIB's `<fencing-topology>` to fencing levels (INP-116)."""
+"""Convert a CIB's `<fencing-topology>` to fencing levels.
+
+Scheduler rules: INP-116.
+"""
 
 from collections.abc import Collection, Iterator
 

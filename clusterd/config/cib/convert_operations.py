@@ -54,7 +54,7 @@ def _with_migrations(primitive: CibPrimitive, report: ImportReport) -> Iterator[
         if op.get("name") != "migrate":
             yield op
             continue
-        text = "was converted to default settings for `migrate_to` and `migrate_from`"
+        text = "was copied to `migrate_to` and `migrate_from`, unless they are defined"
         report.changed(op.line, f"operation `migrate` of `{primitive.id}` {text}")
         for name in ("migrate_to", "migrate_from"):
             if name not in names:

@@ -1,4 +1,7 @@
-"""Resolve the resource, tag and template names in CIB constraints (INP-107)."""
+"""Resolve the resource, tag and template names in CIB constraints.
+
+Scheduler rules: INP-107.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -1,6 +1,8 @@
-"""Parse CIB strings into typed values (INP-10 to INP-16).
+"""Parse CIB strings into typed values.
 
 Invalid values are kept as written, for the scheduler to interpret.
+
+Scheduler rules: INP-10 to INP-16.
 """
 
 import re

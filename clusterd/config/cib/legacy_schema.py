@@ -1,8 +1,10 @@
-"""Rewrite obsolete CIB constructs into their current form (INP-3).
+"""Rewrite obsolete CIB constructs into their current form.
 
 Covers the options and operation settings of schemas 1 and 2, `<lifetime>` in location
 constraints, and references to resources that are no longer supported. The schema rules
 were observed by upgrading documents with `cibadmin --upgrade`.
+
+Scheduler rules: INP-3.
 """
 
 from collections.abc import Collection, Iterator, Mapping

@@ -1,4 +1,7 @@
-"""Read CIB primitives and their operations, expanding templates (INP-51)."""
+"""Read CIB primitives and their operations, expanding templates.
+
+Scheduler rules: INP-51.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""Read the CIB `<status>` section: node states, histories, tickets (HIS-1, HIS-10)."""
+"""Read the CIB `<status>` section: node states, histories, tickets.
+
+Scheduler rules: HIS-1, HIS-10.
+"""
 
 from clusterd.config.cib.blocks import read_blocks
 from clusterd.config.cib.document import Document, Element, all_attributes, line_of

@@ -1,4 +1,7 @@
-"""Check that a CIB's feature set and schema version are supported (INP-1)."""
+"""Check that a CIB's feature set and schema version are supported.
+
+Scheduler rules: INP-1.
+"""
 
 import re
 

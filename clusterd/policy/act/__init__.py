@@ -1,1 +1,4 @@
-"""Create the actions that take resources to their next role and node (ACT rules)."""
+"""Create the actions that take resources to their next role and node.
+
+Scheduler rules: ACT.
+"""

@@ -1,4 +1,7 @@
-"""Find or create an action, and decide whether it is runnable (ACT-2..7)."""
+"""Find or create an action, and decide whether it is runnable.
+
+Scheduler rules: ACT-2..7.
+"""
 
 from clusterd.policy.act.fence import can_fence, fence
 from clusterd.policy.act.lookup import find_actions

@@ -1,4 +1,7 @@
-"""Create the pseudo-actions of groups, clones and bundles (ACT-32..35)."""
+"""Create the pseudo-actions of groups, clones and bundles.
+
+Scheduler rules: ACT-32..35.
+"""
 
 from dataclasses import dataclass
 

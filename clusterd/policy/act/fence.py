@@ -1,6 +1,8 @@
-"""Mark nodes unclean and create fencing and unfencing actions (ACT-80..97).
+"""Mark nodes unclean and create fencing and unfencing actions.
 
 Unfencing is a fencing action with the mode "on".
+
+Scheduler rules: ACT-80..97.
 """
 
 from clusterd.policy.act.reasons import set_reason

@@ -1,4 +1,7 @@
-"""Schedule node fencing and shutdown, and order actions around them (ACT-85..92)."""
+"""Schedule node fencing and shutdown, and order actions around them.
+
+Scheduler rules: ACT-85..92.
+"""
 
 import itertools
 

@@ -1,4 +1,7 @@
-"""Look up a resource's actions by key, task and node (ACT-2)."""
+"""Look up a resource's actions by key, task and node.
+
+Scheduler rules: ACT-2.
+"""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,7 @@
-"""Add live migration actions to a resource's stop and start (ACT-60..63)."""
+"""Add live migration actions to a resource's stop and start.
+
+Scheduler rules: ACT-60..63.
+"""
 
 from clusterd.policy.act.actions import ensure_action, op_key, start, stop
 from clusterd.policy.order.orderings import order_resources

@@ -1,4 +1,7 @@
-"""Create a primitive's start, stop, promote and demote actions (ACT-13..25)."""
+"""Create a primitive's start, stop, promote and demote actions.
+
+Scheduler rules: ACT-13..25.
+"""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,7 @@
-"""Schedule probes wherever a resource's state is unknown (ACT-40..45)."""
+"""Schedule probes wherever a resource's state is unknown.
+
+Scheduler rules: ACT-40..45.
+"""
 
 from clusterd.policy.act.actions import ensure_action, op_key, start_key, stop_key
 from clusterd.policy.act.fence import fence, order_unfence

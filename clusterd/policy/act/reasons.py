@@ -1,4 +1,7 @@
-"""Record why an action is required or unrunnable (ACT-6)."""
+"""Record why an action is required or unrunnable.
+
+Scheduler rules: ACT-6.
+"""
 
 from clusterd.policy.world.action import Action
 

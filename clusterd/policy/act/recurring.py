@@ -1,4 +1,7 @@
-"""Schedule, keep or cancel recurring operations such as monitors (ACT-50..59)."""
+"""Schedule, keep or cancel recurring operations such as monitors.
+
+Scheduler rules: ACT-50..59.
+"""
 
 from collections import Counter
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""Create an action with its configured options and add it to the indexes (ACT-1)."""
+"""Create an action with its configured options and add it to the indexes.
+
+Scheduler rules: ACT-1.
+"""
 
 from clusterd.model.cib import Op
 from clusterd.model.integers import clamped_int

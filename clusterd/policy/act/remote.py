@@ -1,4 +1,7 @@
-"""Order actions on remote and guest nodes around their connection (ACT-70..74)."""
+"""Order actions on remote and guest nodes around their connection.
+
+Scheduler rules: ACT-70..74.
+"""
 
 from enum import Enum
 

@@ -1,4 +1,7 @@
-"""Role transitions: the steps between roles and their actions (ACT-12, ACT-26..30)."""
+"""Role transitions: the steps between roles and their actions.
+
+Scheduler rules: ACT-12, ACT-26..30.
+"""
 
 from enum import Enum
 

@@ -1,4 +1,7 @@
-"""Entry point that creates all actions after assignment (ACT-10)."""
+"""Entry point that creates all actions after assignment.
+
+Scheduler rules: ACT-10.
+"""
 
 from clusterd.policy.act.actions import clear_failcount, stop_key
 from clusterd.policy.act.collective import create_resource

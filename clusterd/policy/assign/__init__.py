@@ -1,1 +1,4 @@
-"""Compute node scores and assign resources to nodes (PLC rules)."""
+"""Compute node scores and assign resources to nodes.
+
+Scheduler rules: PLC.
+"""

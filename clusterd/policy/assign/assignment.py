@@ -1,4 +1,7 @@
-"""Assign all top-level resources to nodes, in priority order (PLC-28..30)."""
+"""Assign all top-level resources to nodes, in priority order.
+
+Scheduler rules: PLC-28..30.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign import dispatch

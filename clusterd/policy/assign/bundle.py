@@ -1,4 +1,7 @@
-"""Assign a bundle's containers, IPs, connections and instances (PLC-130..132)."""
+"""Assign a bundle's containers, IPs, connections and instances.
+
+Scheduler rules: PLC-130..132.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.dispatch import assign

@@ -1,4 +1,7 @@
-"""Assign a clone's instances and choose the promoted ones (PLC-82)."""
+"""Assign a clone's instances and choose the promoted ones.
+
+Scheduler rules: PLC-82.
+"""
 
 from clusterd.policy.assign.colocation_lists import this_with, with_this
 from clusterd.policy.assign.colocation_scores import merge_dependent

@@ -1,4 +1,7 @@
-"""Apply a colocation with a primitive to its dependent (PLC-46..50)."""
+"""Apply a colocation with a primitive to its dependent.
+
+Scheduler rules: PLC-46..50.
+"""
 
 from enum import Enum
 

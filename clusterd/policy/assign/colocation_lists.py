@@ -1,4 +1,7 @@
-"""List the colocations that apply to a resource, inherited ones too (PLC-64..68)."""
+"""List the colocations that apply to a resource, inherited ones too.
+
+Scheduler rules: PLC-64..68.
+"""
 
 from collections.abc import Callable
 from typing import TypeAlias

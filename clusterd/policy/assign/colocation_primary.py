@@ -1,4 +1,7 @@
-"""Apply a colocation whose primary is a group, clone or bundle (PLC-75..135)."""
+"""Apply a colocation whose primary is a group, clone or bundle.
+
+Scheduler rules: PLC-75..135.
+"""
 
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.policy.assign.colocation_effect import (

@@ -1,8 +1,10 @@
-"""Merge the node preferences of dependents into their primary's scores (PLC-56..61).
+"""Merge the node preferences of dependents into their primary's scores.
 
 Scores are plain dicts here, because large clusters spend most of their time in this
 module. Weights are 32-bit floats, rounded after every operation as in Pacemaker
 (PLC-4).
+
+Scheduler rules: PLC-56..61.
 """
 
 from collections.abc import Iterable

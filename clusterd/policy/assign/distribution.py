@@ -1,4 +1,7 @@
-"""Distribute clone instances or bundle containers across nodes (PLC-90..94)."""
+"""Distribute clone instances or bundle containers across nodes.
+
+Scheduler rules: PLC-90..94.
+"""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,7 @@
-"""Assign a group's members in order (PLC-72)."""
+"""Assign a group's members in order.
+
+Scheduler rules: PLC-72.
+"""
 
 from clusterd.policy.assign.dispatch import assign
 from clusterd.policy.assign.nodes import assigned_nodes

@@ -1,4 +1,7 @@
-"""Apply locks, locations, stickiness and failure bans before assignment (PLC-14)."""
+"""Apply locks, locations, stickiness and failure bans before assignment.
+
+Scheduler rules: PLC-14.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.actions import lrm_delete

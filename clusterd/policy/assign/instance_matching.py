@@ -1,4 +1,7 @@
-"""Find the clone instance or bundle container on a resource's node (PLC-105)."""
+"""Find the clone instance or bundle container on a resource's node.
+
+Scheduler rules: PLC-105.
+"""
 
 from clusterd.policy.assign.node_attributes import colocation_value
 from clusterd.policy.assign.nodes import any_blocked, assigned_nodes

@@ -1,4 +1,7 @@
-"""Sort clone instances and bundle containers for assignment (PLC-85)."""
+"""Sort clone instances and bundle containers for assignment.
+
+Scheduler rules: PLC-85.
+"""
 
 from functools import cmp_to_key
 

@@ -1,4 +1,7 @@
-"""Ban resources from nodes where they reached `migration-threshold` (PLC-24)."""
+"""Ban resources from nodes where they reached `migration-threshold`.
+
+Scheduler rules: PLC-24.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.lookup import find_first

@@ -1,4 +1,7 @@
-"""Set or undo a resource's assigned node, and track node capacity (PLC-39..41)."""
+"""Set or undo a resource's assigned node, and track node capacity.
+
+Scheduler rules: PLC-39..41.
+"""
 
 from clusterd.policy.assign.nodes import assigned_nodes, avail_scored
 from clusterd.policy.world.enums import Role

@@ -1,4 +1,7 @@
-"""Look up node attributes, using a guest node's host where required (INP-26)."""
+"""Look up node attributes, using a guest node's host where required.
+
+Scheduler rules: INP-26.
+"""
 
 from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.world.node import Node

@@ -1,4 +1,7 @@
-"""Query a resource's current and assigned nodes (OVR-11, PLC-38)."""
+"""Query a resource's current and assigned nodes.
+
+Scheduler rules: OVR-11, PLC-38.
+"""
 
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource

@@ -1,4 +1,7 @@
-"""Assign a primitive: apply its colocations, then choose a node (PLC-31, PLC-32)."""
+"""Assign a primitive: apply its colocations, then choose a node.
+
+Scheduler rules: PLC-31, PLC-32.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.colocation_lists import this_with, with_this

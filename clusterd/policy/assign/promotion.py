@@ -1,4 +1,7 @@
-"""Choose which instances of a promotable clone to promote (PLC-115..127)."""
+"""Choose which instances of a promotable clone to promote.
+
+Scheduler rules: PLC-115..127.
+"""
 
 from functools import cmp_to_key
 

@@ -1,4 +1,7 @@
-"""Read the promotion scores that agents set as node attributes (PLC-110..112)."""
+"""Read the promotion scores that agents set as node attributes.
+
+Scheduler rules: PLC-110..112.
+"""
 
 from typing import NamedTuple
 

@@ -1,8 +1,10 @@
-"""Rank nodes by score, free capacity, load and name (PLC-33, PLC-142).
+"""Rank nodes by score, free capacity, load and name.
 
 Comparing free capacity is not transitive, so the result depends on the input order and
 on which pairs are compared. To match Pacemaker, this module reproduces the iteration
 order of GLib's hash table (OUT-62) and uses its own merge sort.
+
+Scheduler rules: PLC-33, PLC-142.
 """
 
 from collections.abc import Callable, Iterable, Sequence

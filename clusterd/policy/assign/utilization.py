@@ -1,4 +1,7 @@
-"""Ban nodes that lack capacity for a resource and its colocated set (PLC-143..145)."""
+"""Ban nodes that lack capacity for a resource and its colocated set.
+
+Scheduler rules: PLC-143..145.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.colocation_effect import ColocationEffect, effect_of

@@ -1,1 +1,4 @@
-"""Derive node and resource state from the CIB's status section (HIS rules)."""
+"""Derive node and resource state from the CIB's status section.
+
+Scheduler rules: HIS.
+"""

@@ -1,4 +1,7 @@
-"""Record where a resource is active, and apply `multiple-active` (HIS-75..78)."""
+"""Record where a resource is active, and apply `multiple-active`.
+
+Scheduler rules: HIS-75..78.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.history.bans import reset_to_banned

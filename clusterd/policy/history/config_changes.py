@@ -1,4 +1,7 @@
-"""Schedule restarts, reloads and cancels after configuration changes (HIS-100..108)."""
+"""Schedule restarts, reloads and cancels after configuration changes.
+
+Scheduler rules: HIS-100..108.
+"""
 
 from clusterd.model.cib import HistoryOp, HistoryResource
 from clusterd.policy.act.actions import (

@@ -1,7 +1,9 @@
-"""Compute operation digests and compare them with the recorded ones (HIS-103..105).
+"""Compute operation digests and compare them with the recorded ones.
 
 The hashed text is byte for byte the same as Pacemaker's, so either can read a history
 that the other wrote.
+
+Scheduler rules: HIS-103..105.
 """
 
 import hashlib

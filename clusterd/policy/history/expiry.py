@@ -1,4 +1,7 @@
-"""Expire failures after `failure-timeout` or a parameter change (HIS-44..47)."""
+"""Expire failures after `failure-timeout` or a parameter change.
+
+Scheduler rules: HIS-44..47.
+"""
 
 from clusterd.policy.act.actions import clear_failcount
 from clusterd.policy.act.fence import fence_op

@@ -1,4 +1,7 @@
-"""Read fail counts and last-failure times from node attributes (HIS-85..90)."""
+"""Read fail counts and last-failure times from node attributes.
+
+Scheduler rules: HIS-85..90.
+"""
 
 import re
 

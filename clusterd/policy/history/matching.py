@@ -1,4 +1,7 @@
-"""Match a history entry to a resource or anonymous clone instance (HIS-11..22)."""
+"""Match a history entry to a resource or anonymous clone instance.
+
+Scheduler rules: HIS-11..22.
+"""
 
 import re
 

@@ -1,4 +1,7 @@
-"""Detect partial, dangling and failed live migrations in the history (HIS-115..119)."""
+"""Detect partial, dangling and failed live migrations in the history.
+
+Scheduler rules: HIS-115..119.
+"""
 
 from clusterd.model.cib import HistoryOp
 from clusterd.policy.history.active_nodes import add_active

@@ -1,4 +1,7 @@
-"""Interpret the standby, maintenance, shutdown and terminate attributes (INP-25)."""
+"""Interpret the standby, maintenance, shutdown and terminate attributes.
+
+Scheduler rules: INP-25.
+"""
 
 from clusterd.model.cib import NodeState
 from clusterd.policy.unpack.attribute_sets import flatten

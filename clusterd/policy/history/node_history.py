@@ -1,4 +1,7 @@
-"""Replay one node's operation history, resource by resource (HIS-10, HIS-33)."""
+"""Replay one node's operation history, resource by resource.
+
+Scheduler rules: HIS-10, HIS-33.
+"""
 
 from clusterd.model.cib import HistoryOp, HistoryResource, NodeState
 from clusterd.policy.act.actions import lrm_delete

@@ -1,4 +1,7 @@
-"""Decide whether a cluster node is online, pending or must be fenced (INP-30..37)."""
+"""Decide whether a cluster node is online, pending or must be fenced.
+
+Scheduler rules: INP-30..37.
+"""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,7 @@
-"""Resolve the `on-fail` policy of a failed operation (HIS-60..65)."""
+"""Resolve the `on-fail` policy of a failed operation.
+
+Scheduler rules: HIS-60..65.
+"""
 
 from enum import IntEnum
 

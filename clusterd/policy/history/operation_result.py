@@ -1,4 +1,7 @@
-"""Apply one recorded operation result to a resource's state (HIS-40..59)."""
+"""Apply one recorded operation result to a resource's state.
+
+Scheduler rules: HIS-40..59.
+"""
 
 from clusterd.policy.act.actions import required_stop
 from clusterd.policy.history.bans import ban, ban_all, ban_target, reset_to_banned

@@ -1,4 +1,7 @@
-"""Parse recorded operations and sort them by age (HIS-30..43)."""
+"""Parse recorded operations and sort them by age.
+
+Scheduler rules: HIS-30..43.
+"""
 
 from collections.abc import Sequence
 from enum import IntEnum

@@ -1,4 +1,7 @@
-"""Find the recurring operations that are still running (HIS-80, HIS-81)."""
+"""Find the recurring operations that are still running.
+
+Scheduler rules: HIS-80, HIS-81.
+"""
 
 from collections.abc import Sequence
 

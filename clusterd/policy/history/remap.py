@@ -1,4 +1,7 @@
-"""Classify an exit code as success or a soft, hard or fatal error (HIS-48..52)."""
+"""Classify an exit code as success or a soft, hard or fatal error.
+
+Scheduler rules: HIS-48..52.
+"""
 
 from dataclasses import dataclass
 

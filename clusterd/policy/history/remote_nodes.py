@@ -1,4 +1,7 @@
-"""Derive a remote or guest node's state from its connection (HIS-110, HIS-113)."""
+"""Derive a remote or guest node's state from its connection.
+
+Scheduler rules: HIS-110, HIS-113.
+"""
 
 from clusterd.model.cib import NodeState
 from clusterd.policy.history.node_attributes import (

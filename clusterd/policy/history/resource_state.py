@@ -1,4 +1,7 @@
-"""Finalize a resource's state on a node and start its recovery (HIS-66..71)."""
+"""Finalize a resource's state on a node and start its recovery.
+
+Scheduler rules: HIS-66..71.
+"""
 
 from clusterd.policy.act.actions import demote, required_stop, stop_key
 from clusterd.policy.act.fence import fence

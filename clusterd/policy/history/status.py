@@ -1,4 +1,7 @@
-"""Read the CIB's status section: node states, then histories (HIS-1..6)."""
+"""Read the CIB's status section: node states, then histories.
+
+Scheduler rules: HIS-1..6.
+"""
 
 from clusterd.model.cib import NodeState
 from clusterd.policy.act.actions import required_stop

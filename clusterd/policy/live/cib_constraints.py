@@ -1,4 +1,7 @@
-"""Convert configured constraints into CIB constraints (INP-107..116, ORD-1..8)."""
+"""Convert configured constraints into CIB constraints.
+
+Scheduler rules: INP-107..116, ORD-1..8.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace

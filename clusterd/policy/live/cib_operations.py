@@ -1,4 +1,7 @@
-"""Convert configured operations to CIB `<op>` elements (INP-90 to INP-94)."""
+"""Convert configured operations to CIB `<op>` elements.
+
+Scheduler rules: INP-90 to INP-94.
+"""
 
 from collections.abc import Iterator, Mapping
 

@@ -1,4 +1,7 @@
-"""Find expired fail counts and the time of the next recheck (HIS-45, HIS-89)."""
+"""Find expired fail counts and the time of the next recheck.
+
+Scheduler rules: HIS-45, HIS-89.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

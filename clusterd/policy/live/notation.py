@@ -1,4 +1,7 @@
-"""Format values as CIB strings and attribute sets (INP-10 to INP-17)."""
+"""Format values as CIB strings and attribute sets.
+
+Scheduler rules: INP-10 to INP-17.
+"""
 
 from collections.abc import Iterable, Mapping
 

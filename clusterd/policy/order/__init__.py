@@ -1,1 +1,4 @@
-"""Create orderings between actions and propagate their effects (ORD rules)."""
+"""Create orderings between actions and propagate their effects.
+
+Scheduler rules: ORD.
+"""

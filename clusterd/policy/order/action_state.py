@@ -1,6 +1,8 @@
-"""An action's state (optional, runnable, ...) as bits, for propagation (ORD-41).
+"""An action's state (optional, runnable, ...) as bits, for propagation.
 
 The state of a group's, clone's or bundle's action is derived from its parts.
+
+Scheduler rules: ORD-41.
 """
 
 from clusterd.policy.act.lookup import find_first

@@ -1,4 +1,7 @@
-"""Resolve orderings into edges between actions, then propagate (ORD-20..28)."""
+"""Resolve orderings into edges between actions, then propagate.
+
+Scheduler rules: ORD-20..28.
+"""
 
 from clusterd.policy.act.actions import ensure_action
 from clusterd.policy.order.edges import add_edge

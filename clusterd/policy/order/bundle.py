@@ -1,4 +1,7 @@
-"""Implicit orderings and colocations within a bundle (ORD-15, PLC-133)."""
+"""Implicit orderings and colocations within a bundle.
+
+Scheduler rules: ORD-15, PLC-133.
+"""
 
 from collections.abc import Callable
 

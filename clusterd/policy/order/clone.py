@@ -1,4 +1,7 @@
-"""Implicit orderings between a clone and its instances (ORD-12..14)."""
+"""Implicit orderings between a clone and its instances.
+
+Scheduler rules: ORD-12..14.
+"""
 
 from collections.abc import Callable
 

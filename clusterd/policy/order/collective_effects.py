@@ -1,4 +1,7 @@
-"""Propagate an ordering on a group, clone or bundle to its members (ORD-42, ORD-43)."""
+"""Propagate an ordering on a group, clone or bundle to its members.
+
+Scheduler rules: ORD-42, ORD-43.
+"""
 
 from clusterd.policy.act.lookup import find_first
 from clusterd.policy.assign.instance_matching import instances_of

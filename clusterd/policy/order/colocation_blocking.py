@@ -1,4 +1,7 @@
-"""Block resources that must be colocated with one that cannot start (ORD-50)."""
+"""Block resources that must be colocated with one that cannot start.
+
+Scheduler rules: ORD-50.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.lookup import find_first

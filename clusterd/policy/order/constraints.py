@@ -1,4 +1,7 @@
-"""Read `rsc_order` constraints, with sets, tags and templates (ORD-1..9)."""
+"""Read `rsc_order` constraints, with sets, tags and templates.
+
+Scheduler rules: ORD-1..9.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace

@@ -1,4 +1,7 @@
-"""Make actions required or unrunnable according to one ordering (ORD-32, ORD-35)."""
+"""Make actions required or unrunnable according to one ordering.
+
+Scheduler rules: ORD-32, ORD-35.
+"""
 
 from collections.abc import Callable
 

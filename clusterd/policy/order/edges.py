@@ -1,4 +1,7 @@
-"""Add an ordering edge between two actions (ORD-25..27)."""
+"""Add an ordering edge between two actions.
+
+Scheduler rules: ORD-25..27.
+"""
 
 from clusterd.policy.world.action import Action, Edge
 from clusterd.policy.world.world import World

@@ -1,4 +1,7 @@
-"""Select the edges that become inputs in the transition graph (ORD-80..83)."""
+"""Select the edges that become inputs in the transition graph.
+
+Scheduler rules: ORD-80..83.
+"""
 
 from clusterd.policy.output.eligible import eligible
 from clusterd.policy.world.action import Action, Edge

@@ -1,4 +1,7 @@
-"""Implicit orderings and colocations between group members (ORD-11, PLC-71)."""
+"""Implicit orderings and colocations between group members.
+
+Scheduler rules: ORD-11, PLC-71.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""Order interleaved clones instance by instance on each node (ORD-44)."""
+"""Order interleaved clones instance by instance on each node.
+
+Scheduler rules: ORD-44.
+"""
 
 from clusterd.policy.act.lookup import find_first
 from clusterd.policy.assign.instance_matching import compatible_instance, instances_of

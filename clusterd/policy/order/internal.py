@@ -1,4 +1,7 @@
-"""Create the implicit orderings and colocations of every resource (ORD-10, ORD-78)."""
+"""Create the implicit orderings and colocations of every resource.
+
+Scheduler rules: ORD-10, ORD-78.
+"""
 
 from clusterd.policy.act.actions import named_pseudo
 from clusterd.policy.act.fence import fence_op

@@ -1,4 +1,7 @@
-"""Build and parse action keys of the form `RESOURCE_TASK_INTERVAL` (ACT-1)."""
+"""Build and parse action keys of the form `RESOURCE_TASK_INTERVAL`.
+
+Scheduler rules: ACT-1.
+"""
 
 from clusterd.policy.world.resource import Resource
 

@@ -1,7 +1,9 @@
-"""Order resources relative to their container or remote connection (ORD-45).
+"""Order resources relative to their container or remote connection.
 
 A launcher is the resource that runs a guest node or contains another resource. See also
 PLC-133, PLC-164 and PLC-165.
+
+Scheduler rules: ORD-45.
 """
 
 from clusterd.model.score import INFINITY

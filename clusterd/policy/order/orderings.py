@@ -1,4 +1,7 @@
-"""Queue orderings, which become edges once all actions exist (ORD-20)."""
+"""Queue orderings, which become edges once all actions exist.
+
+Scheduler rules: ORD-20.
+"""
 
 from clusterd.policy.order.keys import split_key, task_key
 from clusterd.policy.world.action import Action, Ordering

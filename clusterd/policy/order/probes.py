@@ -1,4 +1,7 @@
-"""Order probes before the actions that depend on their results (ORD-75, ORD-76)."""
+"""Order probes before the actions that depend on their results.
+
+Scheduler rules: ORD-75, ORD-76.
+"""
 
 from collections.abc import Iterator
 

@@ -1,7 +1,9 @@
-"""Propagate required and unrunnable states along ordering edges (ORD-30, ORD-31).
+"""Propagate required and unrunnable states along ordering edges.
 
 The recursion follows the edges. It terminates because it only clears state bits
 (OVR-4).
+
+Scheduler rules: ORD-30, ORD-31.
 """
 
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""Types shared by the modules that propagate ordering effects (ORD-30..50)."""
+"""Types shared by the modules that propagate ordering effects.
+
+Scheduler rules: ORD-30..50.
+"""
 
 from typing import NamedTuple, Protocol
 

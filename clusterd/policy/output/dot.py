@@ -1,4 +1,7 @@
-"""Render the transition graph in Graphviz dot format (OUT-56)."""
+"""Render the transition graph in Graphviz dot format.
+
+Scheduler rules: OUT-56.
+"""
 
 from collections.abc import Iterator
 

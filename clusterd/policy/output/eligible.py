@@ -1,4 +1,7 @@
-"""Decide whether an action enters the transition graph (OUT-10)."""
+"""Decide whether an action enters the transition graph.
+
+Scheduler rules: OUT-10.
+"""
 
 from clusterd.policy.world.action import Action
 

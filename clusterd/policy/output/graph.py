@@ -1,4 +1,7 @@
-"""Build the transition graph from the scheduled actions (OUT-2, OUT-3)."""
+"""Build the transition graph from the scheduled actions.
+
+Scheduler rules: OUT-2, OUT-3.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -1,4 +1,7 @@
-"""Compute where resources are active before and after a transition (OUT-25)."""
+"""Compute where resources are active before and after a transition.
+
+Scheduler rules: OUT-25.
+"""
 
 from collections.abc import Iterable
 from typing import TypeAlias

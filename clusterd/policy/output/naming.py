@@ -1,4 +1,7 @@
-"""Names of actions and resources in the graph and the summary (OUT-12, OUT-13)."""
+"""Names of actions and resources in the graph and the summary.
+
+Scheduler rules: OUT-12, OUT-13.
+"""
 
 import re
 

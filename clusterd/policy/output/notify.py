@@ -1,4 +1,7 @@
-"""Create clone notification actions and their `notify_*` variables (ACT-100..106)."""
+"""Create clone notification actions and their `notify_*` variables.
+
+Scheduler rules: ACT-100..106.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field

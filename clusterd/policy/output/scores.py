@@ -1,4 +1,7 @@
-"""Format allocation and promotion scores like `crm_simulate -s` (OUT-50, OUT-51)."""
+"""Format allocation and promotion scores like `crm_simulate -s`.
+
+Scheduler rules: OUT-50, OUT-51.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.world.node import Node

@@ -1,4 +1,7 @@
-"""Simulate the execution of a transition graph (OUT-20..25)."""
+"""Simulate the execution of a transition graph.
+
+Scheduler rules: OUT-20..25.
+"""
 
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field

@@ -1,4 +1,7 @@
-"""Build the transition summary: a line per changed resource or node (ACT-120..124)."""
+"""Build the transition summary: a line per changed resource or node.
+
+Scheduler rules: ACT-120..124.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""Lines of the transition summary and their text format (ACT-125, ACT-126)."""
+"""Lines of the transition summary and their text format.
+
+Scheduler rules: ACT-125, ACT-126.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,1 +1,4 @@
-"""Read the CIB's configuration section into the working set (INP rules)."""
+"""Read the CIB's configuration section into the working set.
+
+Scheduler rules: INP.
+"""

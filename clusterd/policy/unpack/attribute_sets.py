@@ -1,4 +1,7 @@
-"""Merge CIB attribute sets (blocks of nvpairs) into one dict (INP-17, INP-18)."""
+"""Merge CIB attribute sets (blocks of nvpairs) into one dict.
+
+Scheduler rules: INP-17, INP-18.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Unpack

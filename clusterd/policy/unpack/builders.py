@@ -1,4 +1,7 @@
-"""Build primitives, groups and clones from their CIB elements (INP-39..53)."""
+"""Build primitives, groups and clones from their CIB elements.
+
+Scheduler rules: INP-39..53.
+"""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,7 @@
-"""Parse a bundle's container and network settings (INP-70, INP-71)."""
+"""Parse a bundle's container and network settings.
+
+Scheduler rules: INP-70, INP-71.
+"""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,7 @@
-"""Build a bundle with its containers, IPs, connections and clone (INP-70..73)."""
+"""Build a bundle with its containers, IPs, connections and clone.
+
+Scheduler rules: INP-70..73.
+"""
 
 from clusterd.model.cib import CibBundle
 from clusterd.model.score import INFINITY

@@ -1,4 +1,7 @@
-"""Parse clone meta-attributes: instance limits, uniqueness, promotion (INP-43)."""
+"""Parse clone meta-attributes: instance limits, uniqueness, promotion.
+
+Scheduler rules: INP-43.
+"""
 
 from clusterd.model.cib import CibClone, CibGroup, CibPrimitive
 from clusterd.model.replicas import INSTANCES_MAX

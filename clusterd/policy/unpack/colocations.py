@@ -1,4 +1,7 @@
-"""Read colocation constraints and index them by resource (INP-110..114, PLC-42)."""
+"""Read colocation constraints and index them by resource.
+
+Scheduler rules: INP-110..114, PLC-42.
+"""
 
 from bisect import bisect_left
 from dataclasses import dataclass, replace

@@ -1,4 +1,7 @@
-"""Entry points that read the configuration, before and after the status (OVR-2)."""
+"""Entry points that read the configuration, before and after the status.
+
+Scheduler rules: OVR-2.
+"""
 
 from clusterd.model.cib import CibConstraint
 from clusterd.policy.order.constraints import unpack_order

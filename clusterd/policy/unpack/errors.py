@@ -1,4 +1,7 @@
-"""The error raised for an invalid resource definition (INP-39)."""
+"""The error raised for an invalid resource definition.
+
+Scheduler rules: INP-39.
+"""
 
 
 class InvalidResourceError(ValueError):

@@ -1,4 +1,7 @@
-"""Create the remote and guest nodes that resources define (INP-22)."""
+"""Create the remote and guest nodes that resources define.
+
+Scheduler rules: INP-22.
+"""
 
 from collections.abc import Iterator, Mapping
 

@@ -1,4 +1,7 @@
-"""Turn node health attributes into location constraints (INP-60)."""
+"""Turn node health attributes into location constraints.
+
+Scheduler rules: INP-60.
+"""
 
 from clusterd.model.score import add_scores
 from clusterd.policy.unpack.locations import add_location

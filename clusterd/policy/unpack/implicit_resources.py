@@ -1,7 +1,9 @@
-"""Implicit resources for guest node connections and bundles (INP-22, INP-71..74).
+"""Implicit resources for guest node connections and bundles.
 
 A container's parameters enter its operation digests, so they must match Pacemaker's
 exactly, including whitespace.
+
+Scheduler rules: INP-22, INP-71..74.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,4 +1,7 @@
-"""Parse the ISO 8601 dates and durations that a CIB can contain (INP-104, INP-13)."""
+"""Parse the ISO 8601 dates and durations that a CIB can contain.
+
+Scheduler rules: INP-104, INP-13.
+"""
 
 import re
 from calendar import monthrange

@@ -1,4 +1,7 @@
-"""Read location constraints and apply their scores (INP-108, PLC-15..19)."""
+"""Read location constraints and apply their scores.
+
+Scheduler rules: INP-108, PLC-15..19.
+"""
 
 import re
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,7 @@
-"""Look up resources by id, history name, tag or template (INP-107)."""
+"""Look up resources by id, history name, tag or template.
+
+Scheduler rules: INP-107.
+"""
 
 from dataclasses import replace
 

@@ -1,4 +1,7 @@
-"""Compute and parse a resource's effective meta-attributes (INP-40..50)."""
+"""Compute and parse a resource's effective meta-attributes.
+
+Scheduler rules: INP-40..50.
+"""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.attribute_sets import merge

@@ -1,4 +1,7 @@
-"""Read the CIB's nodes and keep them sorted by name (INP-20..30)."""
+"""Read the CIB's nodes and keep them sorted by name.
+
+Scheduler rules: INP-20..30.
+"""
 
 import re
 from bisect import bisect_left

@@ -1,4 +1,7 @@
-"""Look up configured operations and compute their options (INP-90..93, HIS-60)."""
+"""Look up configured operations and compute their options.
+
+Scheduler rules: INP-90..93, HIS-60.
+"""
 
 from clusterd.model.cib import Op
 from clusterd.model.inheritance import parse_timeout

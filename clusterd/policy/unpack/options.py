@@ -1,4 +1,7 @@
-"""Parse the cluster options, including their legacy names (INP-19)."""
+"""Parse the cluster options, including their legacy names.
+
+Scheduler rules: INP-19.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar

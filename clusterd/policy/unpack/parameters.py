@@ -1,4 +1,7 @@
-"""Evaluate a resource's parameters (instance attributes) for a node (INP-85)."""
+"""Evaluate a resource's parameters (instance attributes) for a node.
+
+Scheduler rules: INP-85.
+"""
 
 from clusterd.policy.unpack.attribute_sets import merge
 from clusterd.policy.world.node import Node

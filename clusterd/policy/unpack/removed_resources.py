@@ -1,4 +1,7 @@
-"""Create removed (orphan) resources, which exist only in the history (HIS-14)."""
+"""Create removed (orphan) resources, which exist only in the history.
+
+Scheduler rules: HIS-14.
+"""
 
 from clusterd.model.cib import CibPrimitive, HistoryResource
 from clusterd.model.score import INFINITY

@@ -1,4 +1,7 @@
-"""Read the CIB's resources section into a resource tree (INP-39, PLC-28)."""
+"""Read the CIB's resources section into a resource tree.
+
+Scheduler rules: INP-39, PLC-28.
+"""
 
 from itertools import chain
 from typing import assert_never

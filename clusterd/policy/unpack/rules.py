@@ -1,4 +1,7 @@
-"""Evaluate CIB rules: attribute, date, resource and op expressions (INP-100..106)."""
+"""Evaluate CIB rules: attribute, date, resource and op expressions.
+
+Scheduler rules: INP-100..106.
+"""
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -1,4 +1,7 @@
-"""Read ticket states and enforce ticket constraints (INP-117, PLC-150..153)."""
+"""Read ticket states and enforce ticket constraints.
+
+Scheduler rules: INP-117, PLC-150..153.
+"""
 
 from clusterd.model.cib import CibConstraint
 from clusterd.model.score import INFINITY

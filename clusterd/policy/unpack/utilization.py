@@ -1,4 +1,7 @@
-"""Read node capacities from utilization attributes (INP-24, PLC-140)."""
+"""Read node capacities from utilization attributes.
+
+Scheduler rules: INP-24, PLC-140.
+"""
 
 from collections.abc import Sequence
 

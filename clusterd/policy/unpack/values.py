@@ -1,6 +1,8 @@
-"""Parse CIB values: booleans, integers, scores, durations and roles (INP-10..16).
+"""Parse CIB values: booleans, integers, scores, durations and roles.
 
 Invalid text gives None or a default. Only `parse_role` raises.
+
+Scheduler rules: INP-10..16.
 """
 
 import re

@@ -1,4 +1,7 @@
-"""Scheduled actions and the orderings between them (ACT-1, OVR-23)."""
+"""Scheduled actions and the orderings between them.
+
+Scheduler rules: ACT-1, OVR-23.
+"""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

@@ -1,4 +1,7 @@
-"""The scheduler's view of a cluster, remote or guest node (OVR-20)."""
+"""The scheduler's view of a cluster, remote or guest node.
+
+Scheduler rules: OVR-20.
+"""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

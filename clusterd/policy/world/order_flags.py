@@ -1,6 +1,8 @@
-"""Bit flags that say what an ordering or edge implies (ORD-31, ORD-32).
+"""Bit flags that say what an ordering or edge implies.
 
 They are plain integers because propagation is the hot path.
+
+Scheduler rules: ORD-31, ORD-32.
 """
 
 ORDERED = 1 << 0

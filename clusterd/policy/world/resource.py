@@ -1,4 +1,7 @@
-"""The scheduler's view of a primitive, group, clone or bundle (OVR-21)."""
+"""The scheduler's view of a primitive, group, clone or bundle.
+
+Scheduler rules: OVR-21.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -1,4 +1,7 @@
-"""A resource's allowed nodes and their scores (PLC-5, OVR-22)."""
+"""A resource's allowed nodes and their scores.
+
+Scheduler rules: PLC-5, OVR-22.
+"""
 
 from clusterd.policy.world.enums import ProbeMode
 from clusterd.policy.world.node import Node

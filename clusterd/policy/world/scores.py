@@ -1,6 +1,8 @@
-"""Change a resource's node scores and record their components (PLC-2, PLC-8).
+"""Change a resource's node scores and record their components.
 
 The components recorded for a node, added in order with `add_scores`, give its score.
+
+Scheduler rules: PLC-2, PLC-8.
 """
 
 from clusterd.model.score import INFINITY, add_scores

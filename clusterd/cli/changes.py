@@ -102,6 +102,12 @@ def run_change(
     return code
 
 
+def wants_wait(session: Session, options: ChangeOptions) -> bool:
+    """Tell whether a command waits for its change: on a terminal or with `--wait`."""
+    is_wanted = options["wait_for"] is not None or session.is_interactive
+    return is_wanted and not options["no_wait"]
+
+
 def wait_after_change(
     session: Session,
     index: int,
@@ -109,8 +115,7 @@ def wait_after_change(
     goal: dict[str, Json] | None = None,
 ) -> WaitResult | None:
     """On a terminal or with `--wait`, wait for `goal` or for the cluster to settle."""
-    is_wanted = options["wait_for"] is not None or session.is_interactive
-    if options["no_wait"] or not is_wanted:
+    if not wants_wait(session, options):
         return None
     if goal:
         seconds = options["wait_for"] or WAIT_TIMEOUT

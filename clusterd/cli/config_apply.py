@@ -7,7 +7,7 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changes import ChangeOptions, wait_after_change
+from clusterd.cli.changes import ChangeOptions, wants_wait
 from clusterd.cli.config_files import ConfigFile
 from clusterd.cli.config_rebase import CONFLICT, rebase_request
 from clusterd.cli.durations import format_seconds
@@ -16,7 +16,7 @@ from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import format_diagnostics, render_comparison
 from clusterd.cli.render.protection import protection_summary
 from clusterd.cli.session import Session
-from clusterd.cli.waiting import WaitResult, report_interrupt
+from clusterd.cli.waiting import WaitResult, has_rollout, report_interrupt, wait_settled
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
 """Inspects the preview of a change; raises ApiError to reject it."""
@@ -129,9 +129,16 @@ def _wait_and_report(
     is_whole_file: bool,
 ) -> int:
     waited: WaitResult | None = None
+    is_changed = response["changed"]
     try:
-        if response["changed"]:
-            waited = wait_after_change(session, response["index"], options)
+        # A command that changes nothing may repeat the one that began a rollout.
+        if wants_wait(session, options) and (is_changed or has_rollout(session)):
+            waited = wait_settled(
+                session,
+                response["index"],
+                options["wait_for"],
+                with_earlier_halts=is_whole_file or not is_changed,
+            )
     except KeyboardInterrupt:
         return report_interrupt()
     if waited is not None:

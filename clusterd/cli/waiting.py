@@ -23,15 +23,22 @@ class WaitResult(NamedTuple):
     response: Reached
     events: list[HistoryDocument]
     seconds: float
+    with_earlier_halts: bool = False
+    """A rollout that was already halted when the wait began also fails it."""
 
     def failures(self) -> list[HistoryDocument]:
         """Return the operations that failed during the wait."""
         return [each for each in self.events if each["kind"] == "failed"]
 
     def halts(self) -> list[ProblemDocument]:
-        """Return the rollouts that halted during the wait and are still halted."""
-        texts = tuple(e["text"] for e in self.events if e["kind"] == "rollout-halted")
-        return [e for e in self.response["problems"] if e["text"].startswith(texts)]
+        """Return the rollouts that fail the wait because they are still halted."""
+        during = {e["resource"] for e in self.events if e["kind"] == "rollout-halted"}
+        return [
+            each
+            for each in self.response["problems"]
+            if each["text"].startswith(f"rollout of {each['what']} halted")
+            and (self.with_earlier_halts or each["what"] in during)
+        ]
 
     @property
     def exit_code(self) -> int:
@@ -48,15 +55,33 @@ class WaitResult(NamedTuple):
         return f"{text}; see: clusterctl explain {name}"
 
 
+def has_rollout(session: Session) -> bool:
+    """Tell whether a rollout is unfinished or halted. Raises ApiError."""
+    problems = session.status()["problems"]
+    return any(e["text"].startswith(f"rollout of {e['what']} ") for e in problems)
+
+
 def wait_settled(
-    session: Session, since_index: int, seconds: float | None
+    session: Session,
+    since_index: int,
+    seconds: float | None,
+    *,
+    with_earlier_halts: bool = False,
 ) -> WaitResult:
     """Wait until no operation is pending. Raises ApiError (E-TIMEOUT)."""
     goal: dict[str, Json] = {"stable": True, "since_index": since_index}
-    return wait_goal(session, goal, seconds or WAIT_TIMEOUT)
+    return wait_goal(
+        session, goal, seconds or WAIT_TIMEOUT, with_earlier_halts=with_earlier_halts
+    )
 
 
-def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> WaitResult:
+def wait_goal(
+    session: Session,
+    goal: dict[str, Json],
+    seconds: float,
+    *,
+    with_earlier_halts: bool = False,
+) -> WaitResult:
     """Wait for a goal of the `wait` API method. Raises ApiError, click.Abort."""
     started = time.monotonic()
     events: list[HistoryDocument] = []
@@ -71,7 +96,8 @@ def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> WaitRe
             if not (error.fault.is_unknown and remaining):
                 raise
         else:
-            waited = WaitResult(response, events, time.monotonic() - started)
+            took = time.monotonic() - started
+            waited = WaitResult(response, events, took, with_earlier_halts)
             for each in waited.halts():
                 inform(f"{each['text']}\n  {each['cause']}\n  hint: {each['next']}")
             return waited

@@ -73,6 +73,8 @@ class Rollout:
     waiting: tuple[OutdatedInstance, ...] = ()
     """The instances that keep their old parameters for now, the next one first."""
     earlier_failures: tuple[EarlierFailure, ...] = ()
+    base_version: int = 0
+    """The configuration version before it began; corrections do not change it."""
 
     @property
     def outdated(self) -> tuple[OutdatedInstance, ...]:

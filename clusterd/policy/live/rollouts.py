@@ -80,6 +80,7 @@ def _continued(
         cause=candidates[0].obstacle if is_paused else "",
         waiting=tuple(each.outdated for each in candidates),
         earlier_failures=_earlier_failures(context, candidates, before, target),
+        base_version=before.base_version if before else context.state.version - 1,
     )
 
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from clusterd.model.rollout import describe_instances
+from clusterd.model.rollout import Rollout, describe_instances
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.replicated import Replicated
 
@@ -13,7 +13,7 @@ def rollout_problems(state: Replicated) -> Iterator[ProblemDocument]:
         hint = f"clusterctl explain {each.clone}"
         if each.is_halted:
             hint = (
-                "correct the configuration, or undo it with clusterctl config rollback;"
+                f"correct the configuration{_undo_hint(each, state)};"
                 f" to try again: clusterctl cleanup {each.failed}"
             )
         phase = "halted" if each.is_halted else "is not finished"
@@ -26,3 +26,10 @@ def rollout_problems(state: Replicated) -> Iterator[ProblemDocument]:
             "since_wall": None,
             "next": hint,
         }
+
+
+def _undo_hint(rollout: Rollout, state: Replicated) -> str:
+    base = rollout.base_version
+    if all(each.version != base for each in state.versions):
+        return ""  # That version is no longer stored.
+    return f", or undo all changes since v{base}: clusterctl config rollback {base}"

@@ -1,6 +1,7 @@
 """Previews of rollouts and outages, and waiting for a rollout, on a fake cluster."""
 
 import json
+import re
 
 import pytest
 
@@ -112,6 +113,39 @@ def test_halt_fails_the_wait_and_is_explained_until_it_is_corrected(server, tmp_
     assert "  start web:0 on n1" in planned.stdout
     assert "webs: 2 of 3 instances keep running" in planned.stdout
     assert (corrected.code, server.backend.replicated.status.rollouts) == (0, ())
+
+
+def test_repeated_change_fails_while_its_rollout_is_halted(server, tmp_path):
+    configure(server, tmp_path)
+    server.backend.failing.add(("n1", "web", "start"))
+    file = tmp_path / "site.yaml"
+    file.write_text(file.read_text().replace("/old", "/new"))
+    apply = f"config apply {file} --wait"
+
+    failed = console(server.path, tmp_path, apply, apply, f"{UPDATE} --wait")
+    passed = console(
+        server.path, tmp_path, UPDATE, "wait", "resource update app state=/a --wait"
+    )
+    failed += console(server.path, tmp_path, apply)  # It reverts the change of `app`.
+
+    assert [each.code for each in failed] == [1, 1, 1, 1]
+    assert all("rollout of webs halted; old" in each.stderr for each in failed)
+    assert [each.code for each in passed] == [0, 0, 0]
+
+
+def test_hint_of_a_halt_rolls_back_to_the_old_parameters(server, tmp_path):
+    configure(server, tmp_path)
+    before = server.backend.replicated.configuration
+    server.backend.failing.add(("n1", "web", "start"))
+    _, halted = console(server.path, tmp_path, f"{UPDATE} --wait", f"{UPDATE}er --wait")
+    server.backend.failing.clear()
+
+    (command,) = re.findall(r"hint: .*clusterctl (config rollback[^;]*)", halted.stderr)
+    undone = console(server.path, tmp_path, *[f"{command} --wait"] * 2)
+
+    assert [each.code for each in undone] == [0, 0]
+    assert server.backend.replicated.configuration == before
+    assert server.backend.replicated.status.rollouts == ()
 
 
 def test_preview_shows_the_start_after_a_failed_start_is_corrected(server, tmp_path):

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from clusterd.model.backoff import is_restart_loop, next_attempt
 from clusterd.model.clone_timeouts import deferred_restarts
-from clusterd.model.names import history_name
+from clusterd.model.names import InstanceName, ResourceName, history_name
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.score import INFINITY
 from clusterd.state.documents import FailureDocument, ProblemDocument
@@ -41,6 +41,20 @@ def failures(state: Replicated, now_wall: float) -> tuple[Failure, ...]:
         for each in state.status.fail_counts
         if each.count
     )
+
+
+def failed_starts(state: Replicated) -> set[ResourceName]:
+    """Return the top-level resources with a primitive whose latest start failed.
+
+    This reads the history, because a retry clears the recorded failure before it runs.
+    """
+    has_failed: dict[str, bool] = {}
+    for each in state.history:
+        is_failure = each.kind == "failed" and each.text.startswith("start of ")
+        if is_failure or each.kind == "started":
+            has_failed[history_name(InstanceName(each.resource))] = is_failure
+    names = (ResourceName(name) for name, failed in has_failed.items() if failed)
+    return {top.name for top in map(state.configuration.top_of, names) if top}
 
 
 def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:

@@ -24,6 +24,7 @@ from clusterd.state.views.failover import failover_condition, failover_obstacles
 from clusterd.state.views.failures import (
     Failure,
     describe_failure,
+    failed_starts,
     failure_document,
     latest_first,
     restart_loops,
@@ -253,6 +254,7 @@ def _resources(
 ) -> Iterator[ProblemDocument]:
     by_name = {each["name"]: each for each in documents}
     short: dict[str, list[ProblemDocument]] = {}
+    retried = failed_starts(state)
     for resource in state.configuration.resources:
         document = by_name[resource.name]
         yield from _multiply_active(resource, state)
@@ -263,6 +265,8 @@ def _resources(
                 yield _down_in_maintenance(resource, document, state)
         elif document["running"] < document["expected"]:
             problem = _not_running(resource, document, state, failed)
+            if resource.name in retried:  # Also while it is starting or stopping.
+                problem["severity"] = "error"
             is_short = isinstance(resource, Clone) and document["running"]
             absent = _offline_hosts(resource, state) if is_short else ""
             if absent and problem["cause"] == absent:

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member, MemberState
-from clusterd.model.names import InstanceName, NodeName, history_name
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import Release, Resource
 from clusterd.model.status import (
     Hold,
@@ -36,7 +36,7 @@ from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
-from clusterd.state.views.failures import failure_document, failures
+from clusterd.state.views.failures import failed_starts, failure_document, failures
 from clusterd.state.views.load_balancers import describe_wait, drain_documents
 from clusterd.state.views.problems import STALE_AFTER, problems
 from clusterd.state.views.protection import protection_documents
@@ -119,22 +119,30 @@ def _health(
     if local.freshness is None or local.freshness > STALE_AFTER:
         return "UNKNOWN"
     pairs = zip(state.configuration.resources, resources, strict=True)
-    if any(_is_down(resource, document, state) for resource, document in pairs):
+    retried = failed_starts(state)
+    if any(_is_down(resource, each, state, retried) for resource, each in pairs):
         return "FAILED"
     return "DEGRADED" if found else "OK"
 
 
-def _is_down(resource: Resource, document: ResourceDocument, state: Replicated) -> bool:
+def _is_down(
+    resource: Resource,
+    document: ResourceDocument,
+    state: Replicated,
+    retried: set[ResourceName],
+) -> bool:
     """Tell whether a managed resource that should run provides no service.
 
-    A primitive or group that is starting, stopping or partly running does not count.
+    A partly running group does not count. Nor does a primitive or group that is
+    starting or stopping, unless it is in `retried`: its latest start failed.
     """
     if document["state"] == "unmanaged" or not document["expected"]:
         return False
     if document["running"]:
         return lacks_promoted(resource, document, state)
     is_idle = document["state"] in ("stopped", "failed", "blocked")
-    return is_idle or document["kind"] == "clone"
+    is_retry = resource.name in retried and not document["nodes"]
+    return is_idle or is_retry or document["kind"] == "clone"
 
 
 def is_recovering(replicated: Replicated, local: LocalView) -> bool:

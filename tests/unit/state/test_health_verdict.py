@@ -7,7 +7,7 @@ import pytest
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Hold, HoldKind, Operation
-from clusterd.state.command import Configure, Intend, SetHold
+from clusterd.state.command import CleanUp, Configure, Intend, SetHold
 from clusterd.state.documents import StatusDocument
 from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
@@ -158,3 +158,35 @@ def test_problems_from_the_log_are_last_known_without_quorum() -> None:
 
     assert problems[0]["what"] == "quorum"
     assert problems[-1]["text"] == "last known: app cannot fail over"
+
+
+@pytest.mark.parametrize("rest", ["", "groups: {site: {members: [app, vip]}}"])
+@pytest.mark.parametrize("task", ["start", "stop"])
+def test_retry_stays_failed_until_a_start_succeeds(rest: str, task: str) -> None:
+    text = RESOURCES + rest
+    healthy = FakeBackend.with_nodes("n1", text=text).state()
+    history = healthy.status.of(N1, APP)
+    assert history is not None
+    assert history.started is not None
+    pending = replace(history.started, operation=task, operation_id="pending")
+    backend = FakeBackend.with_nodes("n1", text="")
+    backend.failing = {(N1, "app", "start")}
+    wanted = healthy.configuration
+    backend.commit(Configure(text=text, configuration=wanted, wall=backend.wall))
+    backend.settle()
+
+    def verdict_while_pending() -> tuple[str, str]:
+        before = backend.replicated
+        backend.commit(Intend(operations=(pending,), wall=backend.wall))
+        status = _status(backend)
+        backend.replicated = before
+        assert status["resources"][0]["state"] in ("starting", "stopping")
+        return status["health"], status["problems"][0]["severity"]
+
+    retry = verdict_while_pending()
+    backend.failing.clear()
+    backend.commit(CleanUp(wall=backend.wall))
+    backend.settle()
+
+    assert retry == ("FAILED", "error")
+    assert verdict_while_pending() == ("DEGRADED", "warning")

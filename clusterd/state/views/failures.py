@@ -6,10 +6,12 @@ from dataclasses import dataclass
 from clusterd.model.backoff import is_restart_loop, next_attempt
 from clusterd.model.clone_timeouts import deferred_restarts
 from clusterd.model.names import InstanceName, ResourceName, history_name
+from clusterd.model.resource import Clone, Resource, Role, primitives_of
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.score import INFINITY
 from clusterd.state.documents import FailureDocument, ProblemDocument
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import why_stopped
 
 OUTPUT_TAIL_MAX = 200
 """Characters of agent output to show when the agent gave no exit reason."""
@@ -61,6 +63,8 @@ def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:
     """Yield a warning for each resource that keeps failing after it has started."""
     for count in filter(is_restart_loop, state.status.fail_counts):
         name = history_name(count.instance)
+        if _is_disabled(name, state):
+            continue
         paused = f"restarts wait {count.pause:g} s, because " if count.pause else ""
         yield {
             "severity": "warning",
@@ -70,6 +74,16 @@ def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:
             "since_wall": count.last_wall,
             "next": f"clusterctl history {name}",
         }
+
+
+def _is_disabled(name: ResourceName, state: Replicated) -> bool:
+    """Tell whether primitive `name` should be stopped, so that nothing restarts it."""
+    top = state.configuration.top_of(name)
+    if top is None or why_stopped(top, state):
+        return True
+    levels: list[Resource] = [each for each in primitives_of(top) if each.name == name]
+    levels += [top.child] if isinstance(top, Clone) else []
+    return any(each.meta.target_role is Role.STOPPED for each in levels)
 
 
 def latest_first(found: Iterable[Failure]) -> tuple[Failure, ...]:

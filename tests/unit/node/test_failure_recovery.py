@@ -295,6 +295,27 @@ def test_restart_loop_is_slowed_down_and_reported(configuration: Configuration) 
     assert problem["text"] == "web is in a restart loop on n1"
 
 
+@pytest.mark.parametrize(
+    ("rest", "web"),
+    [
+        ("", "meta: {target-role: stopped}"),
+        ("groups: {site: {members: [web]}}", "meta: {target-role: stopped}"),
+        ("clones: {webs: {resource: web, meta: {target-role: stopped}}}", ""),
+    ],
+    ids=["primitive", "group member", "clone"],
+)
+def test_disabled_resource_is_not_in_a_restart_loop(rest: str, web: str) -> None:
+    world = _cluster(_configuration(CLONE))
+    world.computers[N1].faults["web", "monitor"] = ERROR
+    _start_times(world, N1, 3)
+    looping = world.state(N1)
+
+    disabled = replace(looping, configuration=_configuration(rest, web))
+
+    assert list(restart_loops(looping))
+    assert list(restart_loops(disabled)) == []
+
+
 @pytest.mark.long
 def test_restart_loop_ends_after_a_quiet_minute() -> None:
     world = _cluster(_configuration(CLONE))

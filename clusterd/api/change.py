@@ -1,4 +1,4 @@
-"""Preview and commit the log commands of a state-changing request.
+"""Preview the effect of a state-changing API request and commit it through Raft.
 
 A change builder is a pure function from a request and the replicated state to a
 `Change`. It returns no commands if the state is already as requested, and raises

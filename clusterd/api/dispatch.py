@@ -1,4 +1,7 @@
-"""List the API method names, at the import path that release 0.1.0 had for them."""
+"""Compatibility module: keeps release 0.1.0's lists of API method names importable.
+
+It dispatches no requests.
+"""
 
 from clusterd.api.handlers import METHODS
 

@@ -1,4 +1,7 @@
-"""Find the backend servers that `lb drain` names; tell when their connections end."""
+"""Resolve the target of `clusterctl lb drain` to backend servers; check if drained.
+
+A server is drained when no running proxy has a connection to it.
+"""
 
 from dataclasses import dataclass
 from typing import NamedTuple

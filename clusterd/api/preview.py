@@ -1,4 +1,7 @@
-"""Simulate commands and moves on a copy of the state, for dry runs. No I/O."""
+"""Predict the cluster state after Raft log commands or a resource move, for dry runs.
+
+Works on a copy of the replicated state. No I/O.
+"""
 
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Typed results of the change and configuration methods, for API clients.
+"""Result types of the API methods that change the cluster or read its configuration.
 
 The class names determine the JSON `kind` and must not change.
 """

@@ -1,4 +1,7 @@
-"""Simulate a switchover: moving a clone's promoted role to another instance."""
+"""Check that the scheduler would not undo a requested move of a promoted role.
+
+The check simulates the switchover of the clone's promoted role to another instance.
+"""
 
 from dataclasses import replace
 

@@ -1,4 +1,7 @@
-"""Summarize failed health checks by pool, in a size that fits the agent's output."""
+"""Summarize HAProxy's failed health checks by backend pool, for the agent to report.
+
+The summary is limited in size so that it fits the HAProxy agent's output.
+"""
 
 from collections.abc import Collection
 

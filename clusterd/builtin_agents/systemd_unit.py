@@ -1,4 +1,4 @@
-"""Control a systemd unit on behalf of the ApiService agent.
+"""Start, stop and monitor a systemd unit for the OCF agent `ocf:clusterd:ApiService`.
 
 The helper `clusterd.runner.unit` talks to systemd. It disables automatic restarts and
 waits for pending jobs.

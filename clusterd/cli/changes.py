@@ -1,4 +1,4 @@
-"""The flow of commands that change state: preview, confirm, commit and wait."""
+"""Preview, confirm, commit and await a cluster change requested with `clusterctl`."""
 
 import functools
 from collections.abc import Callable, Mapping

@@ -1,4 +1,6 @@
-"""Configuration drafts, stored in the user's state directory.
+"""Save, load and activate drafts: a user's uncommitted copies of the configuration.
+
+Drafts are stored in the user's state directory.
 
 While a draft is active, commands that edit the configuration edit the draft instead.
 """

@@ -1,4 +1,4 @@
-"""Command-line errors, the text of API errors, and the meaning of exit codes."""
+"""Create and format `clusterctl` error messages, and describe its exit codes."""
 
 import click
 

@@ -1,4 +1,7 @@
-"""JSON output types of a change preview: differences, steps, service interruptions."""
+"""JSON output types for previewing a configuration change and its service downtime.
+
+A preview lists the differences, the steps and the service interruptions.
+"""
 
 from typing import NotRequired, TypedDict
 

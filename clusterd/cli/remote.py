@@ -1,4 +1,8 @@
-"""Create the API client for a remote cluster from its context's access file."""
+"""Create the API client for a remote cluster from the user's saved credentials.
+
+The credentials and endpoints are in the access file of a context, which is a named
+remote cluster (see `cli.contexts`).
+"""
 
 from clusterd.api.access_file import AccessFileError, parse_access_file
 from clusterd.api.remote_client import RemoteClient

@@ -1,4 +1,7 @@
-"""Scheduler input for `simulate` and `explain`: live, saved, or from a CIB file."""
+"""Load cluster state and run the scheduler for `clusterctl simulate` and `explain`.
+
+The input is the live state, a saved one or a CIB file.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,4 +1,4 @@
-"""The I/O of one `clusterctl` invocation: API requests and output."""
+"""Send the API requests of one `clusterctl` invocation and print its output."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""Format the fields of model objects as YAML keys and values.
+"""Format configuration settings as YAML keys and values, for export and diffs.
 
 Shared by the writer and `diff`, so a change is shown as a user would write it.
 """

@@ -1,4 +1,4 @@
-"""Give the instances of globally unique clones fixed names, for a running cluster.
+"""Expand each globally unique clone into separately named instances (`web-0`, ...).
 
 A globally unique clone gets named instances, as a bundle does: `web-0`, `web-1`. Each
 has its own history and is exclusive. Its agent sees Pacemaker's name, `web:0`.

@@ -1,4 +1,7 @@
-"""Read and write `rules` lists and their `when` conditions."""
+"""Read and write YAML `rules`: settings conditional on, say, node attribute or date.
+
+Each entry of a `rules` list has its condition under `when`.
+"""
 
 from collections.abc import Iterable, Mapping
 

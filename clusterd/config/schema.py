@@ -1,4 +1,6 @@
-"""The configuration schema: top-level sections, nodes, and an index of all mappings.
+"""Schema of the YAML configuration's top level, which ties all sections together.
+
+Also defines the schema of nodes, and `SHAPES`, an index of the mapping schemas by name.
 
 The loader, the writer, the JSON Schema and the reference page are all driven by it. The
 other sections are defined in the `schema_*` modules.

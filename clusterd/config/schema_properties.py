@@ -1,4 +1,7 @@
-"""Schema of `cluster.properties`, derived from the property table."""
+"""Define the keys, types and defaults of the YAML section `cluster.properties`.
+
+The schema is derived from `model.property_table`.
+"""
 
 from clusterd.config.field import Field, Kind, Shape
 from clusterd.config.schema_rules import PROPERTY_RULE, rules_field

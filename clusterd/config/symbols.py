@@ -1,4 +1,4 @@
-"""Resolve references to the nodes, resources and tags that a file defines."""
+"""Resolve references to node, resource and tag names in the YAML configuration."""
 
 from dataclasses import dataclass, field
 

@@ -1,4 +1,6 @@
-"""Validate string-valued settings: agent parameters, Pacemaker options, utilization.
+"""Check that agent parameters, meta attributes and similar strings have valid values.
+
+This includes Pacemaker options and utilization.
 
 The scheduler reads these values as Pacemaker does, replacing what it cannot parse by a
 default. The loader rejects such values instead. With `properties.tolerant` it warns,

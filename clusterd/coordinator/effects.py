@@ -1,4 +1,4 @@
-"""The coordinator's outputs: log proposals, scheduler requests and log lines."""
+"""Requests from the cluster coordinator: propose to Raft, run the scheduler, or log."""
 
 from dataclasses import dataclass
 from typing import TypeAlias

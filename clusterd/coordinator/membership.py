@@ -1,4 +1,4 @@
-"""Decide when to declare a node lost, take over its resources, and readmit it.
+"""Decide when the leader evicts a silent node, allows failover, and readmits the node.
 
 These are pure functions of the current state and time. The coordinator evaluates them
 at every heartbeat and proposes the commands that they return.

@@ -1,4 +1,4 @@
-"""Track clone `notify` actions when a transition is recomputed.
+"""Keep clone notifications from being repeated or lost when a transition is replaced.
 
 Any change replaces the current plan. Without this tracking, every new plan would repeat
 the pre-notifications, and the post-notifications of the old plan would be lost.

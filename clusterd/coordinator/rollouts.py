@@ -1,4 +1,7 @@
-"""Commit the progress of rolling clone updates, and reschedule on monitor results."""
+"""Track rolling clone updates: when to commit progress or rerun the scheduler.
+
+An update waits for monitor results, so such a result can require a new plan.
+"""
 
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.transition import Transition

@@ -1,4 +1,7 @@
-"""The daemon's implementation of the API backend."""
+"""Give API handlers access to the running daemon: cluster state, Raft and peers.
+
+`DaemonBackend` implements the protocol `api.backend.Backend`.
+"""
 
 import asyncio
 from collections.abc import Mapping

@@ -1,4 +1,8 @@
-"""Maintain the files that keep single-instance systemd units from starting at boot."""
+"""Keep systemd from starting, at boot, units that must run on only one node.
+
+The daemon keeps the drop-in files that block them up to date on disk; see
+`host.unit_boot`.
+"""
 
 import asyncio
 from collections.abc import Callable

@@ -1,4 +1,6 @@
-"""Implement `cluster destroy`: commit the decision, then delete each member's data.
+"""Implement `clusterctl cluster destroy`: have every member delete its cluster data.
+
+No data is deleted until the decision to destroy the cluster is committed.
 
 From log format 2 on, it is a log command. A member that has applied it stays up until
 the others have too, because they learn of the commit only from a running leader. Before

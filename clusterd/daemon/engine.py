@@ -1,4 +1,7 @@
-"""Connect the node's state machine to the network, Raft log and helper processes."""
+"""Assemble a cluster member's components: Raft log, network and helper processes.
+
+`Engine` connects them to the node's I/O-free logic, `NodeMachine`.
+"""
 
 import asyncio
 import itertools

@@ -1,4 +1,4 @@
-"""Run fence agents for the coordinator, locally or on a peer.
+"""Run fence agents on this node or a peer, as requested by the coordinator (the DC).
 
 Agent options may contain passwords. They are sent over TLS (the `Ask` RPC), passed on
 standard input, and masked in the agent's output.

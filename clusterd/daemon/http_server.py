@@ -1,4 +1,6 @@
-"""Serve metrics and readiness over HTTP, and HAProxy's agent checks; read-only.
+"""The daemon's read-only monitoring server: Prometheus metrics and health checks.
+
+It serves metrics and node readiness over HTTP, and answers HAProxy's `agent-check`.
 
 The port has no authentication and shares the event loop with the heartbeats, so the
 size, duration and number of requests and the CPU time spent on them are all bounded.

@@ -1,4 +1,7 @@
-"""Write each load balancer's desired state to a file and call the HAProxy agent."""
+"""Pass load balancer settings to the local HAProxy resource agent in JSON files.
+
+Writes one file per load balancer with its desired state, and calls the agent.
+"""
 
 import asyncio
 import json

@@ -1,4 +1,6 @@
-"""Drive the node's state machine from asyncio: inputs, requested I/O and timers.
+"""Run a node's I/O-free logic (`NodeMachine`) on the asyncio event loop.
+
+`Runtime` feeds it inputs and timer ticks, and has the I/O that it requests performed.
 
 An input that arises while effects are being performed is queued, so the machine is
 never re-entered.

@@ -1,4 +1,4 @@
-"""The inputs of the executor state machine."""
+"""Requests and events for the state machine that runs a node's resource operations."""
 
 from dataclasses import dataclass
 from typing import TypeAlias

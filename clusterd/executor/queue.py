@@ -1,4 +1,7 @@
-"""Per-resource job queues, their timers, and the node's concurrency limit."""
+"""Queue resource agent calls: one at a time per resource, within a node-wide limit.
+
+The queues also hold the timers of recurring operations.
+"""
 
 import heapq
 from collections import deque

@@ -1,4 +1,4 @@
-"""The state of a fencing in progress, and the per-target queues of fencings."""
+"""Track the progress of fencing operations, queued to run one at a time per target."""
 
 from dataclasses import dataclass, field
 from enum import Enum

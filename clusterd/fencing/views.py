@@ -1,4 +1,7 @@
-"""Preview fencing for `fencing status` and dry runs; validate its configuration."""
+"""Work out how each node would be fenced, to display it and find configuration errors.
+
+Used by `fencing status`, dry runs and configuration validation.
+"""
 
 from dataclasses import dataclass
 

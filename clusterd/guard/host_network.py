@@ -1,4 +1,4 @@
-"""Keep the host's network configuration intact while virtual IPs come and go.
+"""Protect the host's own routes and addresses when a virtual IP is removed.
 
 Removing an address can take more with it: routes that name it as their source, its
 IPv4 secondaries, and an IPv6 prefix route. An agent may also have displaced the host's

@@ -1,4 +1,6 @@
-"""Preserve routes whose source (`src`) is a virtual IP, and IPv6 prefix routes.
+"""Preserve routes that the kernel would delete when a virtual IP is removed.
+
+These are routes whose source (`src`) is the virtual IP, and IPv6 prefix routes.
 
 When an IPv4 address is removed, the kernel deletes the routes of the main table that
 name it as their source, and leaves those of other tables with a source that is no

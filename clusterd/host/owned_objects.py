@@ -1,4 +1,4 @@
-"""Record a resource's systemd unit or IP address, to kill or remove it by force.
+"""Record each resource's systemd unit or IP address so self-fencing can remove it.
 
 Neither can be found by following the agent's processes. The runner records it before
 the agent can bring it up, and the guard reads the record when the lease ends.

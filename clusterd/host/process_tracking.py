@@ -1,4 +1,6 @@
-"""Find a resource's processes by inherited markers: timer slack or environment.
+"""Tag the processes that a resource starts, so that they can all be found later.
+
+There are two inherited markers: an environment variable and the timer slack.
 
 Databases are often started through `runuser -`, which clears the environment and, under
 systemd, moves the process into its user's cgroup. The timer slack (how many nanoseconds

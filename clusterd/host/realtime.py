@@ -1,4 +1,6 @@
-"""Real-time priority, locked memory, and a timer on the boot-time clock.
+"""Help the daemon and self-fencing process meet deadlines despite load or suspend.
+
+Provides real-time priority, locked memory, and a timer on the boot-time clock.
 
 Priority and memory locking are best effort: in a container or without privileges the
 process logs what is missing and runs anyway. System calls that Python lacks go through

@@ -1,4 +1,4 @@
-"""Files that record how to stop each resource after lease expiry, without the daemon.
+"""Record each resource's stop command on disk, for self-fencing without the daemon.
 
 The runner writes a record before an agent may bring a resource up, or when a probe
 finds it running, and removes it once the resource is stopped. After a lost lease the

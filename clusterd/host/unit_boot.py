@@ -1,4 +1,4 @@
-"""Keep systemd from starting cluster-managed single-instance units at boot.
+"""Keep systemd from starting at boot the units that may run on only one cluster node.
 
 `/run` is empty after a boot, so the blocks of `host.units` are gone and systemd would
 start an enabled unit beside the instance on another node. The daemon therefore keeps a

@@ -1,4 +1,4 @@
-"""The drop-in that puts a systemd unit under the cluster's control.
+"""Write systemd drop-ins that let the cluster block a unit and disable its restarts.
 
 systemd applies drop-ins in the order of their file names, whichever directory they are
 in, and a later one can reset what an earlier one set (systemd.unit(5)). So ours is

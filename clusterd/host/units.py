@@ -1,4 +1,6 @@
-"""Kill a systemd unit and prevent its restart on lease expiry, without using D-Bus.
+"""Kill a systemd unit and block its restart when this node self-fences; no D-Bus.
+
+A node self-fences when its lease expires.
 
 The guard must not wait for D-Bus. So the unit program (`clusterd.runner.unit`) prepares
 everything while the lease is valid, in `/run/systemd/system/UNIT.d`:

@@ -1,1 +1,1 @@
-"""Heartbeats, lease renewals and failure detection between cluster members."""
+"""Detect failed nodes with heartbeats, which also renew the lease to run resources."""

@@ -1,4 +1,6 @@
-"""`MembershipMachine`: sends, acknowledges and tracks lease renewals.
+"""Exchange the heartbeats that renew each node's lease, its right to run resources.
+
+`MembershipMachine` sends, acknowledges and tracks these lease renewals.
 
 It runs on every node and needs no leader: a lease rests on the acknowledgements of a
 majority of the voters.

@@ -1,4 +1,4 @@
-"""The latest heartbeat data received from each other member."""
+"""Track each peer's last heartbeat and the status it reported, to detect failures."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

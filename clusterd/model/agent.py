@@ -1,4 +1,4 @@
-"""Resource agent names and metadata."""
+"""Data types for a resource agent's name (`ocf:PROVIDER:TYPE`) and its OCF metadata."""
 
 from dataclasses import dataclass
 from enum import Enum

@@ -1,4 +1,4 @@
-"""Backoff after resource failures: the pauses, and which failures are retried.
+"""Decide whether to retry a failed resource, and how long to wait before the retry.
 
 See docs/explanation/failure-recovery.md.
 """

@@ -1,4 +1,4 @@
-"""`ClusterState`: the configuration and status that the live scheduler receives."""
+"""`ClusterState`: the scheduler's input, a snapshot of config, status and members."""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,6 @@
-"""Decide which resources must never run on two nodes, and how a lost node stops them.
+"""Derive each resource's policy for quorum loss: stop, freeze or keep running.
+
+The policy also says what a failover must wait for. Only exclusive resources have one.
 
 An exclusive resource must never be active on two nodes at once.
 """

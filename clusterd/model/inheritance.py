@@ -1,4 +1,6 @@
-"""Inherited parameters and timeouts, for code that cannot run the scheduler.
+"""List the values that a resource's parameters and operation timeouts can take.
+
+This includes values inherited from a group, a clone or the operation defaults.
 
 Only the scheduler evaluates rules, because they depend on the node and the time. Checks
 and safety bounds need to know what it can arrive at, so these functions return every

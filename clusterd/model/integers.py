@@ -1,4 +1,7 @@
-"""Parse decimal integers of any length, clamped; `int` rejects over 4,300 digits."""
+"""Parse a decimal integer of any length, limiting the result to ±10**30.
+
+The built-in `int` rejects strings of more than 4,300 digits.
+"""
 
 _DIGITS_MAX = 30
 LARGEST = 10**_DIGITS_MAX

@@ -1,4 +1,4 @@
-"""Choose how an agent's resources are stopped by default if the node's lease expires.
+"""Choose a resource's release class: how it is stopped if its node's lease expires.
 
 The class comes from an explicit `release:`, or from the agent's declaration. Some
 widespread agents cannot declare one, so this module declares it for them. A

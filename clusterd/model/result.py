@@ -1,4 +1,4 @@
-"""Agent exit codes, operation results and fail counts."""
+"""Data types for the results of resource agent operations, and for fail counts."""
 
 from dataclasses import dataclass
 from enum import Enum, IntEnum

@@ -1,4 +1,6 @@
-"""The order in which a node stops its resources after its lease expires.
+"""Compute the order in which a node stops its resources when it self-fences.
+
+A node self-fences when its lease, the right to run exclusive resources, expires.
 
 The node cannot ask the scheduler then, so the order is derived from groups and order
 constraints alone.

@@ -1,4 +1,4 @@
-"""Track inbound streams, and reject a second live daemon with the same node name."""
+"""Track gRPC streams from peers to reject a second daemon with the same node name."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

@@ -1,4 +1,7 @@
-"""This node's identity, credentials and callbacks, shared by all its streams."""
+"""`LocalNode`: the identity and TLS credentials this node uses in gRPC to its peers.
+
+All streams share it. It also holds their timeout and the callbacks into the daemon.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass

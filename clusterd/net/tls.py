@@ -1,4 +1,4 @@
-"""Create the cluster CA, and issue node and user certificates.
+"""Create the cluster CA and issue the TLS certificates of nodes and API users.
 
 All keys are ECDSA P-256. A node certificate has the node name as its common name and as
 a subject alternative name, and that name is the node's identity. `now_wall` is the time

@@ -1,4 +1,8 @@
-"""Node-local status that is not in the replicated state: leader, lease, peers."""
+"""Snapshot a node's Raft role, quorum and peer heartbeat ages for status reports.
+
+These values are not replicated. They include whether the node's lease, its right to run
+exclusive resources, is valid.
+"""
 
 from dataclasses import dataclass
 

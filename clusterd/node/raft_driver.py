@@ -1,4 +1,6 @@
-"""Drive the Raft machine: persist the log, send messages, apply entries, tick.
+"""Connect the Raft algorithm to this node's disk, network, timer and state machine.
+
+The driver persists the log, sends messages, applies entries and schedules Raft ticks.
 
 Votes and acknowledgements are sent only after the write they depend on is durable.
 Committed entries are applied only after they are durable on this node too.

@@ -1,4 +1,4 @@
-"""Keeps the import paths and names of earlier releases working after code has moved.
+"""Keep old `clusterd.ocf` import paths and names working for existing agents.
 
 Agents written against any release must continue to run, so entries are never removed.
 The table is read only when Python does not find a submodule of `clusterd.ocf` on disk.

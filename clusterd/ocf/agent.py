@@ -1,4 +1,7 @@
-"""The `Agent` base class and the declaration of its operations."""
+"""`Agent`, the base class for writing OCF resource agents in Python.
+
+`Operation` and `offers` declare the actions that an agent supports.
+"""
 
 from clusterd.ocf.call import RESKEY, Call
 from clusterd.ocf.faults import NotConfigured

@@ -1,4 +1,4 @@
-"""Run work that may block indefinitely, such as I/O on a dead NFS server.
+"""Run an agent's blocking call, such as NFS I/O, in a child process with a timeout.
 
 A process in uninterruptible sleep cannot be killed, so the work runs in a child
 process, which is abandoned at the timeout.

@@ -1,4 +1,7 @@
-"""Share per-node state of a resource through a transient node attribute.
+"""Let an OCF agent publish one value per node and read the values of all nodes.
+
+The clone instances of a resource share their state this way, through a transient node
+attribute.
 
 The value disappears when its node reboots or leaves the cluster.
 """

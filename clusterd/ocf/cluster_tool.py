@@ -1,4 +1,4 @@
-"""Run the Pacemaker-compatible cluster commands, such as `crm_attribute`.
+"""Let Python OCF agents call Pacemaker-compatible commands such as `crm_attribute`.
 
 Agents that use them work under both clusterd and Pacemaker. `subprocess` is avoided
 because importing it costs a monitor 15 ms.

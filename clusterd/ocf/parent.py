@@ -1,4 +1,4 @@
-"""A placeholder parent process that preserves a service's exit status.
+"""Keep a service's parent process alive so that `monitor` can read its exit status.
 
 The kernel keeps an exit status until the parent waits for it. The agent has exited by
 then, and init would reap the service at once. So the parent is a `sleep` (about 100 KB

@@ -1,4 +1,4 @@
-"""Identify and record a resource's processes, safely against pid reuse.
+"""Let an agent track its resource's processes across calls, even if pids are reused.
 
 A process is identified by its pid, its start time in clock ticks and the boot ID. No
 other process ever has all three.

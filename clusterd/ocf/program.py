@@ -1,4 +1,4 @@
-"""The agent's entry point: dispatch the action and map exceptions to exit codes."""
+"""Entry point of Python OCF agents: run the action and map exceptions to exit codes."""
 
 import os
 import sys

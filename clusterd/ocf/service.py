@@ -1,4 +1,4 @@
-"""Start, check and stop the process of a resource.
+"""Agent SDK helper to start, monitor and stop the process that an agent manages.
 
 The code for start and stop is imported inside the methods, to keep monitors cheap.
 """

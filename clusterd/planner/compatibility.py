@@ -1,4 +1,6 @@
-"""Convert the scheduler process's pickles for a daemon of another version.
+"""Keep pickled scheduler requests and replies readable across a version upgrade.
+
+The planner is the process that runs the scheduler for the daemon.
 
 Between installing a new version and reloading the daemon, a planner that is restarted
 runs the new code. Slots dataclasses are pickled as lists of field values, so an older

@@ -1,4 +1,6 @@
-"""Main loop of the scheduler process: serve scheduling and parsing requests.
+"""Main loop of the planner process, which runs the scheduler for the daemon.
+
+It also parses configuration text on request.
 
 Requests are framed as in `host.planner_frames`. A transition's input is saved after the
 response is sent, so that the disk does not delay it.

@@ -1,4 +1,4 @@
-"""Garbage collector and recursion settings for the duration of a scheduler run."""
+"""Pause Python's garbage collector and raise its recursion limit while scheduling."""
 
 import gc
 import sys

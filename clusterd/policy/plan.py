@@ -1,4 +1,4 @@
-"""Compute the next transition of the live cluster."""
+"""The scheduler's entry point: compute the next actions from the cluster state."""
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition

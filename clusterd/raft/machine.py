@@ -1,4 +1,7 @@
-"""`RaftMachine`, the interface of the package; like etcd's `RawNode`."""
+"""Drive one Raft node with ticks, messages and proposals, without doing I/O.
+
+`RaftMachine` is the interface of the package, like etcd's `RawNode`.
+"""
 
 from collections.abc import Callable, Mapping
 from enum import Enum

@@ -1,4 +1,7 @@
-"""Build each Raft `Ready` from the changes since the previous one."""
+"""Batch Raft's pending output: entries to save or apply, and messages to send.
+
+Each batch is a `Ready` with the changes since the previous one.
+"""
 
 from dataclasses import dataclass, field, replace
 

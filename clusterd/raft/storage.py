@@ -1,4 +1,4 @@
-"""Messages to and from Raft's append and apply threads.
+"""Build Raft's requests to persist and apply log entries, and handle the responses.
 
 With `RaftConfig.async_storage_writes`, each Ready carries requests for two threads of
 the application, which work while Raft continues. Otherwise the machine keeps the

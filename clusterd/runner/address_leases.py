@@ -1,4 +1,4 @@
-"""Bind the IP addresses that agents add to the node's lease, so that they expire.
+"""Make IP addresses added by agents expire with the node's lease to run resources.
 
 Third-party agents such as IPaddr2 know nothing about lifetimes. The guard is told to
 expect their address before a `start` or `stop`, to hold it after a `start` or a monitor

@@ -1,4 +1,7 @@
-"""A bounded buffer for results that the daemon has not collected yet."""
+"""Buffer the exit status and output of agent calls until the daemon collects them.
+
+The buffer is bounded.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,4 +1,7 @@
-"""Control socket of the agent runner; a new connection replaces the previous one."""
+"""Serve the Unix socket that connects the daemon to the process that runs agents.
+
+A new connection replaces the previous one.
+"""
 
 import contextlib
 import os

@@ -1,4 +1,4 @@
-"""Startup settings and process attributes of the agent runner."""
+"""Set up the process that runs resource agents: paths, options, priority, signals."""
 
 import contextlib
 import json

@@ -1,4 +1,8 @@
-"""Record each running resource's stop command, for use after lease expiry."""
+"""Save each running resource's stop command so that self-fencing can stop it.
+
+When the node's lease expires, the teardown process runs these commands without the
+daemon.
+"""
 
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.stop_records import StopRecord, StopRecords

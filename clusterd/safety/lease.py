@@ -1,4 +1,4 @@
-"""Compute when a lease expires and when its resources may be taken over.
+"""Compute when a node's lease to run resources expires, and when failover is safe.
 
 Lease holder: a renewal counts from the time it was sent, once a majority of the voters
 has acknowledged it. Exclusive resources run only while `now < base + lease`, and are

@@ -1,4 +1,6 @@
-"""Simulated virtual IP addresses with kernel lifetimes, renewed with the lease.
+"""Simulate virtual IPs that the kernel removes unless their lifetime is renewed.
+
+Lifetimes are renewed with the node's lease to run resources.
 
 A resource's name stands for its IP address.
 """

@@ -1,4 +1,8 @@
-"""A simulated machine: its disk, kernel, daemon and helper processes."""
+"""Simulate one cluster node across reboots: run its daemon and inject faults.
+
+A `Computer` has the disk, the kernel and the helper processes. Each boot creates a new
+`sim.host.Host`, its operating system.
+"""
 
 from dataclasses import replace
 from functools import partial

@@ -1,4 +1,8 @@
-"""The objects shared by all machines of a simulation, and its observer interface."""
+"""The environment that simulated nodes share: event loop, network and power switch.
+
+It also holds the settings of the run. `Observer` is the interface through which the
+nodes report each step to the invariant checkers.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,4 +1,6 @@
-"""List the simulated faults for which a resource on two nodes is an accepted limit.
+"""Exempt documented fault cases from the simulator's check for duplicate resources.
+
+In these cases a resource may be active on two nodes at once.
 
 Two cases of "What is not covered" in docs/explanation/leases.md are simulated:
 

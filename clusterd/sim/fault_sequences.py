@@ -1,4 +1,4 @@
-"""Sequences of faults that would each be harmless alone."""
+"""Inject sequences of faults, each harmless alone, into a simulated cluster."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""Simulate the self-fencing process, around its real decision logic.
+"""Run the real logic of the self-fencing process (guard) on a simulated host.
 
 This module replaces only `guard.main` and `guard.server`. Every decision is made by the
 classes that the real guard runs.

@@ -1,4 +1,6 @@
-"""Faults of one machine: a frozen helper process or machine; a slow or full disk.
+"""Inject faults into a simulated host: frozen processes, or a slow or full disk.
+
+The self-fencing process, the agent runner or the whole machine can be frozen.
 
 `exemptions` defines which resources a frozen node may release late.
 """

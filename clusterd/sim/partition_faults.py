@@ -1,4 +1,6 @@
-"""Network partitions timed around the renewal and expiry of node leases.
+"""Inject simulated network partitions timed to test a node's self-fencing lease.
+
+The partitions are timed around the renewal and expiry of the lease.
 
 They vary when each voter last heard a node, and when that node got the acknowledgement.
 """

@@ -1,4 +1,8 @@
-"""Run one simulation in a worker process, optionally with a deliberate product bug."""
+"""Build and run the simulation scenario that a given random seed determines.
+
+This is called in a worker process. A mutant, which is clusterd with a deliberate bug,
+may replace the real code.
+"""
 
 from dataclasses import replace
 

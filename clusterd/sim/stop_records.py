@@ -1,4 +1,7 @@
-"""In-memory records of how to stop each simulated resource after lease expiry."""
+"""Simulate in memory the files that tell a node how to stop its resources unaided.
+
+A node uses these records after its lease, the right to run resources, has expired.
+"""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""The event trace of a run, printable as a table, and its fingerprint."""
+"""Record the events of a simulation, to print as a table and hash for comparison."""
 
 import hashlib
 from collections import deque

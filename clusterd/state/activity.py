@@ -1,4 +1,4 @@
-"""Decide from a node's history whether a resource may be active or promoted there.
+"""Decide from operation results if a resource may be active or promoted on a node.
 
 These checks keep an exclusive resource from running twice, so they are pessimistic: a
 resource counts as stopped only if the node's last result says so.

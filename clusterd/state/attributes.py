@@ -1,4 +1,7 @@
-"""Apply `SetAttributes`, and drop attributes whose lifetime has ended."""
+"""Set and delete node attributes in the replicated cluster state.
+
+Applies the `SetAttributes` command, and drops attributes whose lifetime has ended.
+"""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""HAProxy statistics and configuration check results, as sent between nodes."""
+"""Message types in which a node reports HAProxy statistics and `haproxy -c` results."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,4 +1,7 @@
-"""Apply the commands that change the configuration, standby, bans and moves."""
+"""Apply Raft log commands that change the configuration or override placement.
+
+The overrides are operator requests such as standby, bans and moves.
+"""
 
 from dataclasses import replace
 

@@ -1,4 +1,8 @@
-"""Apply the Raft log commands for `cluster destroy` and for audit entries."""
+"""Apply `cluster destroy` to the replicated state, recording who requested it.
+
+The `Audit` command, also applied here, records the requester in the same way for
+operations whose data stays out of the Raft log.
+"""
 
 from dataclasses import replace
 

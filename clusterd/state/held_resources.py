@@ -1,4 +1,7 @@
-"""Find the single-instance resources that might be active on a (lost) node.
+"""Find the single-instance resources that a node must stop before they fail over.
+
+A node holds such a resource if it might be active there. This also applies to a lost
+node.
 
 The node uses these functions to instruct its guard, and the coordinator uses them to
 decide how long a failover waits. Sharing them keeps both sides in agreement.

@@ -1,4 +1,8 @@
-"""A node's local, unreplicated view: reachability, lease and link state."""
+"""Data types for one node's own view of quorum, peers and links, for status output.
+
+The view is not replicated. It includes whether the node's lease, its right to run
+exclusive resources, is valid.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""Commit scheduled operations, after checking that no resource would run twice.
+"""Record scheduled resource operations as pending, and drop those that are unsafe.
 
 The check uses only committed state and does not trust the plan. Whatever a stale or
 faulty coordinator proposes, an exclusive resource is not started while it may be active

@@ -1,4 +1,4 @@
-"""Record the result of an agent's `reload`; a refused reload causes no restart.
+"""Record a resource's `reload` result so that a rejected reload causes no restart.
 
 A reload that the agent refuses must not stop a healthy service: the restart would load
 the same invalid file and fail, on every node. Such a result is recorded for display

@@ -1,4 +1,7 @@
-"""`Replicated`, the immutable root of the replicated state."""
+"""Define the cluster state that Raft replicates: configuration, members and status.
+
+`Replicated` is its immutable root.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

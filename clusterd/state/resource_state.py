@@ -1,4 +1,8 @@
-"""The observed state of a primitive on a node, and the desired state of a resource."""
+"""Tell from the replicated state whether a resource is running and should be.
+
+Also tell whether a resource is managed, and whether a node is in standby or
+maintenance.
+"""
 
 from collections.abc import Iterator
 from enum import Enum

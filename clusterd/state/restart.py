@@ -1,4 +1,7 @@
-"""Apply `Restart`: request a restart or reload by invalidating the parameter digest.
+"""Apply a restart or reload request by marking the resource's parameters as outdated.
+
+The Raft log command `Restart` invalidates the parameter digest in the resource's
+operation history.
 
 The running resource then appears to have outdated parameters, so the scheduler restarts
 it and its dependents in one transition. The next start records a fresh digest. The

@@ -1,4 +1,7 @@
-"""`crm_attribute`, `crm_master`, `crm_standby`, `attrd_updater` and `crm_failcount`."""
+"""Emulate Pacemaker's attribute commands, such as `crm_attribute`, for OCF agents.
+
+The others are `crm_master`, `crm_standby`, `attrd_updater` and `crm_failcount`.
+"""
 
 from clusterd.tools.call import Call, parse_duration
 from clusterd.tools.exit_codes import (

@@ -1,4 +1,7 @@
-"""One invocation of a tool: its arguments, environment, API client and output."""
+"""Hold the arguments, API client and output of an emulated Pacemaker command's run.
+
+One `Call` is one invocation of a tool such as `crm_attribute`, with its environment.
+"""
 
 from clusterd.tools.api_client import REQUEST_TIMEOUT, TEARDOWN_TIMEOUT, ApiClient
 from clusterd.tools.exit_codes import OK, USAGE, ToolError

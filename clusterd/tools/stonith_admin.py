@@ -1,4 +1,7 @@
-"""`stonith_admin`: reports a version; agents cannot request fencing."""
+"""A `stonith_admin` stub for resource agents that supports only `--version`.
+
+Agents cannot request fencing.
+"""
 
 from clusterd.tools.call import VERSION, Call
 from clusterd.tools.exit_codes import UNIMPLEMENTED, ToolError

@@ -1,4 +1,7 @@
-"""Encode large Raft messages as chunks, and peer requests as protobuf."""
+"""Encode node-to-node traffic that bypasses the heartbeat and Raft message streams.
+
+Large Raft messages are split into chunks; peer requests are wrapped in protobuf.
+"""
 
 from collections.abc import Iterator
 

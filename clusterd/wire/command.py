@@ -1,4 +1,4 @@
-"""Encode log commands and state snapshots as versioned JSON."""
+"""Encode and decode the commands in the Raft log, and snapshots, as versioned JSON."""
 
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated

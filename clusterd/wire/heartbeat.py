@@ -1,4 +1,7 @@
-"""Convert lease renewals and their acknowledgements to and from protobuf."""
+"""Convert node heartbeats and their acknowledgements to and from protobuf.
+
+A heartbeat (`Renew`) also asks to renew the sending node's lease.
+"""
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck, Saved
 from clusterd.model.names import NodeName

@@ -1,4 +1,4 @@
-"""API methods for HAProxy resources with a hand-written haproxy.cfg: list, drain.
+"""API methods to list and drain backend servers defined in a hand-written haproxy.cfg.
 
 They query each instance and set the state of its backend servers.
 """

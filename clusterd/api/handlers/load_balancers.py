@@ -1,4 +1,7 @@
-"""API methods to list, show, render and drain the configured `load-balancers`."""
+"""API methods to inspect load balancers and to drain or enable their pool members.
+
+They also return the generated HAProxy configuration of each entry in `load-balancers`.
+"""
 
 import asyncio
 from collections.abc import Iterator, Sequence

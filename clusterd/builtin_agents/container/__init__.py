@@ -1,1 +1,4 @@
-"""Internals of the Container agent: engine commands, inner agent, IP address."""
+"""Internals of the Container agent, which runs Podman or Docker containers.
+
+The modules cover engine commands, the OCF agent inside a container, and its IP address.
+"""

@@ -1,4 +1,7 @@
-"""Locate the HAProxy agent's input file, and lock out concurrent changes to HAProxy.
+"""The HAProxy agent's files: proxy settings from the daemon, and an action lock.
+
+`spec_path` locates the JSON file that HAProxy's configuration is rendered from.
+`ProxyLock` serializes the agent actions that change one proxy.
 
 This module must stay cheap to import.
 """

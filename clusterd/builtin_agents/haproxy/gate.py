@@ -1,4 +1,4 @@
-"""Drain HAProxy's client connections on a virtual IP before it moves to another node.
+"""Block new connections to HAProxy and drain open ones before a virtual IP moves.
 
 This step is called the gate.
 

@@ -1,4 +1,6 @@
-"""Add or remove a VIP through the process that drops it if the node's lease expires.
+"""Ask the node's self-fencing process (the guard) to add or remove a virtual IP.
+
+The guard drops the address if the node's lease expires.
 
 If CLUSTERD_GUARD names the guard's socket, the agent does not add the address itself.
 The guard adds it with a lifetime, so the kernel removes it even if the node is frozen.

@@ -1,4 +1,7 @@
-"""`clusterctl agent validate` and `agent lint`."""
+"""`clusterctl agent validate` and `lint`: check a resource agent and its parameters.
+
+`validate` checks parameter values; `lint` checks the agent itself.
+"""
 
 import socket
 from typing import TypedDict

@@ -1,4 +1,7 @@
-"""`clusterctl resource ban`, `unban`, `pin` and `unpin`."""
+"""`clusterctl resource ban` and `pin`: keep a resource off a node, or on it.
+
+`unban` and `unpin` undo them.
+"""
 
 from typing import Unpack
 

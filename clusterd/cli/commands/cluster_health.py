@@ -1,4 +1,4 @@
-"""`clusterctl cluster health` and `cluster info`."""
+"""`clusterctl cluster health` and `info`: list availability risks; show a summary."""
 
 from typing import TypedDict, cast
 

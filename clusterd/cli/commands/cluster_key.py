@@ -1,4 +1,4 @@
-"""`clusterctl cluster key`: rotate the cluster CA."""
+"""`clusterctl cluster key rotate`: replace the cluster's CA key and certificate."""
 
 from typing import TypedDict, cast
 

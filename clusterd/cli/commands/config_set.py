@@ -1,4 +1,4 @@
-"""`clusterctl config set`, `unset` and `export`."""
+"""`clusterctl config set`, `unset`, `export`: edit keys or print the whole config."""
 
 import json
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""`clusterctl history` and `clusterctl events`."""
+"""`clusterctl history` and `events`: show past incidents and follow cluster events."""
 
 import time
 from typing import TypedDict, cast

@@ -1,4 +1,4 @@
-"""`clusterctl log` and `clusterctl metrics`."""
+"""`clusterctl log` and `metrics`: print the local daemon's log or its metrics."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""`clusterctl node label` and `node utilization`."""
+"""`clusterctl node label` and `utilization`: set a node's attributes and capacity."""
 
 from typing import Unpack
 

@@ -1,4 +1,8 @@
-"""Render incidents, history entries and progress events."""
+"""Render the cluster's past events for `clusterctl`, one by one or grouped by cause.
+
+An incident is such a group: an event and its consequences. Events are also rendered as
+progress lines while a command waits.
+"""
 
 import time
 from collections.abc import Sequence

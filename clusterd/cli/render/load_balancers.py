@@ -1,4 +1,4 @@
-"""Render `clusterctl lb list` and `lb show` for the entries of `load-balancers`."""
+"""Render load balancer status for `clusterctl lb list` and `clusterctl lb show`."""
 
 from collections.abc import Iterable, Iterator, Sequence
 

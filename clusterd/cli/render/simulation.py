@@ -1,4 +1,4 @@
-"""Render `clusterctl simulate`: nodes, steps, interruptions and placement."""
+"""Render `clusterctl simulate` output: planned actions, downtime and placement."""
 
 from collections import Counter
 from datetime import UTC, datetime

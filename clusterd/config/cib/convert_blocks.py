@@ -1,4 +1,6 @@
-"""Merge CIB nvpair sets by score into plain and rule-dependent values.
+"""Convert CIB attribute blocks (nvpair sets) to plain and rule-dependent settings.
+
+The blocks are merged in the order of their scores.
 
 Scheduler rules: INP-17.
 """

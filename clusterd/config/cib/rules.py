@@ -1,4 +1,7 @@
-"""Read CIB `<rule>` elements; the scheduler evaluates them (INP-100 and following)."""
+"""Parse CIB `<rule>` elements into `Rule` objects for the scheduler to evaluate.
+
+Scheduler rules: INP-100 and following.
+"""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,8 @@
-"""Write a merged tree as YAML, and map positions in that text back to the files."""
+"""Write the configuration, with its included files merged, as one YAML text.
+
+Positions in that text map back to the source files, so that diagnostics point to the
+line that the user wrote.
+"""
 
 import re
 from collections import Counter

@@ -1,4 +1,7 @@
-"""Parse one file whose scalars may contain `${name}`, and find its comments.
+"""Parse a YAML configuration file that may contain `${name}` variable references.
+
+Comments can be looked up by line, so that they are kept when includes and variables are
+expanded.
 
 `{nic: ${nic}}` is not valid YAML, so the braces of each reference are replaced by
 private-use characters before parsing. That keeps all positions, and a value is inserted

@@ -1,4 +1,7 @@
-"""Substitute variables in the keys and values of one parsed file."""
+"""Replace `${name}` with the variable's value throughout one YAML configuration file.
+
+Both keys and values are substituted.
+"""
 
 import re
 from collections.abc import Iterator, Mapping

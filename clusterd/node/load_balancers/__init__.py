@@ -1,1 +1,1 @@
-"""Keep the local HAProxy in sync with cluster state; delay stops while it drains."""
+"""Sync the local HAProxy with the cluster; drain connections before resource stops."""

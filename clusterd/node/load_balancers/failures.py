@@ -1,4 +1,4 @@
-"""Decide which failed health checks a proxy reports, so that few changes are logged."""
+"""Debounce HAProxy health check failures before they are written to the Raft log."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,4 +1,8 @@
-"""Decide when to update the local HAProxy, and which results to commit to Raft."""
+"""Decide when to sync the local HAProxy with cluster state and report the outcome.
+
+The report is committed to the Raft log. It holds the applied revision, any error, the
+servers that are still busy and the failed health checks.
+"""
 
 from dataclasses import dataclass, replace
 

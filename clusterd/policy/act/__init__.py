@@ -1,4 +1,4 @@
-"""Create the actions that take resources to their next role and node.
+"""Schedule the start, stop, promote and other actions that carry out a placement.
 
 Scheduler rules: ACT.
 """

@@ -1,4 +1,4 @@
-"""Look up a resource's actions by key, task and node.
+"""Find a resource's scheduled actions by name (`start`) or key (`db_start_0`).
 
 Scheduler rules: ACT-2.
 """

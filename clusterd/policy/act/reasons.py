@@ -1,4 +1,4 @@
-"""Record why an action is required or unrunnable.
+"""Attach to a scheduler action the reasons why it must run or cannot run.
 
 Scheduler rules: ACT-6.
 """

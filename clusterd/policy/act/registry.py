@@ -1,4 +1,6 @@
-"""Create an action with its configured options and add it to the indexes.
+"""Create a scheduler action (start, stop, ...) and register it in the working set.
+
+The action gets the options of its configured operation and is indexed by its key.
 
 Scheduler rules: ACT-1.
 """

@@ -1,4 +1,4 @@
-"""Role transitions: the steps between roles and their actions.
+"""Schedule the start, stop, promote and demote actions that change a resource's role.
 
 Scheduler rules: ACT-12, ACT-26..30.
 """

@@ -1,4 +1,7 @@
-"""Entry point that creates all actions after assignment.
+"""Create a transition's probe, resource, fencing and shutdown actions.
+
+This is the entry point of the scheduler stage that follows the assignment of resources
+to nodes.
 
 Scheduler rules: ACT-10.
 """

@@ -1,4 +1,7 @@
-"""Assign a bundle's containers, IPs, connections and instances.
+"""Choose a node for each replica of a container bundle and for the replica's parts.
+
+The parts are its container, IP address, Pacemaker Remote connection and bundled
+instance.
 
 Scheduler rules: PLC-130..132.
 """

@@ -1,4 +1,4 @@
-"""Apply a colocation with a primitive to its dependent.
+"""Adjust a resource's node or promotion scores for its colocation with a primitive.
 
 Scheduler rules: PLC-46..50.
 """

@@ -1,4 +1,4 @@
-"""Merge the node preferences of dependents into their primary's scores.
+"""Add the node scores of colocated resources to those of the resource they follow.
 
 Scores are plain dicts here, because large clusters spend most of their time in this
 module. Weights are 32-bit floats, rounded after every operation as in Pacemaker

@@ -1,4 +1,4 @@
-"""Dispatch an assignment to the function for the resource's kind.
+"""Assign a resource to a node by calling the placement function for its kind.
 
 Assignment is mutually recursive across kinds, because a resource first assigns the ones
 it depends on (PLC-31). This table avoids import cycles; `assignment` fills it.

@@ -1,4 +1,4 @@
-"""Assign a group's members in order.
+"""Assign each member of a resource group to a node, in the group's order.
 
 Scheduler rules: PLC-72.
 """

@@ -1,4 +1,6 @@
-"""Apply locks, locations, stickiness and failure bans before assignment.
+"""Compute each resource's initial node scores, before resources are placed.
+
+They come from shutdown locks, location constraints, stickiness and failure bans.
 
 Scheduler rules: PLC-14.
 """

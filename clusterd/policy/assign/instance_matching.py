@@ -1,4 +1,6 @@
-"""Find the clone instance or bundle container on a resource's node.
+"""Pair a colocated or ordered resource with the clone instance on the same node.
+
+For a bundle, the instances are its containers.
 
 Scheduler rules: PLC-105.
 """

@@ -1,4 +1,4 @@
-"""Sort clone instances and bundle containers for assignment.
+"""Decide the order in which clone instances and bundle containers are given nodes.
 
 Scheduler rules: PLC-85.
 """

@@ -1,4 +1,4 @@
-"""Query a resource's current and assigned nodes.
+"""Look up the nodes a resource runs on now and those the scheduler chose for it.
 
 Scheduler rules: OVR-11, PLC-38.
 """

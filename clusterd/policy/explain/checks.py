@@ -1,4 +1,4 @@
-"""The ordered checks that decide whether an instance can run on a node."""
+"""Explain whether a resource can run on a node, as a list of pass/fail checks."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

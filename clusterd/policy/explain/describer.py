@@ -1,4 +1,6 @@
-"""The `Describer` interface for wording explanations, and its CIB implementation.
+"""Supply the resource names and reasons used to explain scheduler decisions.
+
+Defines the `Describer` interface and its implementation for a CIB.
 
 A CIB has only ids. A live cluster also knows stable instance names, the authors of
 holds and the agents' exit reasons; see `live_describer`.

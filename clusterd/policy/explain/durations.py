@@ -1,4 +1,7 @@
-"""Measured operation durations, taken from operation and cluster history."""
+"""Estimate how long planned actions will take from the durations of past operations.
+
+The measurements come from the operation history and the cluster history.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -1,4 +1,7 @@
-"""Word explanations for a live cluster, with instance names, bans and failures."""
+"""Supply the names and reasons used to explain placement in a running cluster.
+
+The texts use the live cluster's instance names, bans and failures.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace

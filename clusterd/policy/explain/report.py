@@ -1,4 +1,7 @@
-"""`explain` and `why_not`: collect the findings about one resource from a decision."""
+"""Explain why the scheduler placed a resource where it did, or not on a given node.
+
+`explain` and `why_not` collect the findings from the scheduler's decision.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

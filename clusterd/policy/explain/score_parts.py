@@ -1,4 +1,7 @@
-"""Classify the components of a placement score by check and scheduler rule."""
+"""Explain a placement score by its causes, such as stickiness or a colocation.
+
+Each component gets a category (`Subject`) and the id of its scheduler rule.
+"""
 
 import re
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""Ban resources from nodes because of failures in their history."""
+"""Ban a resource from one or all nodes after one of its operations has failed."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.world.enums import ProbeMode

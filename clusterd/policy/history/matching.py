@@ -1,4 +1,4 @@
-"""Match a history entry to a resource or anonymous clone instance.
+"""Find the resource or clone instance that a CIB operation history entry belongs to.
 
 Scheduler rules: HIS-11..22.
 """

@@ -1,4 +1,6 @@
-"""Find the recurring operations that are still running.
+"""Find the recurring monitors still active on a node, from its operation history.
+
+Other recurring operations are treated in the same way.
 
 Scheduler rules: HIS-80, HIS-81.
 """

@@ -1,4 +1,6 @@
-"""Derive a remote or guest node's state from its connection.
+"""Decide from its connection resource whether a remote or guest node is online.
+
+Also applies the node's transient attributes, standby and maintenance mode.
 
 Scheduler rules: HIS-110, HIS-113.
 """

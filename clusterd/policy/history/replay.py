@@ -1,4 +1,7 @@
-"""Scratch state for replaying one resource's operation history on one node."""
+"""Track a resource's role and failures while replaying its operation history.
+
+This is scratch state for one resource on one node.
+"""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,4 @@
-"""Finalize a resource's state on a node and start its recovery.
+"""Apply a resource's operation history on a node: mark it active, enforce `on-fail`.
 
 Scheduler rules: HIS-66..71.
 """

@@ -1,4 +1,4 @@
-"""Read the CIB's status section: node states, then histories.
+"""Derive node states, resource roles and failures from the parsed CIB status section.
 
 Scheduler rules: HIS-1..6.
 """

@@ -1,4 +1,4 @@
-"""The cache that one scheduler run passes to the next."""
+"""Cache a scheduler run's results, so that the next can skip unchanged resources."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""Schedule only some resources, while counting the node load of the unchanged ones."""
+"""Schedule only the resources that a change affects, using a CIB reduced to them.
+
+The skipped resources still count towards the number of resources on each node.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

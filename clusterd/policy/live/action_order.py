@@ -1,4 +1,4 @@
-"""Select and order the scheduler's actions that can be carried out now.
+"""Sort scheduled actions by dependency, and set aside those that are blocked.
 
 The scheduler's graph contains pseudo-actions; in a transition each action lists only
 real predecessors. This module also applies two things that the scheduler does not know:

@@ -1,4 +1,8 @@
-"""Mask parameter changes in the scheduler's input, so clones update one by one."""
+"""Roll out new clone parameters gradually: show waiting instances as up to date.
+
+Their parameter digests are removed from the scheduler's input, so it does not restart
+them before their turn.
+"""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""`DecisionContext`: the cluster state and the scheduler's decision, with indexes."""
+"""Index the cluster state and scheduler output, for building a transition from them."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field

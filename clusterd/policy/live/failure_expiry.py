@@ -1,4 +1,4 @@
-"""Find expired fail counts and the time of the next recheck.
+"""Find expired fail counts to clear, and the time at which to rerun the scheduler.
 
 Scheduler rules: HIS-45, HIS-89.
 """

@@ -1,4 +1,4 @@
-"""Describe failures, and find the failure behind a ban or a standby."""
+"""Describe failed resource operations, and the bans and node standbys they cause."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Format values as CIB strings and attribute sets.
+"""Format booleans, scores, durations and attribute sets for the scheduler's CIB.
 
 Scheduler rules: INP-10 to INP-17.
 """

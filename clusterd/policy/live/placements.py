@@ -1,4 +1,7 @@
-"""Build each instance's `Placement`: its node, its scores and the reasons."""
+"""Report the scheduler's chosen node for each resource, with node scores and reasons.
+
+The result is one `Placement` for each primitive or clone instance.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,4 +1,6 @@
-"""An action's state (optional, runnable, ...) as bits, for propagation.
+"""Read and update the action flags (optional, runnable, ...) that orderings affect.
+
+The flags are represented as bits, for propagation along ordering edges.
 
 The state of a group's, clone's or bundle's action is derived from its parts.
 

@@ -1,4 +1,7 @@
-"""Resolve orderings into edges between actions, then propagate.
+"""Turn ordering constraints into edges between the actions of the transition graph.
+
+Their effects, such as making an action required or unrunnable, are then propagated
+along the edges.
 
 Scheduler rules: ORD-20..28.
 """

@@ -1,4 +1,6 @@
-"""Select the edges that become inputs in the transition graph.
+"""Select the predecessors that each action waits for in the transition graph.
+
+The graph calls these ordering edges the action's inputs.
 
 Scheduler rules: ORD-80..83.
 """

@@ -1,4 +1,6 @@
-"""Queue orderings, which become edges once all actions exist.
+"""Collect "A before B" rules between actions, to add to the transition graph later.
+
+These orderings become edges once all actions exist.
 
 Scheduler rules: ORD-20.
 """

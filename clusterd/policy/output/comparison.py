@@ -1,4 +1,6 @@
-"""Export a decision as JSON-ready data, for comparison with Pacemaker's.
+"""Export the scheduler's placement and actions, to compare them with Pacemaker's.
+
+The result is JSON-ready data.
 
 The document has `placement` (the roles and nodes after the transition), `summary`,
 `actions` and `ordering` (pairs of action ids).

@@ -1,4 +1,4 @@
-"""Names of actions and resources in the graph and the summary.
+"""Format action and resource names for the transition graph and transition summary.
 
 Scheduler rules: OUT-12, OUT-13.
 """

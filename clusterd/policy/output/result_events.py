@@ -1,4 +1,4 @@
-"""Convert a simulated transition's actions into events to inject into the CIB."""
+"""Convert simulated actions to the results and node changes to record in the CIB."""
 
 from collections.abc import Iterable, Iterator, Mapping
 

@@ -1,4 +1,7 @@
-"""Build a bundle with its containers, IPs, connections and clone.
+"""Expand a CIB container bundle into the resources that the scheduler places.
+
+These are the containers, their IP addresses, their Pacemaker Remote connections and the
+clone of the bundled primitive.
 
 Scheduler rules: INP-70..73.
 """

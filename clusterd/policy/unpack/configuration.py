@@ -1,4 +1,6 @@
-"""Entry points that read the configuration, before and after the status.
+"""Read the CIB's configuration section into the scheduler's data model.
+
+Options, nodes and resources are read before the status section, constraints after it.
 
 Scheduler rules: OVR-2.
 """

@@ -1,4 +1,4 @@
-"""Create the remote and guest nodes that resources define.
+"""Create the scheduler's Pacemaker Remote and guest nodes from their CIB resources.
 
 Scheduler rules: INP-22.
 """

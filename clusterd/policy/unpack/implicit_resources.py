@@ -1,4 +1,7 @@
-"""Implicit resources for guest node connections and bundles.
+"""Generate the CIB resource definitions that guest nodes and bundles imply.
+
+These are Pacemaker Remote connections, containers, IP addresses and the clone of a
+bundled primitive.
 
 A container's parameters enter its operation digests, so they must match Pacemaker's
 exactly, including whitespace.

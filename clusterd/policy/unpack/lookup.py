@@ -1,4 +1,4 @@
-"""Look up resources by id, history name, tag or template.
+"""Look up resources by id, tag, template or the name used in their operation history.
 
 Scheduler rules: INP-107.
 """

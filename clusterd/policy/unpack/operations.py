@@ -1,4 +1,4 @@
-"""Look up configured operations and compute their options.
+"""Find a resource's `<op>` definitions in the CIB and compute their meta-attributes.
 
 Scheduler rules: INP-90..93, HIS-60.
 """

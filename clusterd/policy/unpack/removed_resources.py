@@ -1,4 +1,4 @@
-"""Create removed (orphan) resources, which exist only in the history.
+"""Add orphan resources (in the operation history, not configured) to the working set.
 
 Scheduler rules: HIS-14.
 """

@@ -1,4 +1,7 @@
-"""Location, colocation and ticket constraints with resolved references."""
+"""The scheduler's types for location, colocation and ticket constraints.
+
+They refer to the resource and node objects of the working set instead of their ids.
+"""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

@@ -1,4 +1,4 @@
-"""Bit flags that say what an ordering or edge implies.
+"""Bit flags for how an ordering links two actions, such as one requiring the other.
 
 They are plain integers because propagation is the hot path.
 

@@ -1,4 +1,6 @@
-"""Change a resource's node scores and record their components.
+"""Update a resource's placement score on each node, and record why it changed.
+
+Each contribution, such as a constraint or stickiness, is a component of the score.
 
 The components recorded for a node, added in order with `add_scores`, give its score.
 

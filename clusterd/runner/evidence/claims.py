@@ -1,4 +1,8 @@
-"""Extract names from agent parameters, to attribute new mounts or IPs to a resource."""
+"""List the paths, IPs and names in a resource's parameters that it may own.
+
+They are used to attribute a new mount or IP address to the resource. The agent's name
+and the paths of its systemd unit count too.
+"""
 
 import os
 import re

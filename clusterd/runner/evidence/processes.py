@@ -1,4 +1,7 @@
-"""Find a resource's processes, and register them to be killed on lease expiry.
+"""Find a resource's processes so they can be killed if the node must self-fence.
+
+The self-fencing process (guard) kills registered processes when the node's lease to run
+resources expires.
 
 A start costs no scan of /proc: what it left is in its cgroup or has a pid that the
 kernel allocated since. Probes that find nothing cheaper share one scan.

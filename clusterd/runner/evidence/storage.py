@@ -1,4 +1,6 @@
-"""Detect the mounts and block devices that a resource uses. Source: proc(5).
+"""Detect a resource's mounts and block devices, to decide if it needs fencing.
+
+The formats of the /proc files are described in proc(5).
 
 Nothing here accesses a path outside /dev, /proc and /etc: a dead NFS server would
 block the runner.

@@ -1,4 +1,8 @@
-"""Store what was observed of each running resource, to decide how it can be stopped."""
+"""Remember for each running resource the observed way to stop it during self-fencing.
+
+This is its release class: `kernel`, `process`, `stop` or `fence`. The most cautious
+class observed since the resource started is kept.
+"""
 
 from contextlib import suppress
 from dataclasses import dataclass

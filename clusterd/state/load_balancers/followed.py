@@ -1,4 +1,8 @@
-"""Find the nodes on which a load balancer's backends, HAProxy and VIPs are running."""
+"""Find the nodes that run a load balancer's backend, HAProxy and VIP resources.
+
+The load balancer "follows" these resources: it tracks their instances as they start,
+stop and move.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Update the state of all load balancers after each applied Raft log entry.
+"""Recompute load balancers' backend servers and drains after each Raft log entry.
 
 This is part of `apply`, so a lost node leaves its pools, and a writer is replaced, in
 the very entry that evicts the node, and on all nodes alike.

@@ -1,6 +1,6 @@
-"""Choose the one active backend server of each active/passive pool; no fail-back.
+"""Choose the writer (the only active server) of each active/passive backend pool.
 
-That server is the writer of a `single` pool.
+Such a pool has the algorithm `single`. There is no fail-back.
 """
 
 from clusterd.model.balancer_state import BalancerState

@@ -1,4 +1,7 @@
-"""Report load balancer problems, drained servers and delayed stops in the status."""
+"""Build the load balancer entries of `clusterctl status`: problems and server drains.
+
+Also describes resource operations that are waiting for a load balancer to drain.
+"""
 
 from collections.abc import Iterator, Mapping
 

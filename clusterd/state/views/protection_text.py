@@ -1,4 +1,7 @@
-"""Short texts on how a resource stops after lease expiry, for `clusterctl status`."""
+"""Describe how resources stop if their node is cut off, and how long failover waits.
+
+These short texts for `clusterctl status` cover the expiry of the node's lease.
+"""
 
 from collections.abc import Iterable, Iterator
 

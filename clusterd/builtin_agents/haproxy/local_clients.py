@@ -1,4 +1,4 @@
-"""Set the source IP of local connections to a VIP, so they succeed after it moves.
+"""Keep new connections from this host to a moving VIP from using it as their source.
 
 This applies to connections opened while the VIP is being drained (see `gate`).
 

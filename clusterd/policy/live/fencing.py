@@ -1,4 +1,4 @@
-"""Decide which resources wait for a lost node, and whether a node may be fenced.
+"""Decide whose failover waits for fencing or lease expiry, and who may be fenced.
 
 In the scheduler, a resource waits for the fencing of all nodes or of none. The live
 state is more precise: it records what ran on each node, its release class, and which

@@ -79,6 +79,8 @@ def explain_resource(
     checks = () if node is None else why_not(decision, name, node, describer)
 
     def imagine(event: NodeEvent) -> HypotheticalDecision:
+        if isinstance(scenario, LiveScenario):
+            return scenario.run_with_retries((event,))
         return scenario.run_scheduler((event,)).hypothetical
 
     analysis = WhatIfAnalysis(

@@ -32,6 +32,8 @@ from clusterd.policy.explain.hypothetical import (
 from clusterd.policy.explain.live_describer import LiveDescriber
 from clusterd.policy.explain.what_if import HypotheticalDecision
 from clusterd.policy.inject import inject
+from clusterd.policy.live.context import DecisionContext
+from clusterd.policy.live.retries import due_retries, without_bans
 from clusterd.policy.live.rollouts import advance_rollouts
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import parse_timing
@@ -110,6 +112,21 @@ class LiveScenario:
         found = HypotheticalDecision(decision=decision, describer=describer)
         votes = votes_of(state, witnesses_after(self.witnesses, events))
         return ScenarioResult(hypothetical=found, votes=votes, state=state)
+
+    def run_with_retries(self, events: Sequence[Event]) -> HypotheticalDecision:
+        """Run the scheduler, and again without the bans that retries would lift."""
+        counts = tuple(replace(e, pause=0.0) for e in self.state.status.fail_counts)
+        state = replace(
+            self.state, status=replace(self.state.status, fail_counts=counts)
+        )
+        first = replace(self, state=state).run_scheduler(events)
+        assert first.state is not None, "a live scenario returns its state"
+        decision = first.hypothetical.decision
+        retries = due_retries(DecisionContext(state=first.state, decision=decision))
+        if not retries:
+            return first.hypothetical
+        later = replace(self, state=without_bans(state, retries)).run_scheduler(events)
+        return replace(first.hypothetical, after_retries=later.hypothetical)
 
 
 Scenario = CibScenario | LiveScenario

@@ -96,6 +96,8 @@ def _placement_summary(finding: InstanceFinding) -> str:
     places = " ".join(node for node, _ in finding.now)
     role = finding.now[0][1].lower() if finding.now else "stopped"
     here = f"is {role} on {places}" if places else "is stopped"
+    if finding.starting and len(finding.starting) == len(finding.now):
+        here = f"is starting on {places}"
     if finding.lost and len(finding.lost) == len(finding.now):
         here = f"was {role} on {places}, which is lost"
     if finding.node is None:
@@ -230,4 +232,5 @@ def _outcome(finding: WhatIf, *, is_one: bool) -> str:
     if finding.seconds:
         about = "about" if finding.is_known else "at least"
         time = f" in {about} {format_seconds(finding.seconds)}"
-    return f"→ {', '.join(ends)}{time}"
+    condition = ", if a retry succeeds" if finding.needs_retry else ""
+    return f"→ {', '.join(ends)}{time}{condition}"

@@ -112,6 +112,8 @@ class InstanceFinding:
     actions: tuple[ActionFinding, ...]
     lost: tuple[str, ...] = ()
     """The nodes in `now` that are lost, so that its state there is unknown."""
+    starting: tuple[str, ...] = ()
+    """The nodes in `now` on which its start is still pending."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

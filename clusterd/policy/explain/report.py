@@ -133,6 +133,11 @@ class _Reporter:
             promotion=tuple(promotion_parts(leaf)),
             actions=tuple(self._actions(leaf)),
             lost=tuple(e.name for e in leaf.active if e.unclean and not e.online),
+            starting=tuple(
+                each.name
+                for each in leaf.active
+                if leaf.pending_task == "start" and each is leaf.pending_node
+            ),
         )
 
     def why_not(self, leaf: Resource, node: Node) -> WhyNot:

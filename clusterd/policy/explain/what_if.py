@@ -1,7 +1,7 @@
 """Predict what happens to a resource if its node fails or an offline node returns."""
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from clusterd.policy.decide import Decision
 from clusterd.policy.events import NodeChange, NodeEvent
@@ -51,6 +51,8 @@ class WhatIf:
     has_quorum: bool
     promoted: tuple[str, ...] | None = None
     """The nodes of the promoted instances afterwards; None if they do not change."""
+    needs_retry: bool = False
+    """This outcome needs a successful retry on a node where a resource has failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,6 +61,8 @@ class HypotheticalDecision:
 
     decision: Decision
     describer: Describer
+    after_retries: "HypotheticalDecision | None" = None
+    """The decision once the cluster has lifted bans to retry; None if it lifts none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,7 +84,7 @@ class WhatIfAnalysis:
         w = self.decision.world
         affordable = SCORES_MAX // max(1, len(w.nodes) * len(w.by_id))
         limit = max(1, min(SCENARIOS_MAX, affordable))
-        yield from (self._simulate(name, each) for each in events[:limit])
+        yield from (self._predict(name, each) for each in events[:limit])
 
     def _events(self, leaves: list[Resource]) -> Iterator[NodeEvent]:
         w = self.decision.world
@@ -92,8 +96,19 @@ class WhatIfAnalysis:
             if not node.online and node.kind is NodeKind.CLUSTER:
                 yield NodeEvent(change=NodeChange.UP, node=node.name)
 
-    def _simulate(self, name: str, event: NodeEvent) -> WhatIf:
+    def _predict(self, name: str, event: NodeEvent) -> WhatIf:
         imagined = self.imagine(event)
+        first = self._simulate(name, event, imagined)
+        if imagined.after_retries is None:
+            return first
+        later = self._simulate(name, event, imagined.after_retries)
+        if later.moves == first.moves:
+            return first
+        return replace(later, needs_retry=True, is_known=False)  # A pause may precede.
+
+    def _simulate(
+        self, name: str, event: NodeEvent, imagined: HypotheticalDecision
+    ) -> WhatIf:
         decision, describer = imagined.decision, imagined.describer
         w = decision.world
         execution = simulate_execution(decision, describer)

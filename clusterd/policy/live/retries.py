@@ -3,7 +3,7 @@
 See docs/explanation/failure-recovery.md.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from clusterd.model.backoff import is_missing_software, is_ready_for_retry
@@ -60,7 +60,7 @@ def due_probes(context: DecisionContext) -> tuple[Operation, ...]:
     if not counts:
         return ()
     keys = {history_key(e.node, history_name(e.instance)) for e in counts}
-    state = _without_bans(context.state, counts)
+    state = without_bans(context.state, counts)
     history = {k: v for k, v in state.status.history.items() if k not in keys}
     state = replace(state, status=replace(state.status, history=history))
     trial = DecisionContext(state=state, decision=decide(to_cib(state), state.now_wall))
@@ -132,7 +132,7 @@ def _useful_and_harmless(
     planned = set(_changes(context.decision))
     singles = [[each] for each in counts[:MAX_TRIALS]] if len(counts) > 1 else []
     for chosen in (counts, *singles):
-        state = _without_bans(context.state, chosen)
+        state = without_bans(context.state, chosen)
         added = set(_changes(decide(to_cib(state), state.now_wall))) - planned
         if any(task != "start" for task, _, _ in added):
             continue
@@ -154,7 +154,8 @@ def _changes(decision: Decision) -> Iterator[_Change]:
             yield action.task, base_name(action.resource), action.node.name
 
 
-def _without_bans(state: ClusterState, counts: list[FailCount]) -> ClusterState:
+def without_bans(state: ClusterState, counts: Sequence[FailCount]) -> ClusterState:
+    """Return the state as it is after the bans of these fail counts are lifted."""
     history = dict(state.status.history)
     for each in counts:
         key = history_key(each.node, history_name(each.instance))

@@ -1,6 +1,7 @@
 """Retries, restart loops and clone timeouts on the in-memory cluster."""
 
 import errno
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
@@ -8,16 +9,21 @@ from itertools import pairwise
 import pytest
 
 from clusterd.cli.explanation import explain_resource
+from clusterd.cli.layout import plain_text
+from clusterd.cli.render.explain import render_explanation
 from clusterd.cli.scenario import LiveScenario
 from clusterd.config.loader import load
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.backoff import retries_enabled
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.status import NodeHistory
 from clusterd.node.inputs import LeadershipRequested
 from clusterd.state.apply import apply
 from clusterd.state.command import Proposal, Record, Restart
 from clusterd.state.formats import FORMAT_1, readable
+from clusterd.state.operations import with_history
+from clusterd.state.replicated import Replicated
 from clusterd.state.views.failures import describe_failure, failures, restart_loops
 from tests.unit.node.harness import N1, N2, N3, WALL, World, three
 
@@ -91,6 +97,13 @@ def _reported(world: World) -> str:
     return "; ".join(map(describe_failure, found))
 
 
+def _explained(state: Replicated) -> str:
+    view = state.view(has_quorum=True, now_wall=WALL)
+    scenario = LiveScenario(title="", state=view)
+    report = explain_resource(scenario, "web", None, with_what_if=True)
+    return plain_text(render_explanation(report, None, time.gmtime, 200))
+
+
 def _repair(world: World, *nodes: NodeName) -> None:
     for node in nodes:
         world.computers[node].faults.clear()
@@ -123,6 +136,45 @@ def test_primitive_banned_everywhere_by_a_hard_error_returns() -> None:
     world.run(2.0)
 
     assert _running(world) == [N3]
+
+
+@pytest.mark.parametrize(
+    ("retry", "predicted", "running"),
+    [
+        ("true", "n1, if a retry succeeds", [N1]),
+        ("false", "it would not run anywhere", []),
+    ],
+)
+def test_explain_predicts_the_retry_after_a_node_loss(
+    retry: str, predicted: str, running: list[NodeName]
+) -> None:
+    rest = f"cluster: {{properties: {{failure-retry: {retry}}}}}"
+    world = _cluster(_configuration(rest, "meta: {release: process}"), (N1, N2))
+    _repair(world, N1, N2)
+    assert _running(world) == [N3]
+
+    explained = _explained(world.state(N1))
+    world.kill(N3)
+    world.run(8.0)
+
+    assert [each for each in _running(world) if each != N3] == running
+    assert f"n3 goes down  → {predicted}" in explained
+
+
+def test_explain_says_starting_while_the_start_is_pending() -> None:
+    world = _cluster(_configuration())
+    state = world.state(N1)
+    history = state.status.of(N1, WEB)
+    assert history is not None
+    assert history.started is not None
+    pending = NodeHistory(
+        node=N1, instance=history.instance, pending=(history.started,)
+    )
+
+    starting = replace(state, status=with_history(state.status, pending))
+
+    assert "is starting on n1, because" in _explained(starting)
+    assert "is started on n1, because" in _explained(state)
 
 
 def test_ban_stays_while_the_resource_has_another_node() -> None:

@@ -277,7 +277,7 @@ def _resources(
             name, nodes = resource.name, ", ".join(document["nodes"])
             text = f"{name} is blocked on {nodes or 'a node'}"
             cause = _cause(resource, state, failed)
-            yield _problem("error", name, text, cause, f"clusterctl cleanup {name}")
+            yield _problem("error", name, text, cause, _failure_hint(resource, failed))
     for absent, alike in short.items():
         yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike, absent)
 
@@ -357,11 +357,23 @@ def _not_running(
     if isinstance(resource, Clone):
         text = f"{resource.name}: {share} running"
     cause = _cause(resource, state, failed)
-    # Only failures prevent it from running, so suggest a cleanup.
-    only_failures = cause and cause == _recorded_failures(resource, failed)
-    hint = f"clusterctl {'cleanup' if only_failures else 'explain'} {resource.name}"
+    hint = f"clusterctl explain {resource.name}"
+    if cause and cause == _recorded_failures(resource, failed):  # No other cause.
+        hint = _failure_hint(resource, failed)
     severity: Severity = "warning" if word in ("starting", "stopping") else "error"
     return _problem(severity, resource.name, text, cause, hint)
+
+
+def _failure_hint(resource: Resource, failed: Failed) -> str:
+    """Suggest a cleanup, unless the agent has rejected its configuration."""
+    cleanup = f"clusterctl cleanup {resource.name}"
+    found = (f for part in primitives_of(resource) for f in failed.get(part.name, ()))
+    if not any(f.result and f.result.code is ExitCode.NOT_CONFIGURED for f in found):
+        return cleanup
+    return (
+        "correct the configuration: clusterctl config edit; if you correct a file on"
+        f" the nodes instead: {cleanup}"
+    )
 
 
 def _multiply_active(

@@ -190,3 +190,23 @@ def test_retry_stays_failed_until_a_start_succeeds(rest: str, task: str) -> None
 
     assert retry == ("FAILED", "error")
     assert verdict_while_pending() == ("DEGRADED", "warning")
+
+
+@pytest.mark.parametrize(
+    ("code", "hint"),
+    [
+        (ExitCode.NOT_CONFIGURED, "correct the configuration: clusterctl config edit"),
+        (ExitCode.GENERIC_ERROR, "clusterctl cleanup app"),
+    ],
+)
+def test_hint_depends_on_the_exit_code_of_the_start(code: ExitCode, hint: str) -> None:
+    class Failing(FakeBackend):
+        def _result(self, operation: Operation) -> OperationResult:
+            result = super()._result(operation)
+            is_start = (operation.instance, operation.operation) == (APP, "start")
+            return replace(result, code=code) if is_start else result
+
+    backend = Failing.with_nodes("n1", text=RESOURCES)
+
+    (problem,) = _status(backend)["problems"]
+    assert problem["next"].startswith(hint)

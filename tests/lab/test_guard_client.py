@@ -78,7 +78,7 @@ class Daemon:
     def guard(self) -> int:
         """Return the PID of the most recent guard."""
         started = [each for each in self.notes if each.name == "guard-started"]
-        return int(started[-1].text.partition("(pid ")[2].partition(")")[0])
+        return int(started[-1].text.partition(" pid ")[2].partition(")")[0])
 
 
 @asynccontextmanager

@@ -337,6 +337,7 @@ def test_cloned_data_directory_is_rejected_and_the_original_continues(
     assert not event_kinds & {"node-lost", "coordinator", "failed"}
 
 
+@pytest.mark.long
 def test_node_with_corrupt_log_rejoins_by_the_steps_in_the_error(site: Site) -> None:
     node, member = site.nodes[1], site.nodes[0]
     site.move_vip(node)

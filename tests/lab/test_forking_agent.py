@@ -82,6 +82,7 @@ def test_monitor_timeout_kills_its_whole_process_group(
     assert len(observed.beacon.sightings.since(began)) == 1, "the service was restarted"
 
 
+@pytest.mark.long
 def test_all_processes_are_killed_before_failover(
     observed: ObservedCluster,
 ) -> None:

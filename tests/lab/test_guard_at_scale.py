@@ -38,6 +38,7 @@ else rm "$FLAGS/$CLUSTERD_RESOURCE"; fi
 """
 
 
+@pytest.mark.long
 def test_500_resources_end_within_their_bounds(tmp_path):
     namespaces = ("--pid", "--net", "--fork", "--kill-child", "--mount-proc")
     module = "tests.lab.test_guard_at_scale"

@@ -165,7 +165,11 @@ def test_guard_removes_third_party_address_at_lease_expiry(
     assert len(watched.holders.now) == 1
 
 
-@pytest.mark.parametrize("is_late", [False, True], ids=["normal", "late kernel"])
+@pytest.mark.parametrize(
+    "is_late",
+    [pytest.param(False, marks=pytest.mark.long), True],
+    ids=["normal", "late kernel"],
+)
 def test_kernel_silences_the_address_when_all_clusterd_processes_are_frozen(
     watched: WatchedAddress, *, is_late: bool
 ) -> None:
@@ -186,7 +190,11 @@ def test_kernel_silences_the_address_when_all_clusterd_processes_are_frozen(
     watched.wait(f"{listed} holders", lambda: len(watched.holders.now) == listed)
 
 
-@pytest.mark.parametrize("frozen", ["", CLUSTERD_PROCESSES], ids=["awake", "frozen"])
+@pytest.mark.parametrize(
+    "frozen",
+    [pytest.param("", marks=pytest.mark.long), CLUSTERD_PROCESSES],
+    ids=["awake", "frozen"],
+)
 def test_address_expires_while_its_start_is_still_running(
     watched: WatchedAddress, frozen: str
 ) -> None:
@@ -203,7 +211,11 @@ def test_address_expires_while_its_start_is_still_running(
         assert watched.holders.overlap_seconds(0.0) == 0.0
 
 
-@pytest.mark.parametrize("frozen", [RUNNER, CLUSTERD_PROCESSES], ids=["runner", "all"])
+@pytest.mark.parametrize(
+    "frozen",
+    [pytest.param(RUNNER, marks=pytest.mark.long), CLUSTERD_PROCESSES],
+    ids=["runner", "all"],
+)
 def test_start_that_resumes_after_failover_does_not_activate_the_address(
     watched: WatchedAddress, frozen: str
 ) -> None:

@@ -194,6 +194,7 @@ def test_start_reports_the_main_pid_to_watch(host: SystemdHost) -> None:
     host.clusterctl("run", "systemd:web", "stop")
 
 
+@pytest.mark.long
 def test_api_service_monitor_fails_if_its_active_unit_hangs(host: SystemdHost) -> None:
 
     def run(action: str, *more: str) -> int:

@@ -200,6 +200,7 @@ def test_validate_checks_metadata_then_runs_validate_all(
     assert expected in result.out + result.err
 
 
+@pytest.mark.long
 def test_lint_finds_nothing_in_correct_agent(shop: Path) -> None:
     result = agent("lint", shop, "port=80", "--lifecycle")
 

@@ -61,6 +61,7 @@ def test_last_of_three_nodes_recovers_with_its_configuration() -> None:
         assert [each["name"] for each in first.status()["nodes"]] == ["n1"]
 
 
+@pytest.mark.long
 def test_recovery_is_not_confirmed_unless_it_is_durable() -> None:
     with machines("n1", "n2") as (first, second):
         first.bootstrap()

@@ -16,6 +16,7 @@ def _are_both_online(machine: LocalDaemon) -> bool:
     return states == ["online"] * 2
 
 
+@pytest.mark.long
 def test_backup_from_before_other_nodes_joined_is_refused() -> None:
     """It knows no peer to check with, so a message from a later member must suffice."""
     with machines("n1", "n2") as (first, second):

@@ -28,7 +28,7 @@ def _first_conviction(name: str) -> RunResult | None:
     ("mutant", "laws"),
     [
         ("starts-before-proof", {"at-most-one"}),
-        ("tells-no-guard", {"at-most-one"}),
+        pytest.param("tells-no-guard", {"at-most-one"}, marks=pytest.mark.long),
         ("commits-alone", {"committed-stays", "same-state", "no-exception"}),
         ("answers-too-soon", {"acknowledged", "linearizable"}),
         ("guard-leaves-addresses", {"at-most-one"}),

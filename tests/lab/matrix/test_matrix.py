@@ -11,10 +11,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("prerequisites")]
 
 ORIGINS = ("started", "found")
 WATCHDOGS = ("bare", "watchdog")
-CI_SLICE = {
-    ("cut-off", "started", "bare"),
-    ("daemon-frozen", "found", "watchdog"),
-}
+CI_SLICE = {("cut-off", "started", "bare")}
 
 
 @pytest.mark.parametrize(

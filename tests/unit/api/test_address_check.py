@@ -41,7 +41,7 @@ def test_member_address_is_refused(agent, params, member):
     error = checked.diagnostics[-1]
     assert checked.configuration is None
     assert (error.code, error.span.line) == (Code.MEMBER_ADDRESS, 3)
-    assert f"member {member}" in error.message
+    assert f"node {member}" in error.message
 
 
 @pytest.mark.parametrize(

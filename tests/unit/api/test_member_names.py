@@ -73,4 +73,4 @@ def test_renamed_import_equals_one_written_with_the_members_names() -> None:
 
     assert renamed == short
     (warning,) = remaining_mentions(renamed, renames)
-    assert "`job`: parameter `peer` still contains gw1.example.org" in warning
+    assert "`peer` still contains the old node name gw1.example.org" in warning

@@ -247,5 +247,5 @@ def test_unsupported_type_is_rejected_when_the_codec_is_created(kind: object) ->
 
 
 def test_ambiguous_union_is_rejected() -> None:
-    with pytest.raises(TypeError, match="ambiguous"):
+    with pytest.raises(TypeError, match="cannot be told apart"):
         Codec[object](tuple[int, ...] | frozenset[int])

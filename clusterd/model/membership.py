@@ -64,6 +64,11 @@ class Member:
     """A witness votes and stores the log, but never runs resources or coordinates."""
     has_vote: bool = True
     """A non-voter stores the log and runs resources, but never coordinates."""
+    is_remote: bool = False
+    """A remote member runs resources, but has no vote, log or CA key (log format 2).
+
+    Its `raft_id` only identifies it; it is never in the Raft configuration.
+    """
 
 
 def machine_boot_id(boot: str) -> str:

@@ -60,9 +60,16 @@ DEFAULT = Timing(name="default", heartbeat=0.25, loss=2.0, lease=3.0)
 """For hosts without real-time priority."""
 SLOW = Timing(name="slow", heartbeat=1.0, loss=8.0, lease=12.0)
 """For long-distance links and overloaded hypervisors."""
+REMOTE = Timing(name="remote", heartbeat=2.0, loss=8.0, lease=12.0)
+"""For remote members, whatever the cluster's profile: a voter serves a thousand."""
 
 PROFILES = {each.name: each for each in (FASTEST, FAST, DEFAULT, SLOW)}
 DRIFT_MAX = 0.2
+
+
+def remote_timing(cluster: Timing) -> Timing:
+    """Return the timing of the remote members of a cluster."""
+    return replace(REMOTE, drift=cluster.drift)
 
 
 def parse_timing(text: str) -> Timing:

@@ -81,12 +81,22 @@ class Replicated:
         return tuple(each for each in self.members if not each.is_witness)
 
     @property
+    def full_members(self) -> tuple[Member, ...]:
+        """The members that store the log: all but remote members."""
+        return tuple(each for each in self.members if not each.is_remote)
+
+    @property
+    def remotes(self) -> tuple[Member, ...]:
+        """The remote members."""
+        return tuple(each for each in self.members if each.is_remote)
+
+    @property
     def can_lose_one(self) -> bool:
         """Tell whether the cluster can continue after losing one more online node.
 
         With two nodes it can: the one that fences its peer continues alone.
         """
-        there = [e for e in self.members if e.state is not MemberState.PENDING]
+        there = [e for e in self.full_members if e.state is not MemberState.PENDING]
         voters = voting(self.members)
         online = sum(each.state is MemberState.ONLINE for each in voters)
         return len(there) <= 2 or 2 * (online - 1) > len(voters)

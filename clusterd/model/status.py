@@ -1,11 +1,14 @@
 """Runtime status: operation history, fail counts, standby, bans, moves, attributes."""
 
+from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
+from typing import TypeVar
 
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.cib import CibConstraint, Expression
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection
 from clusterd.model.result import FailCount, OperationResult
@@ -200,8 +203,76 @@ class Status:
 
     def fail_count(self, node: NodeName, name: ResourceName) -> FailCount | None:
         """Return the fail count of primitive `name` on `node`, or None."""
-        found = (each for each in self.fail_counts if each.node == node)
+        found = self.fail_counts_on(node)
         return next((e for e in found if history_name(e.instance) == name), None)
+
+    def histories_on(self, node: NodeName) -> list[NodeHistory]:
+        """Return the operation histories of `node`."""
+        history = self.history
+        return [history[key] for key in _history_keys(history).get(node, ())]
+
+    def fail_counts_on(self, node: NodeName) -> tuple[FailCount, ...]:
+        """Return the fail counts of `node`."""
+        return _fail_counts_by_node(self.fail_counts).get(node, ())
+
+    def attributes_on(self, node: NodeName) -> tuple[NodeAttribute, ...]:
+        """Return the attributes of `node`, including deleted transient ones."""
+        return _attributes_by_node(self.attributes).get(node, ())
+
+    def with_history(self, new: NodeHistory) -> "Status":
+        """Return the status with this node's history of this primitive replaced."""
+        key = history_key(new.node, history_name(new.instance))
+        keys = _history_keys(self.history)
+        if key not in self.history:
+            keys = {**keys, new.node: (*keys.get(new.node, ()), key)}
+        history = {**self.history, key: new}
+        _history_keys.store(history, keys)
+        return replace(self, history=history)
+
+    def with_histories_on(self, node: NodeName, new: list[NodeHistory]) -> "Status":
+        """Return the status with all histories of `node` replaced."""
+        keys = _history_keys(self.history)
+        own = {history_key(node, history_name(each.instance)): each for each in new}
+        history = dict(self.history)
+        for key in keys.get(node, ()):
+            del history[key]
+        history.update(own)
+        _history_keys.store(history, {**keys, node: tuple(own)})
+        return replace(self, history=history)
+
+
+_Item = TypeVar("_Item", FailCount, NodeAttribute)
+
+
+def _group_by_node(items: tuple[_Item, ...]) -> Mapping[str, tuple[_Item, ...]]:
+    groups: defaultdict[str, list[_Item]] = defaultdict(list)
+    for each in items:
+        groups[each.node].append(each)
+    return {node: tuple(group) for node, group in groups.items()}
+
+
+@IdentityCache
+def _fail_counts_by_node(
+    counts: tuple[FailCount, ...],
+) -> Mapping[str, tuple[FailCount, ...]]:
+    return _group_by_node(counts)
+
+
+@IdentityCache
+def _attributes_by_node(
+    attributes: tuple[NodeAttribute, ...],
+) -> Mapping[str, tuple[NodeAttribute, ...]]:
+    return _group_by_node(attributes)
+
+
+@IdentityCache
+def _history_keys(
+    history: Mapping[str, NodeHistory],
+) -> Mapping[NodeName, tuple[str, ...]]:
+    keys: defaultdict[NodeName, list[str]] = defaultdict(list)
+    for key, each in history.items():
+        keys[each.node].append(key)
+    return {node: tuple(group) for node, group in keys.items()}
 
 
 def is_drained_for_reboot(status: Status, node: NodeName) -> bool:

@@ -236,7 +236,8 @@ class RaftDriver:
         The transferee must have replicated past index `beyond`. Witnesses are skipped
         because they would transfer leadership straight back.
         """
-        hosts = {each.raft_id for each in self._state_machine.state.hosts}
+        members = self._state_machine.state.full_members
+        hosts = {each.raft_id for each in members if not each.is_witness}
         transferee = self._raft.status().best_transferee(hosts, beyond)
         if transferee is not None:
             self._raft.transfer(transferee)
@@ -495,7 +496,8 @@ class RaftDriver:
 
     def _needed_changes(self) -> Iterator[Change]:
         conf = self._raft.conf_state
-        votes = {e.raft_id: e.has_vote for e in self._state_machine.state.members}
+        members = self._state_machine.state.full_members
+        votes = {each.raft_id: each.has_vote for each in members}
         voters, learners = set(conf.voters), set(conf.learners)
         for each in sorted(votes.keys() - learners):
             if each not in voters or not votes[each]:

@@ -59,10 +59,8 @@ def attributes_of(
     """Return the attributes of `node` of the given kinds (default: all kinds)."""
     return {
         each.name: each.value
-        for each in status.attributes
-        if each.node == node
-        and each.value is not None
-        and (not kinds or each.kind in kinds)
+        for each in status.attributes_on(node)
+        if each.value is not None and (not kinds or each.kind in kinds)
     }
 
 

@@ -30,11 +30,7 @@ def held_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Rele
         return {}
     status = state.status
     names = {each.name for each in state.configuration.primitives()}
-    names |= {
-        history_name(each.instance)
-        for each in status.history.values()
-        if each.node == node
-    }
+    names |= {history_name(each.instance) for each in status.histories_on(node)}
     found: dict[ResourceName, Release] = {}
     for name in sorted(names):
         history = status.of(node, name)

@@ -4,13 +4,14 @@
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from clusterd.model.balancer_state import BalancerState
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import Fencing
 from clusterd.model.history import HistoryEntry
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Status
@@ -78,17 +79,17 @@ class Replicated:
     @property
     def hosts(self) -> tuple[Member, ...]:
         """The members that may run resources: all but witnesses."""
-        return tuple(each for each in self.members if not each.is_witness)
+        return _hosts(self.members)
 
     @property
     def full_members(self) -> tuple[Member, ...]:
         """The members that store the log: all but remote members."""
-        return tuple(each for each in self.members if not each.is_remote)
+        return _full_members(self.members)
 
     @property
     def remotes(self) -> tuple[Member, ...]:
         """The remote members."""
-        return tuple(each for each in self.members if each.is_remote)
+        return _remotes(self.members)
 
     @property
     def can_lose_one(self) -> bool:
@@ -97,13 +98,22 @@ class Replicated:
         With two nodes it can: the one that fences its peer continues alone.
         """
         there = [e for e in self.full_members if e.state is not MemberState.PENDING]
-        voters = voting(self.members)
+        voters = voting(self.full_members)
         online = sum(each.state is MemberState.ONLINE for each in voters)
         return len(there) <= 2 or 2 * (online - 1) > len(voters)
 
     def member(self, name: NodeName) -> Member | None:
         """Return the member of that name, or None."""
-        return next((each for each in self.members if each.name == name), None)
+        position = _positions(self.members).get(name)
+        return None if position is None else self.members[position]
+
+    def with_member(self, member: Member) -> "Replicated":
+        """Return the state with the member of the same name replaced."""
+        positions = _positions(self.members)
+        at = positions[member.name]
+        members = (*self.members[:at], member, *self.members[at + 1 :])
+        _positions.store(members, positions)
+        return replace(self, members=members)
 
     def user(self, fingerprint: str) -> User | None:
         """Return the user whose certificate has this SHA-256, or None."""
@@ -133,6 +143,26 @@ class Replicated:
             can_lose_one=self.can_lose_one,
             log_format=self.format,
         )
+
+
+@IdentityCache
+def _positions(members: tuple[Member, ...]) -> Mapping[NodeName, int]:
+    return {each.name: position for position, each in enumerate(members)}
+
+
+@IdentityCache
+def _hosts(members: tuple[Member, ...]) -> tuple[Member, ...]:
+    return tuple([each for each in members if not each.is_witness])
+
+
+@IdentityCache
+def _full_members(members: tuple[Member, ...]) -> tuple[Member, ...]:
+    return tuple([each for each in members if not each.is_remote])
+
+
+@IdentityCache
+def _remotes(members: tuple[Member, ...]) -> tuple[Member, ...]:
+    return tuple([each for each in members if each.is_remote])
 
 
 def voting(members: Iterable[Member]) -> tuple[Member, ...]:

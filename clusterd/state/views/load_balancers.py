@@ -3,7 +3,7 @@
 Also describes resource operations that are waiting for a load balancer to drain.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 
 from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
 from clusterd.model.load_balancer import LoadBalancer, Pool
@@ -79,10 +79,8 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
         if not proxy_nodes(state, balancer, known):
             continue  # It is disabled, or its resources have the problem.
         failing = failing_servers(state, balancer, known)
-        used = {each.pool for each in balancer.listeners}
-        used |= {route.pool for each in balancer.listeners for route in each.routes}
         failures = _pool_failures(state, balancer, known)
-        for pool in [each for each in balancer.pools if each.name in used]:
+        for pool in _used_pools(balancer):
             subject = f"pool {balancer.name}/{pool.name}"
             unserved = f"{subject} has no server that can take traffic"
             failure = failures.get(pool.name)
@@ -98,6 +96,37 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
             text = f"server {balancer.name}/{server} fails its health check"
             found.append(_problem("warning", balancer, text))
     return found
+
+
+def has_pool_outage(state: Replicated, stopped: Container[str]) -> bool:
+    """Tell whether a running load balancer has no server for a pool that it uses.
+
+    An outage that an operator caused does not count: by a drain, or by disabling the
+    pool's resources, which are then in `stopped`.
+    """
+    for balancer, known in _balancers(state):
+        if not proxy_nodes(state, balancer, known):
+            continue
+        failing = failing_servers(state, balancer, known)
+        failures = _pool_failures(state, balancer, known)
+        for pool in _used_pools(balancer):
+            if pool.name in failures and failures[pool.name].is_total:
+                return True
+            if has_usable_server(state, known, pool, failing):
+                continue
+            servers = iter_servers(state, known, pool, as_writers=True)
+            is_wanted = any(
+                e.weight and e.resource not in stopped for e in pool.members
+            )
+            if is_wanted and not any(each.is_held for each in servers):
+                return True
+    return False
+
+
+def _used_pools(balancer: LoadBalancer) -> list[Pool]:
+    used = {each.pool for each in balancer.listeners}
+    used |= {route.pool for each in balancer.listeners for route in each.routes}
+    return [each for each in balancer.pools if each.name in used]
 
 
 def _pool_failures(

@@ -10,7 +10,7 @@ from dataclasses import replace
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
-from clusterd.model.resource import Release, Resource
+from clusterd.model.resource import Release, Resource, names_within
 from clusterd.model.status import (
     Hold,
     HoldKind,
@@ -37,7 +37,11 @@ from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.state.views.failures import failed_starts, failure_document, failures
-from clusterd.state.views.load_balancers import describe_wait, drain_documents
+from clusterd.state.views.load_balancers import (
+    describe_wait,
+    drain_documents,
+    has_pool_outage,
+)
 from clusterd.state.views.problems import STALE_AFTER, problems
 from clusterd.state.views.protection import protection_documents
 from clusterd.state.views.resources import lacks_promoted, resource_document
@@ -121,6 +125,10 @@ def _health(
     pairs = zip(state.configuration.resources, resources, strict=True)
     retried = failed_starts(state)
     if any(_is_down(resource, each, state, retried) for resource, each in pairs):
+        return "FAILED"
+    tops = zip(state.configuration.resources, resources, strict=True)
+    stopped = {n for top, e in tops if not e["expected"] for n in names_within(top)}
+    if has_pool_outage(state, stopped):
         return "FAILED"
     return "DEGRADED" if found else "OK"
 

@@ -32,7 +32,7 @@ def test_pool_whose_members_all_fail_is_an_error_until_one_recovers():
 
     down |= {A, B}
     cluster.world.run(5.1)
-    assert cluster.status()["health"] != "OK"
+    assert cluster.status()["health"] == "FAILED"
     assert cluster.problems() == [
         (UNSERVED, "10.0.0.1:80, 10.0.0.2:80 fail their health check")
     ]
@@ -43,6 +43,15 @@ def test_pool_whose_members_all_fail_is_an_error_until_one_recovers():
 
     cluster.do(SetDrain(balancer="web", target="10.0.0.1:80"))
     assert cluster.problems() == []
+
+
+def test_pool_that_an_operator_drained_is_not_an_outage():
+    cluster, _ = cluster_of(1)
+
+    cluster.do(SetDrain(balancer="web", target="10.0.0.1:80"))
+
+    assert cluster.problems() == [(UNSERVED, "10.0.0.1:80 is drained")]
+    assert cluster.status()["health"] == "DEGRADED"
 
 
 def test_large_pool_is_polled_less_often_and_names_only_some_members():

@@ -220,7 +220,7 @@ def cleanup(request: Request, state: Replicated, now_wall: float) -> Change:
     return Change(commands=(clean,), summary=(f"failures of {what}{where} cleared",))
 
 
-@methods.change("fail", Role.OPERATE, args="resource node")
+@methods.change("fail", Role.ADMIN, args="resource node")
 def fail(request: Request, state: Replicated, now_wall: float) -> Change:
     """Record a monitor failure of a running primitive, which triggers its recovery."""
     arguments = Arguments(request.args)

@@ -24,15 +24,15 @@ ROLES = {
         upgrade usage version wait whoami
     """,
     Role.OPERATE: """
-        ban cib-sections cleanup config-show fail hand-over lb-drain lb-enable lb-render
+        ban cib-sections cleanup config-show hand-over lb-drain lb-enable lb-render
         maintenance move online operation-cancel pin reload restart server-state
         settings standby state unban unpin
     """,
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
         cluster-recover cluster-token config-apply confirm-off constraint-set facts
-        fence fencing-test node-link node-remove rotate-keys secret-set upgrade-finalize
-        user-create user-remove users vote
+        fail fence fencing-test node-link node-remove rotate-keys secret-set
+        upgrade-finalize user-create user-remove users vote
     """,
 }
 """Pinned independently of the handlers, so that no role changes by accident."""

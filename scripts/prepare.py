@@ -39,6 +39,7 @@ SERVICES = {
     "/usr/bin/podman": "podman",
     "/usr/sbin/runc": "runc",
     "/usr/bin/busybox": "busybox-static",
+    "/usr/lib/drbd/crm-fence-peer.9.sh": "drbd-utils",
     "/usr/bin/pg_ctlcluster": "postgresql",
 }
 """Services that tests run in their own namespaces, and their Debian packages."""

@@ -1,17 +1,19 @@
-"""Run the test tiers one after another and summarize what failed or was skipped.
+"""Run the test tiers and summarize what failed or was skipped.
 
 usage: scripts/test [--lab | --all] [--long] [PYTEST ARGUMENTS]
 
   (default)  the fast tier on all cores, then the smoke tier
   --lab      the remaining process, agent and lab tests, serially
-  --all      all three tiers
+  --all      all three tiers; the fast one runs meanwhile, on idle CPU time only
   --long     include tests marked long; implies --all unless --lab is given
 
 Other arguments go to pytest. If they select tests (a path, -k, -m, --lf), a single
 pytest process runs that selection, whatever its tiers.
 """
 
+import contextlib
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -22,6 +24,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
+from typing import Any
 
 SELECTION = "selection"
 SELECTING_OPTIONS = (
@@ -49,22 +52,74 @@ class StageResult:
     skipped: dict[str, str] = field(default_factory=dict)
 
 
+class Stage:
+    """A running pytest process. In the background, its output is held until `wait`."""
+
+    def __init__(
+        self, name: str, arguments: Sequence[str], *, is_background: bool = False
+    ) -> None:
+        self._name = name
+        self._is_background = is_background
+        self._directory = tempfile.TemporaryDirectory()
+        self._outcomes = Path(self._directory.name) / "outcomes.json"
+        self._output = Path(self._directory.name) / "output"
+        command = [sys.executable, "-m", "pytest", "-rfE"]
+        command += [f"--outcomes={self._outcomes}", *_pytest_options(name, arguments)]
+        self._began = time.monotonic()
+        if not is_background:
+            _print(f"== {name}")
+            self._process = subprocess.Popen(command)  # noqa: S603
+            return
+        with self._output.open("w") as output:
+            self._process = subprocess.Popen(  # noqa: S603
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=subprocess.STDOUT,
+                start_new_session=True,
+                preexec_fn=_use_idle_priority,  # noqa: PLW1509  # No threads here.
+            )
+
+    def interrupt(self) -> None:
+        """Pass Ctrl-C on to a background stage, which has no terminal."""
+        if self._process.poll() is None:
+            os.killpg(self._process.pid, signal.SIGINT)
+
+    def wait(self) -> StageResult:
+        """Wait until pytest exits, and return what it reported."""
+        status = self._process.wait()
+        outcomes: dict[str, Any] = {"seconds": time.monotonic() - self._began}
+        with self._directory:
+            if self._is_background:
+                _print(f"== {self._name}\n{self._output.read_text().rstrip()}")
+            if self._outcomes.exists():
+                outcomes = json.loads(self._outcomes.read_text())
+        return StageResult(name=self._name, status=status, **outcomes)
+
+
 def main(arguments: Sequence[str]) -> int:
     """Run the requested stages; return the first nonzero exit status of pytest."""
     if {"-h", "--help"} & set(arguments):
         _print(f"{__doc__}")
         return subprocess.call([sys.executable, "-m", "pytest", "--help"])
-    # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
-    signal.signal(signal.SIGINT, lambda *_: None)
     forwarded = [each for each in arguments if each not in ("--lab", "--all")]
     stops_early = bool({"-x", "--exitfirst"} & set(arguments))
     stages = _stages(arguments)
+    # Tests with real processes mostly wait, which leaves enough time for the fast tier.
+    overlaps = "fast" in stages and "lab" in stages and not stops_early
+    background = Stage("fast", forwarded, is_background=True) if overlaps else None
+    # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
+    signal.signal(
+        signal.SIGINT, lambda *_: background.interrupt() if background else None
+    )
     results = []
-    for stage in stages:
-        result = _run(stage, forwarded)
+    for stage in stages[1:] if overlaps else stages:
+        result = Stage(stage, forwarded).wait()
         results.append(result)
         if result.status not in (0, TESTS_FAILED) or (result.status and stops_early):
             break
+    if background is not None:
+        results.insert(0, background.wait())
     _summarize(stages, results)
     return next((each.status for each in results if each.status), 0)
 
@@ -89,26 +144,25 @@ def _selects_tests(argument: str) -> bool:
     return path.is_relative_to(Path("tests").resolve())
 
 
-def _run(stage: str, arguments: Sequence[str]) -> StageResult:
+def _pytest_options(stage: str, arguments: Sequence[str]) -> list[str]:
     if stage == SELECTION:
-        options = ["--dist=loadgroup", *arguments]
-    elif stage == "fast":
-        options = ["--tier=fast", "-n", "logical", "--dist=loadfile", *arguments]
-        if "--long" not in arguments:
-            # A test that hangs fails after faulthandler_timeout; the others go on.
-            options += ["-o", "faulthandler_exit_on_timeout=true"]
-    else:
-        # Last, to override the caller's -n: these tests run with nothing beside them.
-        options = [f"--tier={stage}", *arguments, "-n", "0"]
-    _print(f"== {stage}")
-    with tempfile.TemporaryDirectory() as directory:
-        file = Path(directory) / "outcomes.json"
-        command = [sys.executable, "-m", "pytest", "-rfE", f"--outcomes={file}"]
-        began = time.monotonic()
-        status = subprocess.call([*command, *options])  # noqa: S603
-        seconds = time.monotonic() - began
-        outcomes = json.loads(file.read_text()) if file.exists() else {}
-    return StageResult(name=stage, status=status, seconds=seconds, **outcomes)
+        return ["--dist=loadgroup", *arguments]
+    if stage != "fast":
+        # Last, to override the caller's -n: two clusters would disturb each other.
+        return [f"--tier={stage}", *arguments, "-n", "0"]
+    options = ["--tier=fast", "-n", "logical", "--dist=loadfile", *arguments]
+    if "--long" not in arguments:
+        # A test that hangs fails after faulthandler_timeout; the others go on.
+        options += ["-o", "faulthandler_exit_on_timeout=true"]
+    return options
+
+
+def _use_idle_priority() -> None:
+    """Let this process and its children run only when a core has nothing else to do."""
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    # With autogroups, the kernel divides CPU time between sessions first; see sched(7).
+    with contextlib.suppress(OSError):
+        Path("/proc/self/autogroup").write_text("19")
 
 
 def _summarize(stages: Sequence[str], results: Sequence[StageResult]) -> None:

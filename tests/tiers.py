@@ -8,12 +8,14 @@ import json
 import os
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
 
 TIERS = ("fast", "smoke", "lab")
 LAB_PROGRAMS = ("bridge", "haproxy", "ip", "nft", "nsenter", "pgrep", "unshare")
+_BEGAN = time.monotonic()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -63,6 +65,7 @@ def pytest_terminal_summary(
     stats = terminalreporter.stats
     failures = [*stats.get("failed", ()), *stats.get("error", ())]
     outcomes = {
+        "seconds": time.monotonic() - _BEGAN,
         "passed": len(stats.get("passed", ())),
         "failed": sorted({report.nodeid for report in failures}),
         "skipped": {

@@ -2,21 +2,22 @@
 
 The check uses only committed state and does not trust the plan. Whatever a stale or
 faulty coordinator proposes, an exclusive resource is not started while it may be active
-on another node.
+on another node, and nothing is placed on a remote member that no constraint selects.
 """
 
 from dataclasses import replace
 
+from clusterd.model.agent import RELOAD
 from clusterd.model.exclusive import release_of
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
+from clusterd.model.remote_placement import placement_refusal
 from clusterd.model.resource import Clone
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import (
     NodeHistory,
     Operation,
     Status,
-    history_key,
     monitor_key,
 )
 from clusterd.state.activity import active_elsewhere, promoted_elsewhere
@@ -31,6 +32,7 @@ CHANGES = frozenset(
     {"start", "stop", "promote", "demote", "migrate_to", "migrate_from"}
 )
 _STARTS = frozenset({"start", "migrate_from"})
+_PLACING = frozenset({*_STARTS, "promote", RELOAD})
 
 
 def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
@@ -69,6 +71,13 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
     history = state.status.of(operation.node, name)
     if history is not None and _is_already_pending(history, operation):
         return "the same or a conflicting operation is already pending for the resource"
+    # What is known on a remote member can still be probed, monitored and stopped there.
+    if member.is_remote and (history is None or operation.operation in _PLACING):
+        refusal = placement_refusal(
+            state.configuration, state.status, member.name, name
+        )
+        if refusal is not None:
+            return refusal[0]
     if operation.operation not in (*_STARTS, "promote"):
         return None
     return _check_exclusive(state, operation)
@@ -174,5 +183,4 @@ def _with_history(state: Replicated, history: NodeHistory) -> Replicated:
 
 def with_history(status: Status, history: NodeHistory) -> Status:
     """Return the status with this node's history of this primitive replaced."""
-    key = history_key(history.node, history_name(history.instance))
-    return replace(status, history={**status.history, key: history})
+    return status.with_history(history)

@@ -3,14 +3,14 @@
 Scheduler rules: INP-108, PLC-15..19.
 """
 
-import re
 from collections.abc import Iterator, Sequence
 
 from clusterd.model.cib import CibConstraint, Rule
+from clusterd.model.rule_matching import pattern_matcher, with_submatches
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.policy.unpack.lookup import find_referenced, named_members
 from clusterd.policy.unpack.parameters import parameters
-from clusterd.policy.unpack.rules import rules_pass, with_submatches
+from clusterd.policy.unpack.rules import rules_pass
 from clusterd.policy.unpack.values import parse_role, parse_score, valid_score
 from clusterd.policy.world.constraint import Location
 from clusterd.policy.world.enums import ProbeMode, Role
@@ -18,17 +18,6 @@ from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
-_CLASSES = {
-    "[:alpha:]": "a-zA-Z",
-    "[:digit:]": "0-9",
-    "[:alnum:]": "a-zA-Z0-9",
-    "[:upper:]": "A-Z",
-    "[:lower:]": "a-z",
-    "[:space:]": r"\s",
-    "[:blank:]": r" \t",
-    "[:punct:]": r"!-/:-@\[-`{-~",
-    "[:xdigit:]": "0-9A-Fa-f",
-}
 _PROBE_MODES = {each.name.lower(): each for each in ProbeMode}
 
 
@@ -134,24 +123,10 @@ def match_resources(
     A leading "!" inverts the match. Raises ValueError for an invalid regular
     expression.
     """
-    inverted = pattern.startswith("!")
-    try:
-        expression = re.compile(_translate_posix_classes(pattern.removeprefix("!")))
-    except re.error as error:
-        raise ValueError(f"`{pattern}` is not a regular expression: {error}") from error
+    match = pattern_matcher(pattern)
     for resource in w.resources:
-        match = expression.search(resource.id)
-        if inverted and match is None:
-            yield resource, ()
-        elif match is not None and not inverted:
-            yield resource, (match[0], *(part or "" for part in match.groups()))
-
-
-def _translate_posix_classes(pattern: str) -> str:
-    """Replace POSIX character classes with their Python equivalents."""
-    for name, members in _CLASSES.items():
-        pattern = pattern.replace(name, members)
-    return pattern
+        if (submatches := match(resource.id)) is not None:
+            yield resource, submatches
 
 
 def add_location(

@@ -3,12 +3,10 @@
 Scheduler rules: INP-100..106.
 """
 
-import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from operator import eq, ge, gt, le, lt, ne
-from typing import Any, TypedDict, Unpack, assert_never
+from typing import TypedDict, Unpack, assert_never
 
 from clusterd.model.cib import (
     Condition,
@@ -20,24 +18,13 @@ from clusterd.model.cib import (
     Rule,
 )
 from clusterd.model.integers import clamped_int
+from clusterd.model.rule_matching import ORDERINGS, compares, with_submatches
 from clusterd.policy.unpack.iso8601 import parse_date, plus_duration
-from clusterd.policy.unpack.values import parse_int, parse_interval
+from clusterd.policy.unpack.values import parse_interval
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
-_ORDERINGS: dict[str, Callable[[Any, Any], bool]] = {
-    "lt": lt,
-    "lte": le,
-    "gt": gt,
-    "gte": ge,
-    "eq": eq,
-    "ne": ne,
-}
-_TYPES = frozenset({"string", "integer", "number", "version"})
-_NUMBER = re.compile(r"\s*([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)", re.ASCII)
-_VERSION = re.compile(r"\d+(?:\.\d+)*", re.ASCII)
-_SUBMATCH = re.compile(r"%(\d)", re.ASCII)
 _PARTS: dict[str, Callable[[datetime], int]] = {
     "years": lambda now: now.year,
     "months": lambda now: now.month,
@@ -126,68 +113,11 @@ def expression_passes(expression: Expression, context: RuleContext) -> bool:
         if expression.value is not None:
             return False
         return (actual is not None) == (operation == "defined")
-    if operation not in _ORDERINGS or expression.value is None:
+    if operation not in ORDERINGS or expression.value is None:
         return False
     if expression.value_source not in (None, "literal", "param", "meta"):
         return False
-    return _compares(expression, operation, actual, _reference(expression, context))
-
-
-def with_submatches(name: str, submatches: Sequence[str]) -> str:
-    """Replace %0 to %9 by what the resource pattern matched."""
-    if not submatches or "%" not in name:
-        return name
-
-    def found(match: re.Match[str]) -> str:
-        index = int(match[1])
-        return submatches[index] if index < len(submatches) else ""
-
-    return _SUBMATCH.sub(found, name)
-
-
-def _compares(
-    expression: Expression, operation: str, actual: str | None, reference: str | None
-) -> bool:
-    """Compare, with a missing side equal only to a missing side."""
-    if actual is None or reference is None:
-        both = actual is None and reference is None
-        return both if operation == "eq" else operation == "ne" and not both
-    kind = expression.type or _default_type(operation, actual, reference)
-    if kind not in _TYPES:
-        return False
-    return _ORDERINGS[operation](*_comparable(kind, actual, reference))
-
-
-def _default_type(operation: str, actual: str, reference: str) -> str:
-    if operation in ("eq", "ne"):
-        return "string"
-    return "number" if "." in actual or "." in reference else "integer"
-
-
-def _comparable(kind: str, left: str, right: str) -> tuple[object, object]:
-    """Convert both values to the type, or to lower-case text if either is invalid."""
-    if kind == "version":
-        return _version(left), _version(right)
-    if kind != "string":
-        parse = parse_int if kind == "integer" else _parse_number
-        numbers = parse(left), parse(right)
-        if None not in numbers:
-            return numbers
-    return left.lower(), right.lower()
-
-
-def _parse_number(text: str) -> float | None:
-    match = _NUMBER.match(text)
-    return float(match[1]) if match else None
-
-
-def _version(text: str) -> tuple[int, ...]:
-    """Return the leading dotted numbers; missing parts count as zero."""
-    match = _VERSION.match(text)
-    parts = [clamped_int(part) for part in match[0].split(".")] if match else []
-    while parts and parts[-1] == 0:
-        parts.pop()
-    return tuple(parts)
+    return compares(expression, operation, actual, _reference(expression, context))
 
 
 def _reference(expression: Expression, context: RuleContext) -> str | None:

@@ -5,11 +5,10 @@ Invalid text gives None or a default. Only `parse_role` raises.
 Scheduler rules: INP-10..16.
 """
 
-import re
 from functools import lru_cache
 
 from clusterd.model.inheritance import parse_amount
-from clusterd.model.integers import clamped_int
+from clusterd.model.integers import leading_int
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.iso8601 import parse_duration
 from clusterd.policy.world.enums import Role
@@ -17,7 +16,6 @@ from clusterd.policy.world.world import Options, World
 
 _TRUE = frozenset({"true", "on", "yes", "y", "1"})
 _FALSE = frozenset({"false", "off", "no", "n", "0"})
-_INTEGER = re.compile(r"\s*([+-]?\d+)", re.ASCII)
 _INFINITIES = {"INFINITY": INFINITY, "+INFINITY": INFINITY, "-INFINITY": -INFINITY}
 _ROLES = {
     "unknown": Role.UNKNOWN,
@@ -45,12 +43,7 @@ def is_true(text: str | None) -> bool:
 
 def parse_int(text: str | None) -> int | None:
     """Return the leading integer, None without digits (INP-11)."""
-    if text is None:
-        return None
-    if text.isdigit() and text.isascii():  # Fast path for the common case.
-        return clamped_int(text)
-    match = _INTEGER.match(text)
-    return clamped_int(match[1]) if match else None
+    return None if text is None else leading_int(text)
 
 
 def parse_score(w: World | None, text: str | None, default: int = 0) -> int:

@@ -1,0 +1,373 @@
+"""Decide which resources may run on a remote member: placement there is opt-in.
+
+A remote member receives the parameters and secrets of what may run on it, and may be
+compromised. A resource is therefore placed and probed there only if a configured
+location constraint with a score of at least 0 selects the node, by name or by labels.
+Labels are the attributes under `nodes:` and the permanent node attributes; a remote
+member can set neither. The scheduler, the view of a remote member, its secrets and the
+log's last check all use this module.
+
+The functions do not check that `node` is a remote member.
+"""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from enum import IntEnum
+
+from clusterd.model.attribute import AttributeKind, NodeAttribute
+from clusterd.model.cib import Condition, DateExpression, Expression, Rule
+from clusterd.model.configuration import Configuration, NodeKind
+from clusterd.model.constraint import (
+    Colocation,
+    Location,
+    RuledLocation,
+    SetColocation,
+)
+from clusterd.model.identity_cache import IdentityCache
+from clusterd.model.inheritance import ancestry
+from clusterd.model.integers import leading_int
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Role, Ruled, primitives_of
+from clusterd.model.rule_matching import (
+    ORDERINGS,
+    compares,
+    pattern_matcher,
+    with_submatches,
+)
+from clusterd.model.status import Status
+
+_Labels = tuple[tuple[str, str], ...]
+"""Names and values; a later value overrides an earlier one."""
+
+_RESULTS_MAX = 10_000
+_HEALTH = "#health"
+_COLOURS = ("red", "yellow", "green")
+_INTERPRETED = re.compile(
+    r"#.*|standby|maintenance|shutdown|terminate|site-name|resource-discovery-enabled"
+    r"|fail-count-.*|last-failure-.*",
+    re.DOTALL,
+)
+"""The attribute names that have a meaning for the scheduler."""
+
+
+class _Match(IntEnum):
+    """The result of a location rule for a remote member."""
+
+    FAILS = 0
+    PASSES = 1
+    """True, but not because of a label: `ne`, `not_defined` or a date."""
+    SELECTS = 2
+
+
+@dataclass(frozen=True, slots=True)
+class _Selector:
+    """A location rule with a score of at least 0, for one top-level resource."""
+
+    resource: ResourceName
+    when: Condition
+    score_attribute: str | None
+    submatches: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Index:
+    """The parts of a configuration that decide placement on remote members."""
+
+    labels: Mapping[NodeName, _Labels]
+    by_name: Mapping[str, set[ResourceName]]
+    """The top-level resources that select a node, by its lower-case name."""
+    selectors: tuple[_Selector, ...]
+    excluded: Mapping[ResourceName, str]
+    """The top-level resources that never run there, each with the reason."""
+    tests_names: bool
+    """A selector tests the node's name, so equal labels do not imply equal results."""
+    selected: dict[tuple[_Labels, str], frozenset[ResourceName]]
+    """The results of the selectors so far, by labels and, if tested, name."""
+
+
+class RemotePlacement:
+    """The resources that may run on each remote member, for asking about many."""
+
+    def __init__(self, configuration: Configuration, status: Status) -> None:
+        self._index = _index(configuration)
+        self._permanent = _permanent_labels(status.attributes)
+
+    def resources_on(self, node: NodeName) -> frozenset[ResourceName]:
+        """Return the top-level resources that may run on `node`."""
+        index = self._index
+        labels = index.labels.get(node, ()) + self._permanent.get(node, ())
+        key = (labels, node if index.tests_names else "")
+        found = index.selected.get(key)
+        if found is None:
+            if len(index.selected) >= _RESULTS_MAX:
+                index.selected.clear()
+            values = dict(labels)
+            found = index.selected[key] = frozenset(
+                e.resource for e in index.selectors if _selects(e, node, values)
+            )
+        named = index.by_name.get(node.lower())
+        return found.union(named) if named else found
+
+
+def resources_on(
+    configuration: Configuration, status: Status, node: NodeName
+) -> frozenset[ResourceName]:
+    """Return the top-level resources that may run on remote member `node`.
+
+    A constraint on any part of a group or clone counts for all of it.
+    """
+    return RemotePlacement(configuration, status).resources_on(node)
+
+
+def may_run_on(
+    configuration: Configuration, status: Status, node: NodeName, name: ResourceName
+) -> bool:
+    """Tell whether resource `name`, of any kind, may run on remote member `node`."""
+    top = configuration.top_of(name)
+    return top is not None and top.name in resources_on(configuration, status, node)
+
+
+def placement_refusal(
+    configuration: Configuration, status: Status, node: NodeName, name: ResourceName
+) -> tuple[str, str] | None:
+    """Return why `name` may not run on remote member `node`, and a hint; else None."""
+    if may_run_on(configuration, status, node, name):
+        return None
+    top = configuration.top_of(name)
+    if top is None:
+        return f"{name} is not configured", ""
+    if kind := _index(configuration).excluded.get(top.name):
+        return f"{node} is a remote member, and {kind} run only on full members", ""
+    return (
+        f"{node} is a remote member, and no location constraint of {top.name} selects"
+        " it by name or label",
+        f"clusterctl constraint location {top.name} prefers {node}=0",
+    )
+
+
+def labels_of(
+    configuration: Configuration, status: Status, node: NodeName
+) -> dict[str, str]:
+    """Return the attributes of `node` that an administrator has set."""
+    configured = _index(configuration).labels.get(node, ())
+    return dict(configured + _permanent_labels(status.attributes).get(node, ()))
+
+
+def attribute_refusal(
+    configuration: Configuration, status: Status, name: str, value: str | None
+) -> str | None:
+    """Return why a remote member may not set this transient attribute, or None.
+
+    It may set attributes that only repel resources, such as `ping` or `#health-disk`,
+    and the promotion scores of its instances. It may always delete one (`value` None).
+    Private attributes are hidden from the scheduler and need no check.
+    """
+    if value is None:
+        return None
+    if name.startswith(_HEALTH):
+        if value.lower() not in (*_COLOURS, "0") and not value.startswith("-"):
+            return f"{name} must be red, yellow, green or a score of at most 0"
+    elif _INTERPRETED.fullmatch(name):
+        return f"{name} is reserved for the scheduler"
+    if name in _permanent_names(status.attributes):
+        return f"{name} is a node label"
+    use = _reserved_names(configuration).get(name)
+    return use and f"{name} is {use}"
+
+
+def _selects(selector: _Selector, node: NodeName, labels: Mapping[str, str]) -> bool:
+    if selector.score_attribute is not None:
+        score = labels.get(selector.score_attribute, "")
+        points = leading_int(score.replace("INFINITY", "1"))
+        if points is None or points < 0:
+            return False
+    return _match(selector.when, node, labels, selector.submatches) is _Match.SELECTS
+
+
+def _match(
+    condition: Condition,
+    node: NodeName,
+    labels: Mapping[str, str],
+    submatches: tuple[str, ...],
+) -> _Match:
+    """Evaluate a condition on labels alone, and independently of the time."""
+    match condition:
+        case Expression():
+            return _match_expression(condition, node, labels, submatches)
+        case DateExpression():
+            return _Match.PASSES
+        case Rule(conditions=conditions, boolean_op=operator):
+            parts = [_match(each, node, labels, submatches) for each in conditions]
+            if operator != "or" and _Match.FAILS in parts:
+                return _Match.FAILS
+            return max(parts, default=_Match.PASSES)
+        case _:
+            return _Match.FAILS
+
+
+def _match_expression(
+    test: Expression,
+    node: NodeName,
+    labels: Mapping[str, str],
+    submatches: tuple[str, ...],
+) -> _Match:
+    name = with_submatches(test.attribute or "", submatches)
+    operation = test.operation or ""
+    builtin = {"#uname": node, "#id": node, "#kind": NodeKind.REMOTE.value}
+    actual = builtin.get(name, labels.get(name))
+    if operation in ("defined", "not_defined"):
+        passes = test.value is None and (actual is None) != (operation == "defined")
+    else:
+        passes = (
+            operation in ORDERINGS
+            and test.value is not None
+            and test.value_source in (None, "literal")
+            and compares(test, operation, actual, test.value)
+        )
+    if not passes:
+        return _Match.FAILS
+    # `rack ne a4` and `defined #uname` are true for nodes that nobody thought of.
+    is_vague = operation in ("ne", "not_defined") or (
+        name in builtin and operation != "eq"
+    )
+    return _Match.PASSES if is_vague else _Match.SELECTS
+
+
+@IdentityCache
+def _index(configuration: Configuration) -> _Index:
+    excluded = dict(_excluded(configuration))
+    by_name: dict[str, set[ResourceName]] = {}
+    selectors: list[_Selector] = []
+    for location, top, submatches in _positive_locations(configuration):
+        if top in excluded:
+            continue
+        if location.node is not None:
+            by_name.setdefault(location.node.lower(), set()).add(top)
+        elif location.when is not None:
+            name = location.score_attribute
+            name = name and with_submatches(name, submatches)
+            selectors.append(_Selector(top, location.when, name, submatches))
+    return _Index(
+        labels={e.name: tuple(e.attributes.items()) for e in configuration.nodes},
+        by_name=by_name,
+        selectors=tuple(selectors),
+        excluded=excluded,
+        tests_names=any(
+            name in ("#uname", "#id")
+            for each in selectors
+            for name in _tested(each.when, each.submatches)
+        ),
+        selected={},
+    )
+
+
+def _excluded(configuration: Configuration) -> Iterator[tuple[ResourceName, str]]:
+    for top in configuration.resources:
+        if any(each.agent.is_fence for each in primitives_of(top)):
+            yield top.name, "fence devices"
+    for balancer in configuration.load_balancers:
+        yield balancer.name, "load balancers"
+        yield balancer.proxy_clone, "load balancers"
+
+
+def _positive_locations(
+    configuration: Configuration,
+) -> Iterator[tuple[Location | RuledLocation, ResourceName, tuple[str, ...]]]:
+    """Yield each location that can attract a top-level resource, with submatches."""
+    tags = {each.name: each.members for each in configuration.tags}
+    for location in configuration.constraints:
+        if not isinstance(location, Location | RuledLocation):
+            continue
+        for name, score, role, submatches in _targets(configuration, location):
+            if (score or 0) < 0 or role is Role.STOPPED:
+                continue
+            is_tag = configuration.top_of(name) is None
+            for member in tags.get(name, ()) if is_tag else (name,):
+                if top := configuration.top_of(ResourceName(member)):
+                    yield location, top.name, submatches
+
+
+def _targets(
+    configuration: Configuration, location: Location | RuledLocation
+) -> Iterator[tuple[ResourceName, int | None, Role | None, tuple[str, ...]]]:
+    """Yield the resources and tags that a location names, with score and role."""
+    score, role = location.score, location.role
+    if location.resource is not None:
+        yield location.resource, score, role, ()
+    if isinstance(location, Location):
+        return
+    for each in location.sets:
+        own = score if each.score is None else each.score
+        yield from ((name, own, each.role or role, ()) for name in each.members)
+    if location.pattern is None:
+        return
+    try:
+        match = pattern_matcher(location.pattern)
+    except ValueError:
+        return  # The scheduler ignores the constraint too.
+    for top in configuration.resources:
+        if (submatches := match(top.name)) is not None:
+            yield top.name, score, role, submatches
+
+
+@IdentityCache
+def _permanent_labels(
+    attributes: tuple[NodeAttribute, ...],
+) -> Mapping[NodeName, _Labels]:
+    found: dict[NodeName, _Labels] = {}
+    for each in attributes:
+        if each.kind is AttributeKind.PERMANENT and each.value is not None:
+            found[each.node] = (*found.get(each.node, ()), (each.name, each.value))
+    return found
+
+
+@IdentityCache
+def _permanent_names(attributes: tuple[NodeAttribute, ...]) -> frozenset[str]:
+    return frozenset(e.name for e in attributes if e.kind is AttributeKind.PERMANENT)
+
+
+@IdentityCache
+def _reserved_names(configuration: Configuration) -> Mapping[str, str]:
+    """Return the attribute names that could attract or misdirect, each with its use."""
+    found: dict[str, str] = {}
+
+    def reserve(names: Iterable[str | None], use: str) -> None:
+        found.update((name, use) for name in names if name)
+
+    for rule in _rules(configuration):
+        reserve(_tested(rule.when, ()), "used by a rule for parameters or options")
+    for location, _, submatches in _positive_locations(configuration):
+        if isinstance(location, RuledLocation):
+            use = f"used by location constraint {location.name} to attract a resource"
+            reserve(_tested(location.when, submatches), use)
+            reserve([with_submatches(location.score_attribute or "", submatches)], use)
+    for each in configuration.constraints:
+        if isinstance(each, Colocation | SetColocation):
+            reserve([each.node_attribute], f"used by colocation {each.name}")
+    levels = configuration.fencing_levels
+    reserve((each.attribute for each in levels), "used by a fencing level")
+    for balancer in configuration.load_balancers:
+        names = (e.node_attribute for pool in balancer.pools for e in pool.members)
+        reserve(names, f"used by load balancer {balancer.name} as a member address")
+    for node in configuration.nodes:
+        reserve(node.attributes, "a node label")
+        reserve((name for e in node.rules for name in e.attributes), "a node label")
+    return found
+
+
+def _rules(configuration: Configuration) -> Iterator[Ruled]:
+    yield from configuration.resource_default_rules
+    yield from configuration.operation_defaults.rules
+    for primitive in configuration.primitives():
+        for each in (*ancestry(configuration, primitive), *primitive.operations):
+            yield from each.rules
+
+
+def _tested(condition: Condition | None, submatches: tuple[str, ...]) -> Iterator[str]:
+    """Yield the names of the attributes that a condition tests."""
+    if isinstance(condition, Expression) and condition.attribute:
+        yield with_submatches(condition.attribute, submatches)
+    elif isinstance(condition, Rule):
+        for each in condition.conditions:
+            yield from _tested(each, submatches)

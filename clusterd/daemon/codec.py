@@ -1,5 +1,7 @@
 """Adapt the `wire` serializers to the node state machine's `Codec` interface."""
 
+from collections.abc import Generator
+
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
 from clusterd.wire import command as wire
@@ -23,3 +25,15 @@ class WireCodec:
     def state_from_bytes(self, data: bytes) -> Replicated:
         """Decode the data of a snapshot. Raises ValueError."""
         return wire.state_from_bytes(data)
+
+    def state_to_bytes_in_steps(
+        self, state: Replicated
+    ) -> Generator[None, None, bytes]:
+        """Encode the state, yielding between short steps."""
+        return wire.state_to_bytes_in_steps(state)
+
+    def state_from_bytes_in_steps(
+        self, data: bytes
+    ) -> Generator[None, None, Replicated]:
+        """Decode the data of a snapshot, yielding between short steps."""
+        return wire.state_from_bytes_in_steps(data)

@@ -1,5 +1,6 @@
 """The codec interface for log entries and snapshots, implemented by `wire`."""
 
+from collections.abc import Generator
 from typing import Protocol
 
 from clusterd.state.command import Proposal
@@ -23,4 +24,16 @@ class Codec(Protocol):
 
     def state_from_bytes(self, data: bytes) -> Replicated:
         """Decode the data of a snapshot."""
+        ...
+
+    def state_to_bytes_in_steps(
+        self, state: Replicated
+    ) -> Generator[None, None, bytes]:
+        """Encode the state, yielding between short steps."""
+        ...
+
+    def state_from_bytes_in_steps(
+        self, data: bytes
+    ) -> Generator[None, None, Replicated]:
+        """Decode the data of a snapshot, yielding between short steps."""
         ...

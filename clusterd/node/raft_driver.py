@@ -3,7 +3,8 @@
 The driver persists the log, sends messages, applies entries and schedules Raft ticks.
 
 Votes and acknowledgements are sent only after the write they depend on is durable.
-Committed entries are applied only after they are durable on this node too.
+Committed entries are applied only after they are durable on this node too. Snapshots
+are encoded and decoded in steps, between which the node handles its other inputs.
 """
 
 from collections import deque
@@ -16,7 +17,7 @@ from clusterd.node.address_book import AddressBook
 from clusterd.node.effects import Effect, Persist, SendRaft
 from clusterd.node.recovery import TERM_GAP
 from clusterd.node.settings import NodeSettings
-from clusterd.node.state_machine import Applied, StateMachine
+from clusterd.node.state_machine import Applied, Conversion, StateMachine
 from clusterd.raft.conf_change import (
     Change,
     ChangeKind,
@@ -98,6 +99,8 @@ class PendingWrite:
     entries: tuple[Entry, ...]
     snapshot: Snapshot | None
     responses: tuple[Message, ...]
+    decoding: Conversion[Replicated] | None = None
+    """The state in `snapshot`. The write is complete only when that is decoded."""
 
     def advance(self, saved: Saved) -> Saved:
         """Return the durable log position after this write, starting from `saved`."""
@@ -124,6 +127,10 @@ def saved_position(raft_id: int, restored: Restored) -> Saved:
 
 SNAPSHOT_TIMEOUT = 1.0
 """Minimum seconds to wait for a snapshot's acknowledgement before resending."""
+SNAPSHOT_BYTES_PER_SECOND = 1_000_000
+"""The slowest expected transfer and decoding, which extend that timeout."""
+SNAPSHOT_STEP_INTERVAL = 0.01
+"""Seconds from one step of encoding or decoding a snapshot to the next."""
 MAX_PROMOTION_LAG = 100
 """A learner within this many entries of the commit index becomes a voter."""
 
@@ -167,6 +174,11 @@ class RaftDriver:
         self._unsaved_commit: HardState | None = None
         """A hard state with a new commit index that is not yet written."""
         self._snapshot_at = state_machine.state.index
+        self._snapshot_bytes = len(restored.snapshot.data) if restored.snapshot else 0
+        self._encoding: Conversion[bytes] | None = None
+        """The state at `_snapshot_at`, until the log is compacted to it."""
+        self._durable_write_id = 0
+        self._has_stepped = False
         self._snapshots: dict[int, float] = {}
         self._voters: tuple[ConfState, Voters] | None = None
         self._has_been_in_sync = False
@@ -185,7 +197,21 @@ class RaftDriver:
     @property
     def has_ready(self) -> bool:
         """Whether `drain` has work to do."""
-        return self._raft.has_ready()
+        return self._has_stepped or self._raft.has_ready()
+
+    @property
+    def conversion(self) -> Conversion[bytes] | Conversion[Replicated] | None:
+        """The snapshot that is being encoded or decoded, if any."""
+        for write in self._pending_writes:
+            if write.decoding is not None and write.decoding.result is None:
+                return write.decoding
+        return self._encoding
+
+    def step_conversion(self) -> None:
+        """Run one step of `conversion`; `drain` uses the result."""
+        if (conversion := self.conversion) is not None:
+            conversion.step()
+            self._has_stepped = conversion.result is not None
 
     @property
     def leader(self) -> int:
@@ -323,36 +349,36 @@ class RaftDriver:
         self._pending_writes.clear()
         self._unsaved_commit = None
         self._snapshots.clear()
-        self._snapshot_at = index
+        self._snapshot_at, self._snapshot_bytes, self._encoding = index, len(data), None
         persist = Persist(correlation_id=0, hard_state=hard_state, snapshot=snapshot)
         return RaftOutput(effects=[persist], applied=[], has_restored=True)
 
     def persisted(self, correlation_id: int) -> RaftOutput:
         """Complete all writes up to this one and send the responses they held back."""
-        effects: list[Effect] = []
+        self._durable_write_id = max(self._durable_write_id, correlation_id)
+        return self.drain()
+
+    def _complete_writes(self, effects: list[Effect]) -> bool:
+        """Complete the durable writes; return whether one restored a snapshot."""
         has_restored = False
-        while (
-            self._pending_writes
-            and self._pending_writes[0].correlation_id <= correlation_id
-        ):
-            write = self._pending_writes.popleft()
-            self.saved = write.advance(self.saved)
-            if write.snapshot is not None:
-                self._state_machine.restore(write.snapshot.data)
-                self._snapshot_at = write.snapshot.index
+        writes = self._pending_writes
+        while writes and writes[0].correlation_id <= self._durable_write_id:
+            if (decoding := writes[0].decoding) is not None:
+                if decoding.result is None:
+                    break
+                self._state_machine.restore(decoding.result)
                 has_restored = True
+            write = writes.popleft()
+            self.saved = write.advance(self.saved)
             effects.extend(self._deliver(write.responses))
-        more = self.drain()
-        return RaftOutput(
-            effects=[*effects, *more.effects],
-            applied=more.applied,
-            has_restored=has_restored,
-        )
+        return has_restored
 
     def drain(self) -> RaftOutput:
         """Process all pending Raft work; responses to writes are held back."""
         effects: list[Effect] = []
         applied: list[Applied] = []
+        self._has_stepped = False
+        has_restored = self._complete_writes(effects)
         while self._raft.has_ready():
             ready = self._raft.ready()
             has_changed = False
@@ -365,15 +391,20 @@ class RaftDriver:
                 else:
                     effects.extend(self._deliver((message,)))
             # A new member accepts only a snapshot that lists it.
-            if ready.committed_entries or ready.wants_snapshot:
-                at_once = has_changed or ready.wants_snapshot
-                effects.extend(self._compact(at_once=at_once))
-        return RaftOutput(effects=effects, applied=applied)
+            if has_changed or self._is_snapshot_due(ready):
+                self._start_snapshot()
+                effects.extend(self._compact())
+        effects.extend(self._compact())
+        return RaftOutput(effects=effects, applied=applied, has_restored=has_restored)
 
     def _save(self, ready: Ready, responses: tuple[Message, ...]) -> list[Effect]:
         """Queue a write; `responses` are sent once all writes so far are durable."""
-        if ready.snapshot is not None:
-            self._state_machine.truncate_after(ready.snapshot.index)
+        decoding = None
+        if (snapshot := ready.snapshot) is not None:
+            self._state_machine.truncate_after(snapshot.index)
+            decoding = self._state_machine.decode_snapshot(snapshot.data)
+            self._snapshot_at, self._snapshot_bytes = snapshot.index, len(snapshot.data)
+            self._encoding = None  # This node's own snapshot would be older.
         self._state_machine.append(ready.entries)
         hard_state = ready.hard_state or self._unsaved_commit
         if not ready.must_sync and ready.snapshot is None:
@@ -392,6 +423,7 @@ class RaftDriver:
             entries=ready.entries,
             snapshot=ready.snapshot,
             responses=responses,
+            decoding=decoding,
         )
         self._pending_writes.append(write)
         persist = Persist(
@@ -443,15 +475,24 @@ class RaftDriver:
                 effects.append(SendRaft(to=name, message=message))
         return effects
 
-    def _compact(self, *, at_once: bool) -> list[Effect]:
-        """Compact the log into a snapshot if it has grown enough, or `at_once`."""
+    def _is_snapshot_due(self, ready: Ready) -> bool:
+        grown = self._state_machine.state.index - self._snapshot_at
+        is_wanted = ready.wants_snapshot or grown >= self._settings.snapshot_every
+        return is_wanted and self._encoding is None
+
+    def _start_snapshot(self) -> None:
         index = self._state_machine.state.index
-        grown = index - self._snapshot_at
-        if not grown or (grown < self._settings.snapshot_every and not at_once):
+        if index > self._snapshot_at:
+            self._snapshot_at = index
+            self._encoding = self._state_machine.encode_snapshot()
+
+    def _compact(self) -> list[Effect]:
+        """Compact the log if the snapshot for that has been encoded."""
+        if self._encoding is None or (data := self._encoding.result) is None:
             return []
-        self._snapshot_at = index
-        tail = self._settings.tail_kept
-        snapshot = self._raft.compact(index, self._state_machine.snapshot(), tail)
+        self._encoding, self._snapshot_bytes = None, len(data)
+        index, tail = self._snapshot_at, self._settings.tail_kept
+        snapshot = self._raft.compact(index, data, tail)
         # Nothing waits for ID 0: losing this snapshot only costs a longer replay.
         compact_to = max(0, index - tail)
         return [Persist(correlation_id=0, snapshot=snapshot, compact_to=compact_to)]
@@ -464,6 +505,7 @@ class RaftDriver:
         """
         waiting = self._raft.awaiting_snapshot
         timeout = max(SNAPSHOT_TIMEOUT, 2 * self._settings.timing.loss)
+        timeout += self._snapshot_bytes / SNAPSHOT_BYTES_PER_SECOND
         for peer in waiting:
             since = self._snapshots.setdefault(peer, now)
             if now - since > timeout:
@@ -548,14 +590,19 @@ class Ticker:
         self._loss = loss
         self._length = tick_length(loss)
         self._next = now
+        self._next_step = now
 
     def deadline(self) -> float:
-        """Return when the next tick that may have an effect is due."""
+        """Return when the next snapshot step or effective tick is due."""
         quiet = min(self._driver.quiet_ticks, MAX_SKIPPED_TICKS)
-        return self._next + quiet * self._length
+        due = self._next + quiet * self._length
+        return due if self._driver.conversion is None else min(due, self._next_step)
 
     def run_due_ticks(self, now: float) -> None:
-        """Run all ticks that are due."""
+        """Run all ticks that are due, and at most one snapshot step."""
+        if self._next_step <= now:
+            self._next_step = now + SNAPSHOT_STEP_INTERVAL
+            self._driver.step_conversion()
         while self._next <= now:
             self._tick(now)
 

@@ -1,6 +1,8 @@
 """The replicated state machine: applies committed log entries on this node."""
 
+from collections.abc import Generator
 from dataclasses import dataclass
+from typing import Generic, TypeVar
 
 from clusterd.model.names import NodeName
 from clusterd.node.codec import Codec
@@ -12,6 +14,27 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 
 Session = tuple[NodeName, int]
+T = TypeVar("T")
+
+
+class Conversion(Generic[T]):
+    """A snapshot that is being encoded or decoded, one short step at a time.
+
+    The first step runs at once, which is enough for a small state.
+    """
+
+    def __init__(self, steps: Generator[None, None, T]) -> None:
+        self._steps = steps
+        self.result: T | None = None
+        self.step()
+
+    def step(self) -> None:
+        """Run the next step; the last one sets `result`."""
+        if self.result is None:
+            try:
+                next(self._steps)
+            except StopIteration as end:
+                self.result = end.value
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,15 +60,19 @@ class StateMachine:
         self._tail: dict[int, Proposal] = {}
         """The proposals that are appended but not applied, by index."""
 
-    def restore(self, data: bytes) -> None:
-        """Replace the state with a snapshot from the leader."""
-        self.state = self._codec.state_from_bytes(data)
+    def decode_snapshot(self, data: bytes) -> Conversion[Replicated]:
+        """Start decoding the data of a snapshot."""
+        return Conversion(self._codec.state_from_bytes_in_steps(data))
+
+    def restore(self, state: Replicated) -> None:
+        """Replace the state with that of a snapshot from the leader."""
+        self.state = state
         self._tail = {i: p for i, p in self._tail.items() if i > self.state.index}
 
     def replace(self, state: Replicated) -> bytes:
         """Replace the state, drop the tail, and return the snapshot data."""
         data = self._codec.state_to_bytes(state)
-        self.restore(data)
+        self.state = self._codec.state_from_bytes(data)
         self._tail = {}
         return data
 
@@ -122,9 +149,9 @@ class StateMachine:
         proposal = Proposal(request=request, command=command, since=since)
         return self._codec.proposal_to_bytes(proposal)
 
-    def snapshot(self) -> bytes:
-        """Encode the current state as the data of a snapshot."""
-        return self._codec.state_to_bytes(self.state)
+    def encode_snapshot(self) -> Conversion[bytes]:
+        """Start encoding the current state as the data of a snapshot."""
+        return Conversion(self._codec.state_to_bytes_in_steps(self.state))
 
 
 def _same_replies(before: Replicated, after: Replicated) -> bool:

@@ -4,11 +4,15 @@ All nodes decode the same entries into immutable values, so decoding each once i
 enough. Without the cache, decoding took a third of the run time.
 """
 
+from collections.abc import Generator
+
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
 from clusterd.wire import command as wire
 
 CACHE_SIZE = 2000
+MAX_SNAPSHOT_STEPS = 4
+"""Simulated states are small, so a conversion pauses by its log index, not its size."""
 
 
 class SharedCodec:
@@ -46,3 +50,22 @@ class SharedCodec:
             self._states.clear()  # Only the newest snapshot is likely to be reused.
             known = self._states[data] = wire.state_from_bytes(data)
         return known
+
+    def state_to_bytes_in_steps(
+        self, state: Replicated
+    ) -> Generator[None, None, bytes]:
+        """Encode a state, with the pauses of a large one."""
+        yield from _pauses(state)
+        return self.state_to_bytes(state)
+
+    def state_from_bytes_in_steps(
+        self, data: bytes
+    ) -> Generator[None, None, Replicated]:
+        """Decode a state, with the pauses of a large one."""
+        state = self.state_from_bytes(data)
+        yield from _pauses(state)
+        return state
+
+
+def _pauses(state: Replicated) -> list[None]:
+    return [None] * (state.index % MAX_SNAPSHOT_STEPS)

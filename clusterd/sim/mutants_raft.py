@@ -266,6 +266,8 @@ class _Misreading:
     def __init__(self, codec: Codec, own: int) -> None:
         self._codec = codec
         self._own = own
+        self.state_to_bytes_in_steps = codec.state_to_bytes_in_steps
+        self.state_from_bytes_in_steps = codec.state_from_bytes_in_steps
 
     def proposal_to_bytes(self, proposal: Proposal) -> bytes:
         return self._codec.proposal_to_bytes(proposal)

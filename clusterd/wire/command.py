@@ -1,5 +1,7 @@
 """Encode and decode the commands in the Raft log, and snapshots, as versioned JSON."""
 
+from collections.abc import Generator
+
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
 from clusterd.wire.envelope import Envelope, Version
@@ -30,3 +32,13 @@ def state_to_bytes(state: Replicated) -> bytes:
 def state_from_bytes(data: bytes) -> Replicated:
     """Return the state. Raises DecodingError or UnsupportedVersionError."""
     return _STATES.unpack(data)
+
+
+def state_to_bytes_in_steps(state: Replicated) -> Generator[None, None, bytes]:
+    """Return the result of `state_to_bytes`, yielding between short steps."""
+    return _STATES.pack_in_steps(state)
+
+
+def state_from_bytes_in_steps(data: bytes) -> Generator[None, None, Replicated]:
+    """Return the result of `state_from_bytes`, yielding between short steps."""
+    return _STATES.unpack_in_steps(data)

@@ -5,11 +5,14 @@ readable in a database shell and cannot be confused with plain JSON.
 """
 
 import re
+from collections.abc import Generator
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError, UnsupportedVersionError
+from clusterd.wire.incremental import decode_in_steps, encode_in_steps
 
 T = TypeVar("T")
 
@@ -36,6 +39,7 @@ class Envelope(Generic[T]):
     """
 
     def __init__(self, kind: object, *, subject: str, version: Version) -> None:
+        self._kind = kind
         self._codec = Codec[T](kind)
         self._subject = subject
         self._version = version
@@ -59,6 +63,19 @@ class Envelope(Generic[T]):
             if found > self._version:
                 raise self._unsupported(found) from error
             raise
+
+    def pack_in_steps(self, value: T) -> Generator[None, None, bytes]:
+        """Return the result of `pack`, yielding between short steps."""
+        return self._head + (yield from encode_in_steps(self._kind, value))
+
+    def unpack_in_steps(self, data: bytes) -> Generator[None, None, T]:
+        """Return the result of `unpack`, yielding between short steps."""
+        if data.startswith(self._head):
+            with suppress(ValueError):  # `unpack` explains what is wrong.
+                body = data[len(self._head) :]
+                value: T = yield from decode_in_steps(self._kind, body)
+                return value
+        return self.unpack(data)
 
     def _unsupported(self, found: Version) -> UnsupportedVersionError:
         major, minor = self._version.major, self._version.minor

@@ -36,6 +36,7 @@ class CheckingCodec:
 
     proposal_from_bytes = staticmethod(wire.command_from_bytes)
     state_from_bytes = staticmethod(wire.state_from_bytes)
+    state_from_bytes_in_steps = staticmethod(wire.state_from_bytes_in_steps)
 
     def proposal_to_bytes(self, proposal):
         """Encode and validate a log entry."""
@@ -53,6 +54,11 @@ class CheckingCodec:
         self.snapshots += 1
         self.violations.update(snapshot_violations(data))
         return data
+
+    def state_to_bytes_in_steps(self, state):
+        """Encode and validate a snapshot, after one pause."""
+        yield
+        return self.state_to_bytes(state)
 
 
 @pytest.mark.sim

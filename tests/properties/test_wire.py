@@ -4,8 +4,10 @@ The strategies are derived from the types, so new fields are covered automatical
 """
 
 import json
+from contextlib import suppress
 from typing import Any, assert_never
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -13,6 +15,7 @@ from clusterd.executor.inputs import Input
 from clusterd.membership.heartbeat import LinkMessage
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
+from clusterd.node.state_machine import Conversion
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
 from clusterd.raft.message import LOCAL_KINDS, Message, MessageKind
 from clusterd.state.command import Proposal
@@ -20,9 +23,16 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.wire import reflect
 from clusterd.wire.codec import Codec
-from clusterd.wire.command import command_from_bytes, command_to_bytes
+from clusterd.wire.command import (
+    command_from_bytes,
+    command_to_bytes,
+    state_from_bytes_in_steps,
+    state_to_bytes,
+    state_to_bytes_in_steps,
+)
 from clusterd.wire.errors import WireError
 from clusterd.wire.frame import RaftBatch, frame_from_bytes, frame_to_bytes
+from clusterd.wire.incremental import decode_in_steps
 from clusterd.wire.raft import (
     entry_from_bytes,
     entry_to_bytes,
@@ -116,6 +126,30 @@ INPUTS = Codec[Input](Input)
 @given(values_of(Replicated))
 def test_every_state_round_trips_canonically(state: Replicated) -> None:
     assert_round_trip(REPLICATED, state)
+    data = Conversion(state_to_bytes_in_steps(state)).result
+    assert data is not None
+    assert REPLICATED.decode(data[len(b"1.0 ") :]) == state
+    assert Conversion(decode_in_steps(Replicated, data[len(b"1.0 ") :])).result == state
+    with suppress(UnicodeEncodeError):  # A surrogate escapes only its own piece.
+        json.dumps(REPLICATED.to_data(state), ensure_ascii=False).encode()
+        assert data == state_to_bytes(state)
+
+
+@pytest.mark.parametrize(
+    ("body", "message"),
+    [
+        (b'{"status":{"history":{"a":{}}}}', "requires field `instance`"),
+        (b'{"members":[],"colour":1}', "no field `colour`"),
+        (b'{"members":{}}', "a list expected"),
+        (b'{"index":1}}', "not JSON"),
+        (b'{"users":[', "not JSON"),
+    ],
+)
+def test_damaged_snapshot_is_explained_when_decoded_in_steps(
+    body: bytes, message: str
+) -> None:
+    with pytest.raises(WireError, match=message):
+        Conversion(state_from_bytes_in_steps(b"1.0 " + body))
 
 
 @given(values_of(ClusterState) | values_of(Transition))

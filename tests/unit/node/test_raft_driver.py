@@ -19,9 +19,17 @@ from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
 from clusterd.safety.timing import FAST
 from clusterd.state.apply import apply
-from clusterd.state.command import AddMember, Found, IssueToken, Proposal, RemoveMember
+from clusterd.state.command import (
+    AddMember,
+    Audit,
+    Found,
+    IssueToken,
+    Proposal,
+    RemoveMember,
+)
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
+from clusterd.wire.incremental import STEP_BYTES
 from tests.unit.node.harness import N1, N2, N3, WALL, World, three
 
 CODEC = WireCodec()
@@ -211,6 +219,60 @@ def test_lost_snapshot_is_resent_to_new_member() -> None:
 
     assert world.state(N2).members == world.state(N1).members
     assert world.machine(N1)._driver.voters == (frozenset({1, 2}),)
+
+
+def _large_token(number: int) -> IssueToken:
+    """Return a command that adds one step to the encoding of the state."""
+    return replace(TOKEN, digest=f"{number:0{STEP_BYTES}}")
+
+
+def test_log_grows_while_a_large_snapshot_is_encoded() -> None:
+    driver, state_machine = _lead_alone()
+    tokens = [*map(_large_token, range(3))]
+    fillers = [Audit(action="secret set", node=N1)] * 1000
+    driver.propose(*(state_machine.encode("", each) for each in [*tokens, *fillers]))
+    _save_all(driver)
+    captured = state_machine.state
+
+    driver.propose(state_machine.encode("n1/a/1", TOKEN))
+    assert _save_all(driver) == ["n1/a/1"]
+    effects: list[Effect] = []
+    while driver.conversion is not None:
+        driver.step_conversion()
+        effects += driver.drain().effects
+
+    (persist,) = effects
+    assert isinstance(persist, Persist)
+    assert persist.snapshot is not None
+    assert persist.snapshot.index == captured.index < state_machine.state.index
+    assert CODEC.state_from_bytes(persist.snapshot.data) == captured
+
+
+def test_large_snapshot_is_acknowledged_only_after_it_is_decoded() -> None:
+    driver, state_machine = _consensus(1, 2)
+    state = state_machine.state
+    for index in range(2, 6):
+        state, _ = apply(
+            state, index, Proposal(request="", command=_large_token(index))
+        )
+    data, voters = CODEC.state_to_bytes(state), ConfState(voters=(1, 2))
+    snapshot = Snapshot(index=5, term=5, conf_state=voters, data=data)
+    driver.step(
+        Message(kind=MessageKind.SNAP, sender=2, to=1, term=5, snapshot=snapshot)
+    )
+    (persist,) = driver.drain().effects
+    assert isinstance(persist, Persist)
+
+    output = driver.persisted(persist.correlation_id)
+    assert driver.conversion is not None
+    while driver.conversion is not None:
+        assert (output.effects, state_machine.state.index) == ([], 1)
+        driver.step_conversion()
+        output = driver.drain()
+
+    assert output.has_restored
+    assert _kinds(output.effects) == ["AppResp"]
+    assert state_machine.state == state
 
 
 def test_removed_member_is_dropped_from_the_voters() -> None:

@@ -117,7 +117,7 @@ def test_snapshot_replaces_state_and_keeps_later_evictions() -> None:
         (_entry(state_machine, 8, EVICT), _entry(state_machine, 9, later))
     )
 
-    state_machine.restore(source.snapshot())
+    state_machine.restore(source.state)
 
     assert state_machine.state == source.state
     assert state_machine.evicted() == {(N1, 4): 9}

@@ -30,7 +30,10 @@ from clusterd.node.effects import (
     Respond,
     SendLink,
     SendRaft,
+    SendRemote,
+    SendVoter,
     Stop,
+    StoreView,
     SyncProxy,
 )
 from clusterd.node.inputs import Input, PlanFailed, Planned
@@ -92,6 +95,8 @@ class EffectDispatcher:
                 adapters.log(note)
             case Stop():
                 adapters.stop(effect)
+            case SendRemote() | SendVoter() | StoreView():
+                raise NotImplementedError("the daemon has no transport for remotes")
             case _:
                 assert_never(effect)
 

@@ -92,7 +92,8 @@ class Renew:
 class RenewAck:
     """A voter's response to `Renew`, echoing `sent_at` and `sequence`.
 
-    `granted` is false if the session is evicted or not yet known.
+    `granted` is false if the session is evicted or not yet known. The fields from
+    `voters` on are set only for a remote member.
     """
 
     sender: NodeName
@@ -104,6 +105,14 @@ class RenewAck:
     """The requester's earlier, further position, if its log was rolled back."""
     raft_id: int = 0
     """As in `Renew`."""
+    voters: tuple[frozenset[int], ...] = ()
+    """The voter sets that the sender has applied; the grant counts only for them."""
+    leader: str = ""
+    """The Raft leader; empty if the sender knows none or cannot be a relay."""
+    applied: int = 0
+    """The sender's applied log index."""
+    view: int = 0
+    """The index of the last view that it sent this member; 0 if it is not its relay."""
 
 
 LinkMessage: TypeAlias = Renew | RenewAck

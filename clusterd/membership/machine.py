@@ -17,18 +17,9 @@ from clusterd.membership.heartbeat import (
     Saved,
 )
 from clusterd.membership.peers import Peers
+from clusterd.membership.renewals import Identity, Renewals
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Identity:
-    """This node's identity; `instance` is unique to each daemon start."""
-
-    name: NodeName
-    raft_id: int
-    instance: str
-    version: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,11 +30,7 @@ class Outgoing:
     message: LinkMessage
 
 
-MAX_TRACKED_RENEWALS = 100
-"""Recent renewals whose acknowledgements are accepted; far more than one lease."""
-
-
-class MembershipMachine:
+class MembershipMachine(Renewals):
     """Exchanges heartbeats and collects the data for failure detection.
 
     `set_members` supplies the applied members, and `refuse` the evictions that are
@@ -52,45 +39,16 @@ class MembershipMachine:
 
     def __init__(self, identity: Identity, heartbeat: float, loss: float, now: float):
         """`heartbeat` and `loss` are in seconds, as in `safety.timing`."""
-        self._identity = identity
-        self._heartbeat = heartbeat
+        super().__init__(identity, heartbeat, now)
         self._started_at = now
-        self._next_at = now
-        self._sequence = 0
-        self._sent: dict[int, float] = {}
-        """The send times of recent renewals by sequence number."""
         self._members: dict[NodeName, Member] = {}
         self._refused: Mapping[tuple[NodeName, int], int] = {}
         self._saved_to = float("inf")
-        self._acked: dict[NodeName, float] = {}
-        self._acked_session = 0
         self.peers = Peers(now, loss)
-        self.boot = ""
-        self.forfeited = 0
-        self.released = 0
-        self.has_filter = False
-        self.watchdog = 0.0
-        self.saved: Saved | None = None
         self.rollback_reports: dict[NodeName, Saved | None] = {}
         """Per peer that has responded: the position it saw if we were rolled back."""
         self.newest_id = 0
         """The highest Raft ID seen in any message."""
-
-    @property
-    def version(self) -> str:
-        """The version of the program on this node."""
-        return self._identity.version
-
-    @property
-    def session(self) -> int:
-        """This node's session according to its own log; 0 if it is not a member."""
-        member = self._members.get(self._identity.name)
-        return member.session if member is not None else 0
-
-    @property
-    def acked(self) -> Mapping[NodeName, float]:
-        """Per voter the sending time of the newest acknowledged renewal."""
-        return self._acked
 
     def raft_id(self, name: NodeName) -> int:
         """Return a member's Raft ID; 0 for a non-member."""
@@ -103,10 +61,8 @@ class MembershipMachine:
         for name, member in self._members.items():
             if name not in before or before[name].raft_id != member.raft_id:
                 self.peers.reset_if_replaced(name, member.raft_id)
-        if self.session != self._acked_session:
-            # Acknowledgements do not carry over to a new session.
-            self._acked = {}
-            self._acked_session = self.session
+        own = self._members.get(self._identity.name)
+        self._set_session(own.session if own is not None else 0)
 
     def refuse(
         self,
@@ -121,26 +77,18 @@ class MembershipMachine:
         self._refused = sessions
         self._saved_to = saved_to
 
-    def deadline(self) -> float | None:
-        """Return when the next renewals are due; None until the boot ID is known."""
-        return self._next_at if self.boot else None
-
     def tick(self, now: float) -> list[Outgoing]:
         """Send renewals to every other member if they are due."""
-        if not self.boot or now < self._next_at:
+        if not self._begin_round(now):
             return []
-        self._next_at += self._heartbeat
-        if self._next_at <= now:  # After a stall, skip the missed renewals.
-            self._next_at = now + self._heartbeat
-        self._sequence += 1
-        self._sent[self._sequence] = now
-        self._sent.pop(self._sequence - MAX_TRACKED_RENEWALS, None)
         own = self._identity.name
         if self._grants(own, self.session):
             self._acked[own] = now
             self.peers.get(own).acked_at = now
-        renew = self._renew(now)
-        return [Outgoing(to=name, message=renew) for name in self._others()]
+        others = self._others()
+        heard = self.peers.ages(others, now)
+        renew = self._renewal(now, heard, tuple(self._refusals(now)))
+        return [Outgoing(to=name, message=renew) for name in others]
 
     def receive(
         self, sender: NodeName, message: LinkMessage, now: float
@@ -158,9 +106,7 @@ class MembershipMachine:
             case Renew():
                 return [] if is_successor else self._acknowledge(message, now)
             case RenewAck():
-                # A delayed acknowledgement may date from before our reboot, when the
-                # clock had a different origin.
-                if self._sent.get(message.sequence) == message.sent_at:
+                if self._answers_own_renewal(message):
                     self.rollback_reports[sender] = message.remembered
                     if not is_successor:
                         self._record_ack(message)
@@ -197,25 +143,6 @@ class MembershipMachine:
     def _others(self) -> list[NodeName]:
         return [name for name in self._members if name != self._identity.name]
 
-    def _renew(self, now: float) -> Renew:
-        return Renew(
-            sender=self._identity.name,
-            session=self.session,
-            sequence=self._sequence,
-            sent_at=now,
-            boot=self.boot,
-            instance=self._identity.instance,
-            heard=self.peers.ages(self._others(), now),
-            refusals=tuple(self._refusals(now)),
-            forfeited=self.forfeited,
-            released=self.released,
-            has_filter=self.has_filter,
-            watchdog=self.watchdog,
-            version=self._identity.version,
-            saved=self.saved,
-            raft_id=self._identity.raft_id,
-        )
-
     def _refusals(self, now: float) -> Iterable[Refusal]:
         for member in self._members.values():
             if self._grants(member.name, member.session):
@@ -245,12 +172,6 @@ class MembershipMachine:
             raft_id=self._identity.raft_id,
         )
         return [Outgoing(to=renew.sender, message=ack)]
-
-    def _record_ack(self, ack: RenewAck) -> None:
-        if not ack.granted or ack.session != self.session:
-            return
-        newest = max(self._acked.get(ack.sender, ack.sent_at), ack.sent_at)
-        self._acked[ack.sender] = newest
 
     def _grants(self, name: NodeName, session: int) -> bool:
         """Return whether this voter acknowledges that session of `name`."""

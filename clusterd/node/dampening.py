@@ -5,6 +5,7 @@ on every change.
 """
 
 from clusterd.model.attribute import AttributeChange
+from clusterd.model.names import NodeName
 from clusterd.state.attributes import expand_increment
 from clusterd.state.command import SetAttributes
 from clusterd.state.replicated import Replicated
@@ -81,7 +82,7 @@ class Dampening:
 
 
 def _committed(state: Replicated, key: Key) -> str | None:
-    for each in state.status.attributes:
+    for each in state.status.attributes_on(NodeName(key[0])):
         if (each.node, each.name, each.kind.value) == key:
             return each.value
     return None

@@ -6,7 +6,7 @@ from typing import TypeAlias
 
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.fencing import effects as fencing
-from clusterd.membership.heartbeat import LinkMessage
+from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.membership.machine import Outgoing
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
@@ -15,8 +15,10 @@ from clusterd.model.note import Note
 from clusterd.model.protection import StopStep
 from clusterd.model.proxy import ProxySpec
 from clusterd.model.status import Operation
+from clusterd.node.remote.messages import ToRemote, ToVoter
 from clusterd.raft.entry import Entry, HardState, Snapshot
 from clusterd.raft.message import Message
+from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 
 
@@ -52,10 +54,39 @@ class SendLink:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class SendRemote:
+    """Send a message from this voter to a remote member, in order; it may be lost."""
+
+    to: NodeName
+    message: RenewAck | ToRemote
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SendVoter:
+    """Send a message from this remote member to a voter, in order; it may be lost."""
+
+    to: NodeName
+    message: Renew | ToVoter
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StoreView:
+    """Store a remote member's view and the secrets it names, or stop the daemon.
+
+    The file must be replaced before the next effect is performed: a daemon that
+    restarts from an older view could repeat a start. It need not survive a power cut.
+    """
+
+    state: Replicated
+    secrets: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Connect:
     """Set the peers to connect to, with addresses as in `Member`.
 
-    The mapping includes this node, with the address to listen on.
+    On a full member the mapping lists all full members, including this node with the
+    address to listen on. On a remote member it lists the voters.
     """
 
     peers: Mapping[NodeName, str]
@@ -154,6 +185,9 @@ Effect: TypeAlias = (
     Persist
     | SendRaft
     | SendLink
+    | SendRemote
+    | SendVoter
+    | StoreView
     | Connect
     | RunAgent
     | KillAgent

@@ -7,11 +7,12 @@ from typing import TypeAlias
 from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached, RunnerLost
 from clusterd.fencing import inputs as fencing
 from clusterd.fencing.traits import AgentTraits
-from clusterd.membership.heartbeat import LinkMessage
+from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.model.agent import AgentName
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import SyncResult
 from clusterd.model.transition import Transition
+from clusterd.node.remote.messages import ToRemote, ToVoter
 from clusterd.raft.message import Message
 from clusterd.state.command import Command
 
@@ -35,6 +36,37 @@ class LinkReceived:
 
     sender: NodeName
     message: LinkMessage
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RemoteReceived:
+    """A message from a remote member, on a voter. Its content is not trusted.
+
+    `sender` and `member_id` (its `Member.raft_id`) are authenticated.
+    """
+
+    sender: NodeName
+    member_id: int
+    message: Renew | ToVoter
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class VoterReceived:
+    """A message from an authenticated voter, on a remote member."""
+
+    sender: NodeName
+    message: RenewAck | ToRemote
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class VoterLinkChanged:
+    """A remote member's connection to a voter was opened or has broken.
+
+    The heartbeats reveal both too, but only after seconds.
+    """
+
+    voter: NodeName
+    is_up: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -195,6 +227,9 @@ Input: TypeAlias = (
     | Batch
     | RaftReceived
     | LinkReceived
+    | RemoteReceived
+    | VoterReceived
+    | VoterLinkChanged
     | Persisted
     | PersistFailed
     | AgentExited

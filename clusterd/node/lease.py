@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from clusterd.membership.machine import MembershipMachine
+from clusterd.membership.renewals import Renewals
 from clusterd.model.membership import Member, MemberState, machine_boot_id
 from clusterd.model.names import InstanceName, NodeName, ResourceName, instance_name
 from clusterd.model.protection import GuardRule, Protection, StopStep
@@ -74,7 +74,8 @@ def _instances(
         names.append(history.started.instance)
     top = state.configuration.top_of(name)
     if isinstance(top, Clone) and not top.copies:
-        names += [instance_name(name, number) for number in range(len(state.members))]
+        count = len(state.full_members)
+        names += [instance_name(name, number) for number in range(count)]
     else:
         names.append(InstanceName(name))
     return tuple(dict.fromkeys(names))
@@ -166,7 +167,7 @@ class LeaseHolder:
 
     def renew(
         self,
-        membership: MembershipMachine,
+        renewals: Renewals,
         voters: Voters,
         state: Replicated,
         now: float,
@@ -175,9 +176,9 @@ class LeaseHolder:
 
         An expired lease is never extended; the guard enforces the same rule.
         """
-        self._refresh(state, membership.boot)
-        if membership.session != self._session:
-            self._session = membership.session
+        self._refresh(state, renewals.boot)
+        if renewals.session != self._session:
+            self._session = renewals.session
             self.until = float("-inf")
             self._sent_exclusive = {}
             self._first_query_at = self._next_query_at = 0.0
@@ -185,9 +186,9 @@ class LeaseHolder:
             self.forfeit(self._session)
         if self._session <= self.forfeited or not self.is_guarded:
             self.until = float("-inf")
-            return self._release_session(state, membership.boot, now)
+            return self._release_session(state, renewals.boot, now)
         ids = self._ids
-        acked = {ids[n]: at for n, at in membership.acked.items() if n in ids}
+        acked = {ids[n]: at for n, at in renewals.acked.items() if n in ids}
         base = lease_base(voters, acked)
         if base is None:
             return []
@@ -282,10 +283,9 @@ class LeaseHolder:
             known
         )
         if seen is None or seen.members is not state.members:
-            self._ids = {each.name: each.raft_id for each in state.members}
+            self._ids = {each.name: each.raft_id for each in state.full_members}
         # Most state changes concern other nodes and need no recomputation.
-        histories = state.status.history.values()
-        own = [each for each in histories if each.node == self._node]
+        own = list(state.status.histories_on(self._node))
         if (
             seen is None
             or seen.members is not state.members

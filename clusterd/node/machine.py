@@ -11,24 +11,20 @@ from typing import assert_never
 from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.machine import CoordinatorMachine
 from clusterd.coordinator.membership import Context
-from clusterd.executor import effects as executor_effects
 from clusterd.executor.inputs import (
     AgentExited,
     Noticed,
     RunnerAttached,
     RunnerLost,
-    Wake,
 )
-from clusterd.executor.inputs import Input as ExecutorInput
-from clusterd.executor.machine import ExecutorMachine
 from clusterd.membership.heartbeat import RenewAck, Saved
-from clusterd.membership.machine import Identity, MembershipMachine
+from clusterd.membership.machine import MembershipMachine
+from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeChange
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
-from clusterd.model.result import NOTICED, OperationResult
 from clusterd.model.status import Operation
 from clusterd.node import fencing
 from clusterd.node.address_book import AddressBook
@@ -70,11 +66,12 @@ from clusterd.node.inputs import (
     RaftReceived,
     RecoveryRequested,
     ReleaseRequested,
+    RemoteReceived,
     Tick,
+    VoterLinkChanged,
+    VoterReceived,
 )
-from clusterd.node.lease import LeaseHolder
 from clusterd.node.load_balancers.reconciler import BalancerReconciler
-from clusterd.node.operations import OperationInbox
 from clusterd.node.proposer import PendingProposals, Proposer
 from clusterd.node.quorum_check import check_quorum_after
 from clusterd.node.raft_driver import (
@@ -86,6 +83,7 @@ from clusterd.node.raft_driver import (
     tick_length,
 )
 from clusterd.node.recovery import HAS_QUORUM, without_others
+from clusterd.node.resource_host import ResourceHost
 from clusterd.node.rollback_check import step_unless_rolled_back, verify_log
 from clusterd.node.settings import NodeSettings
 from clusterd.node.state_machine import StateMachine
@@ -94,8 +92,6 @@ from clusterd.raft.follower import LEADER_MESSAGE_RULES
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message
 from clusterd.state.command import EndFencing, Release, ReportProxy, SetAttributes
-from clusterd.state.formats import FORMAT_2
-from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 
@@ -152,8 +148,6 @@ class NodeMachine:
         self._membership = MembershipMachine(
             identity, timing.heartbeat, timing.loss, now
         )
-        self._executor = ExecutorMachine(settings.name, cores=settings.cores)
-        self._operations = OperationInbox(settings.name)
         self._balancers = BalancerReconciler(settings.name)
         self._is_caught_up = False
         self._last_restored = restored.entries[-1].index if restored.entries else 0
@@ -161,11 +155,17 @@ class NodeMachine:
         self._fencing = FencingDriver(rng)
         self._takeover = TwoNodeTakeover(self._driver, rng)
         self._fence_agents: frozenset[AgentName] = frozenset()
-        self._lease = LeaseHolder(settings.name, timing, now)
         self._proposer = Proposer(
             PendingProposals(f"{settings.name}/{settings.instance}"),
             self._driver,
             self._state_machine,
+        )
+        self._host = ResourceHost(
+            settings,
+            self._membership,
+            lambda: self.state,
+            self._proposer.submit_result,
+            now,
         )
         self._dampening = Dampening()
         self._replay_to = restored.hard_state.commit
@@ -173,7 +173,6 @@ class NodeMachine:
         self._leader_at = now
         self._peers: dict[NodeName, str] = {}
         self._seen_state: Replicated | None = None
-        self._executor_at: float | None = None
         self._write_timer = WriteTimer(timing.loss)
         self._ticker = Ticker(self._driver, self._write_timer, timing.loss, now)
         self._now = now
@@ -219,8 +218,8 @@ class NodeMachine:
             leader_age=0.0 if leader else now - self._leader_at,
             is_coordinator=self._coordinator.is_in_charge,
             settled=self._coordinator.is_settled,
-            lease_valid=self._lease.is_valid(now),
-            is_releasing=self._lease.is_releasing,
+            lease_valid=self._host.lease.is_valid(now),
+            is_releasing=self._host.lease.is_releasing,
             has_filter=self._membership.has_filter,
             heard_ages=self._membership.peers.ages(others, now),
             term=self._driver.term,
@@ -244,6 +243,7 @@ class NodeMachine:
     def start(self, now: float, wall: float) -> list[Effect]:
         """Replay the log and return the initial effects."""
         self._now, self._wall = now, wall
+        self._host.set_time(now, wall)
         effects = self._on_state_changed()
         effects.extend(self._process_raft_output(self._driver.drain()))
         return effects
@@ -253,7 +253,7 @@ class NodeMachine:
         due = self._ticker.deadline()
         for each in (
             self._membership.deadline(),
-            self._executor_at,
+            self._host.deadline(),
             self._coordinator.deadline(),
             self._fencing.deadline(),
             self._proposer.deadline(),
@@ -267,6 +267,7 @@ class NodeMachine:
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Process one input and return the effects to perform, in order."""
         self._now, self._wall = now, wall
+        self._host.set_time(now, wall)
         self._ticker.run_quiet_ticks(now)
         effects = self._dispatch(event)
         is_done = False
@@ -315,36 +316,19 @@ class NodeMachine:
                 self._driver.transfer_leadership()
                 last = self._process_raft_output(self._driver.drain())
                 return [*last, Stop(reason=reason, restart=False)]
-            case RunnerAttached(boot=boot):
-                self._membership.boot = boot
+            case RunnerAttached():
                 self._balancers.on_runner(event)
-                return [*self._feed_executor(event), *self._run_balancers()]
+                return [*self._host.on_runner(event), *self._run_balancers()]
             case RunnerLost():
                 self._balancers.on_runner(None)
-                return self._feed_executor(event)
-            case Noticed() if self._lease.is_over(self._now):
-                return []  # The guard stopped it; this is not a resource failure.
-            case AgentExited():
-                return self._feed_executor(self._operations.with_corrected_time(event))
-            case Noticed():
-                return self._feed_executor(event)
+                return self._host.on_runner(event)
+            case AgentExited() | Noticed():
+                return self._host.on_runner(event)
             case ProxySynced() | GateCalled() | ProxyFilesChanged() | ProxySpecFound():
                 self._balancers.handle(event, self._now)
                 return self._run_balancers()
-            case GuardAttached():
-                self._membership.has_filter = event.has_filter
-                self._membership.watchdog = event.watchdog
-                self._lease.on_guard_attached(
-                    event, self.state.member(self.settings.name)
-                )
-                return self._renew_lease()
-            case GuardStalled():
-                # Kernel lease timers are no longer renewed: give up the session so that
-                # another node takes over.
-                self._lease.forfeit(self._membership.session)
-                return self._renew_lease()
-            case GuardReleased(session=session, asked=asked):
-                self._lease.on_guard_released(session, asked)
+            case GuardAttached() | GuardStalled() | GuardReleased():
+                self._host.on_guard(event)
                 return self._renew_lease()
             case Planned(correlation_id=correlation_id, transition=transition):
                 context = self._context()
@@ -369,6 +353,8 @@ class NodeMachine:
                 return self._handle_client_request(event)
             case RecoveryRequested() | LeadershipRequested() | ReleaseRequested():
                 return self._handle_local_request(event)
+            case RemoteReceived() | VoterReceived() | VoterLinkChanged():
+                return []
             case _:
                 assert_never(event)
 
@@ -381,8 +367,7 @@ class NodeMachine:
         self._membership.saved = self._driver.saved
         effects.extend(link_effects(self._membership.tick(self._now)))
         effects.extend(self._renew_lease())
-        if self._executor_at is not None and self._executor_at <= self._now:
-            effects.extend(self._feed_executor(Wake()))
+        effects.extend(self._host.tick())
         effects.extend(self._run_balancers())
         self._driver.reconcile_voters()
         self._driver.retry_snapshots(self._now)
@@ -434,13 +419,13 @@ class NodeMachine:
         if self.state is not self._seen_state:  # By entries, or by a snapshot.
             effects.extend(self._on_state_changed())
         if output.has_restored:
-            self._operations.resync()
+            self._host.operations.resync()
         for applied in output.applied:
             is_live = applied.after.index > self._replay_to
             effects.extend(self._proposer.on_applied(applied, is_live=is_live))
             if applied.is_duplicate:
                 continue
-            self._operations.on_command(applied.command)
+            self._host.operations.on_command(applied.command)
             if isinstance(applied.command, EndFencing) and applied.command.proves:
                 # Heartbeats from before the fencing must not readmit the node.
                 self._membership.peers.mark_fenced(applied.command.target)
@@ -457,7 +442,7 @@ class NodeMachine:
         """Pass the new replicated state to the components that depend on it."""
         self._seen_state = self.state
         self._membership.set_members(self.state.members)
-        self._address_book.update(self.state.members)
+        self._address_book.update(self.state.full_members)
         return [
             *self._renew_lease(),
             *self._update_connections(),
@@ -474,7 +459,7 @@ class NodeMachine:
         return [DescribeFenceAgents(agents=agents)]
 
     def _update_connections(self) -> list[Effect]:
-        wanted = {m.raft_id for m in self.state.members} | self._driver.member_ids
+        wanted = {m.raft_id for m in self.state.full_members} | self._driver.member_ids
         if not self.state.members:
             wanted |= set(self.settings.seeds)
         peers = self._address_book.addresses(wanted)
@@ -485,14 +470,10 @@ class NodeMachine:
 
     def _dispatch_operations(self) -> list[Effect]:
         """Pass this node's scheduled operations to the executor."""
-        lease = self._lease.may_start(self._now)
         has_balancers = self._balancers.is_needed(self.state)
-        ready = self._operations.take_ready(
-            self.state,
-            lease_valid=lease,
-            must_wait=self._waits_for_balancer if has_balancers else None,
+        effects = self._host.dispatch_operations(
+            self._waits_for_balancer if has_balancers else None
         )
-        effects = [effect for each in ready for effect in self._feed_executor(each)]
         if has_balancers:
             effects.extend(self._reconcile_balancers())
         return effects
@@ -507,7 +488,7 @@ class NodeMachine:
         return []
 
     def _waits_for_balancer(self, operation: Operation) -> bool:
-        has_lease = not self._lease.is_over(self._now)
+        has_lease = not self._host.lease.is_over(self._now)
         return self._balancers.must_wait(
             self.state, operation, self._now, has_lease=has_lease
         )
@@ -551,14 +532,8 @@ class NodeMachine:
         """Extend the lease from the acknowledgements; run operations waiting for it."""
         effects: list[Effect] = []
         effects.extend(verify_log(self._driver, self._membership, self.state))
-        effects.extend(
-            self._lease.renew(
-                self._membership, self._driver.voters, self.state, self._now
-            )
-        )
-        self._membership.forfeited = self._lease.forfeited
-        self._membership.released = self._lease.released
-        if self._operations.is_waiting_for_lease and self._lease.may_start(self._now):
+        effects.extend(self._host.renew_lease(self._driver.voters))
+        if self._host.has_unblocked_operations:
             effects.extend(self._dispatch_operations())
         return effects
 
@@ -572,70 +547,8 @@ class NodeMachine:
             self._driver.request_leadership()
             return []
         self._driver.transfer_leadership()
-        self._lease.forfeit(self._membership.session)
+        self._host.forfeit_session()
         return self._renew_lease()
-
-    def _feed_executor(self, event: ExecutorInput) -> list[Effect]:
-        limit = self.state.configuration.properties.node_action_limit
-        self._executor.use_default_limit(is_enabled=not limit)
-        return self._route_executor_effects(self._executor.handle(event, self._now))
-
-    def _route_executor_effects(
-        self, done: list[executor_effects.Effect]
-    ) -> list[Effect]:
-        """Translate the executor's effects and submit its results to the log."""
-        self._executor_at = self._executor.deadline()
-        effects: list[Effect] = []
-        for each in done:
-            match each:
-                case executor_effects.Report(result=result) if (
-                    self._is_caused_by_release(result)
-                ):
-                    pass  # The next session begins with a probe.
-                case executor_effects.Report(result=result):
-                    # A result without an agent run has no timestamp yet.
-                    at = result.finished_wall or self._operations.correct_wall_time(
-                        self._wall
-                    )
-                    result = replace(result, finished_wall=at)
-                    if self.state.format < FORMAT_2:
-                        result = replace(result, evidence=None, evidence_detail="")
-                    result = fail_unleased_address(self.state, result)
-                    self._proposer.submit_result(
-                        result, self._now, self._executor.active_count
-                    )
-                case executor_effects.LogNote(note=note):
-                    effects.append(LogNote(note=note))
-                case executor_effects.RunAgent():
-                    effects.append(self._bind_to_lease(each))
-                case _:
-                    effects.append(each)
-        return effects
-
-    def _is_caused_by_release(self, result: OperationResult) -> bool:
-        """Return whether a monitor failed only because the lease ended."""
-        return (
-            result.operation == "monitor"
-            and (bool(result.interval) or result.operation_id.endswith(f"@{NOTICED}"))
-            and result.is_failure
-            and self._lease.is_over(self._now)
-            and self._lease.is_leased(result.instance)
-        )
-
-    def _bind_to_lease(
-        self, run: executor_effects.RunAgent
-    ) -> executor_effects.RunAgent:
-        """Limit a start to the present lease; keep maintenance out of the lease."""
-        if run.exclusive:
-            session = {"CLUSTERD_SESSION": str(self._membership.session)}
-            return replace(
-                run,
-                not_after=self._lease.reserve_start_deadline(),
-                environment={**run.environment, **session},
-            )
-        if run.action == "monitor" and self._lease.is_suspended(run.instance):
-            return replace(run, leased=False, inspect=False)
-        return run
 
     def _route_coordinator_effects(
         self, wanted: list[coordinator_effects.Effect]

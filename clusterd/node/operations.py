@@ -122,7 +122,7 @@ class OperationInbox:
     def _adopt(
         self, state: Replicated, must_wait: Callable[[Operation], bool] | None
     ) -> Adopt:
-        own = [h for h in state.status.history.values() if h.node == self._node]
+        own = state.status.histories_on(self._node)
         pending = [each for h in own for each in h.pending]
         recurring = [each for h in own for each in h.recurring.values()]
         self._waiting = [each for each in pending if _needs_lease(state, each)]

@@ -28,7 +28,10 @@ from clusterd.node.effects import (
     Respond,
     SendLink,
     SendRaft,
+    SendRemote,
+    SendVoter,
     Stop,
+    StoreView,
     SyncProxy,
 )
 from clusterd.node.inputs import (
@@ -104,6 +107,9 @@ _Rare: TypeAlias = (
     | SyncProxy
     | CallGate
     | RemoveProxySpec
+    | SendRemote
+    | SendVoter
+    | StoreView
     | Connect
     | Respond
     | LogNote
@@ -415,6 +421,8 @@ class Computer:
             case Stop(reason=reason):
                 self.log(f"the daemon stops: {reason}")
                 self.kill_daemon()
+            case SendRemote() | SendVoter() | StoreView():
+                raise NotImplementedError("the simulator has no remote members")
             case SyncProxy() | CallGate() | RemoveProxySpec():
                 raise NotImplementedError("the simulator has no load balancers")
             case _:

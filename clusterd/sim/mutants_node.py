@@ -7,7 +7,6 @@ from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.membership import Context
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
-from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.membership import MemberState, Proof
 from clusterd.model.names import NodeName, history_name
@@ -214,7 +213,7 @@ class StartsWithoutLease(NodeMachine):
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Disable the lease check and the start deadline."""
-        self._lease.may_start = lambda now: True  # type: ignore[method-assign]
+        self._host.lease.may_start = lambda now: True  # type: ignore[method-assign]
         return [
             replace(each, not_after=None) if isinstance(each, RunAgent) else each
             for each in super().handle(event, now, wall)
@@ -322,10 +321,11 @@ class RemembersItsLeader(NodeMachine):
 class OverlooksDeaths(NodeMachine):
     """A recurring monitor that finds its resource stopped counts as successful."""
 
-    def _feed_executor(self, event: ExecutorInput) -> list[Effect]:
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
+        """Replace the exit status."""
         if isinstance(event, AgentExited) and event.status == ExitCode.NOT_RUNNING:
             histories = self.state.status.history.values()
             ids = (op.operation_id for e in histories for op in e.recurring.values())
             if any(event.run.startswith(f"{each}@") for each in ids):
                 event = replace(event, status=ExitCode.SUCCESS.value)
-        return super()._feed_executor(event)
+        return super().handle(event, now, wall)

@@ -60,6 +60,10 @@ def ack_to_wire(ack: RenewAck) -> peers_pb2.RenewAck:
         granted=ack.granted,
         remembered=_saved_to_wire(ack.remembered),
         raft_id=ack.raft_id,
+        voters=[peers_pb2.VoterSet(raft_ids=sorted(each)) for each in ack.voters],
+        leader=ack.leader,
+        applied=ack.applied,
+        view=ack.view,
     )
 
 
@@ -74,6 +78,10 @@ def ack_from_wire(wire: peers_pb2.RenewAck) -> RenewAck:
         granted=wire.granted,
         remembered=_saved_from_wire(wire.remembered) if has_saved else None,
         raft_id=wire.raft_id,
+        voters=tuple([frozenset(each.raft_ids) for each in wire.voters]),
+        leader=wire.leader,
+        applied=wire.applied,
+        view=wire.view,
     )
 
 

@@ -25,10 +25,15 @@ class Unsubscribe:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Submit:
-    """Ask the relay to propose a command. `request` is the same in every retry."""
+    """Ask the relay to propose a command. `request` is the same in every retry.
+
+    `index` is that of the sender's view: a relay that is behind it cannot judge the
+    command.
+    """
 
     request: str
     command: Command
+    index: int = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -127,7 +127,7 @@ class Refusal(_message.Message):
     def __init__(self, node: _Optional[str] = ..., session: _Optional[int] = ..., ack_age: _Optional[float] = ..., index: _Optional[int] = ...) -> None: ...
 
 class RenewAck(_message.Message):
-    __slots__ = ("sender", "session", "sequence", "sent_at", "granted", "remembered", "raft_id")
+    __slots__ = ("sender", "session", "sequence", "sent_at", "granted", "remembered", "raft_id", "voters", "leader", "applied", "view")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
@@ -135,6 +135,10 @@ class RenewAck(_message.Message):
     GRANTED_FIELD_NUMBER: _ClassVar[int]
     REMEMBERED_FIELD_NUMBER: _ClassVar[int]
     RAFT_ID_FIELD_NUMBER: _ClassVar[int]
+    VOTERS_FIELD_NUMBER: _ClassVar[int]
+    LEADER_FIELD_NUMBER: _ClassVar[int]
+    APPLIED_FIELD_NUMBER: _ClassVar[int]
+    VIEW_FIELD_NUMBER: _ClassVar[int]
     sender: str
     session: int
     sequence: int
@@ -142,7 +146,17 @@ class RenewAck(_message.Message):
     granted: bool
     remembered: Saved
     raft_id: int
-    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., granted: _Optional[bool] = ..., remembered: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ...) -> None: ...
+    voters: _containers.RepeatedCompositeFieldContainer[VoterSet]
+    leader: str
+    applied: int
+    view: int
+    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., granted: _Optional[bool] = ..., remembered: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., voters: _Optional[_Iterable[_Union[VoterSet, _Mapping]]] = ..., leader: _Optional[str] = ..., applied: _Optional[int] = ..., view: _Optional[int] = ...) -> None: ...
+
+class VoterSet(_message.Message):
+    __slots__ = ("raft_ids",)
+    RAFT_IDS_FIELD_NUMBER: _ClassVar[int]
+    raft_ids: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, raft_ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class RaftBatch(_message.Message):
     __slots__ = ("messages",)

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 from clusterd.coordinator.membership import Context
 from clusterd.membership.heartbeat import Refusal, Renew
-from clusterd.membership.machine import Identity, MembershipMachine
+from clusterd.membership.machine import MembershipMachine
+from clusterd.membership.renewals import Identity
 from clusterd.model.names import NodeName
 from clusterd.safety.timing import FAST
 from clusterd.state.command import Evict

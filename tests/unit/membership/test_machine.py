@@ -6,7 +6,8 @@ from dataclasses import replace
 import pytest
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck
-from clusterd.membership.machine import Identity, MembershipMachine, Outgoing
+from clusterd.membership.machine import MembershipMachine, Outgoing
+from clusterd.membership.renewals import Identity
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 

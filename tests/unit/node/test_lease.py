@@ -3,7 +3,8 @@
 from dataclasses import replace
 
 from clusterd.membership.heartbeat import RenewAck
-from clusterd.membership.machine import Identity, MembershipMachine
+from clusterd.membership.machine import MembershipMachine
+from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
 from clusterd.model.membership import Member, MemberState

@@ -1,0 +1,188 @@
+"""Run resources on this node: its operations, their results and the lease they need.
+
+Full members and remote members share this component. They differ in where the state
+comes from and in how results reach the Raft log.
+"""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import TypeAlias
+
+from clusterd.executor import effects as executor_effects
+from clusterd.executor.inputs import (
+    AgentExited,
+    Noticed,
+    RunnerAttached,
+    RunnerLost,
+    Wake,
+)
+from clusterd.executor.inputs import Input as ExecutorInput
+from clusterd.executor.machine import ExecutorMachine
+from clusterd.membership.renewals import Renewals
+from clusterd.model.result import NOTICED, OperationResult
+from clusterd.model.status import Operation
+from clusterd.node.effects import Effect, LogNote
+from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
+from clusterd.node.lease import LeaseHolder
+from clusterd.node.operations import OperationInbox
+from clusterd.node.settings import NodeSettings
+from clusterd.safety.lease import Voters
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.protection import fail_unleased_address
+from clusterd.state.replicated import Replicated
+
+RunnerInput: TypeAlias = AgentExited | Noticed | RunnerAttached | RunnerLost
+GuardInput: TypeAlias = GuardAttached | GuardStalled | GuardReleased
+ResultSink: TypeAlias = Callable[[OperationResult, float, int], None]
+"""Takes a result, the current time and the number of agents that are still running."""
+
+
+class ResourceHost:
+    """Connects the operation inbox, the executor and the lease of one node.
+
+    Call `set_time` before each input, and `renew_lease` after each input of the guard.
+    """
+
+    def __init__(
+        self,
+        settings: NodeSettings,
+        renewals: Renewals,
+        state: Callable[[], Replicated],
+        submit_result: ResultSink,
+        now: float,
+    ) -> None:
+        """`state` returns the current state; `settings.timing` is this node's own."""
+        self._name = settings.name
+        self._renewals = renewals
+        self._state = state
+        self._submit_result = submit_result
+        self._executor = ExecutorMachine(settings.name, cores=settings.cores)
+        self.operations = OperationInbox(settings.name)
+        self.lease = LeaseHolder(settings.name, settings.timing, now)
+        self._executor_at: float | None = None
+        self._now = now
+        self._wall = 0.0
+
+    def set_time(self, now: float, wall: float) -> None:
+        """Set the boot-time clock and the wall clock, in seconds."""
+        self._now, self._wall = now, wall
+
+    def deadline(self) -> float | None:
+        """Return when `tick` must be called next, or None."""
+        return self._executor_at
+
+    def tick(self) -> list[Effect]:
+        """Run the monitors and timeouts that are due."""
+        if self._executor_at is None or self._now < self._executor_at:
+            return []
+        return self.feed_executor(Wake())
+
+    def on_runner(self, event: RunnerInput) -> list[Effect]:
+        """Process an input from the runner."""
+        match event:
+            case RunnerAttached(boot=boot):
+                self._renewals.boot = boot
+            case AgentExited():
+                event = self.operations.with_corrected_time(event)
+            case Noticed(instance=instance) if self.lease.is_over(
+                self._now
+            ) and self.lease.is_leased(instance):
+                return []  # The guard stopped it; this is not a resource failure.
+        return self.feed_executor(event)
+
+    def on_guard(self, event: GuardInput) -> None:
+        """Record an input from the guard."""
+        match event:
+            case GuardAttached():
+                self._renewals.has_filter = event.has_filter
+                self._renewals.watchdog = event.watchdog
+                self.lease.on_guard_attached(event, self._state().member(self._name))
+            case GuardStalled():
+                # Kernel lease timers are no longer renewed: give up the session so that
+                # another node takes over.
+                self.forfeit_session()
+            case GuardReleased(session=session, asked=asked):
+                self.lease.on_guard_released(session, asked)
+
+    def forfeit_session(self) -> None:
+        """Give up the current session; `renew_lease` then releases its resources."""
+        self.lease.forfeit(self._renewals.session)
+
+    def renew_lease(self, voters: Voters) -> list[Effect]:
+        """Extend the lease from the acknowledgements, or release an ended session."""
+        holds = self.lease.renew(self._renewals, voters, self._state(), self._now)
+        self._renewals.forfeited = self.lease.forfeited
+        self._renewals.released = self.lease.released
+        return [*holds]
+
+    @property
+    def has_unblocked_operations(self) -> bool:
+        """Whether an operation was waiting for the lease, which is now valid."""
+        return self.operations.is_waiting_for_lease and self.lease.may_start(self._now)
+
+    def dispatch_operations(
+        self, must_wait: Callable[[Operation], bool] | None = None
+    ) -> list[Effect]:
+        """Pass the scheduled operations to the executor, except those to hold back."""
+        ready = self.operations.take_ready(
+            self._state(),
+            lease_valid=self.lease.may_start(self._now),
+            must_wait=must_wait,
+        )
+        return [effect for each in ready for effect in self.feed_executor(each)]
+
+    def feed_executor(self, event: ExecutorInput) -> list[Effect]:
+        """Pass an input to the executor, and submit the results that follow from it."""
+        limit = self._state().configuration.properties.node_action_limit
+        self._executor.use_default_limit(is_enabled=not limit)
+        done = self._executor.handle(event, self._now)
+        self._executor_at = self._executor.deadline()
+        effects: list[Effect] = []
+        for each in done:
+            match each:
+                case executor_effects.Report(result=result):
+                    self._report(result)
+                case executor_effects.LogNote(note=note):
+                    effects.append(LogNote(note=note))
+                case executor_effects.RunAgent():
+                    effects.append(self._bind_to_lease(each))
+                case _:
+                    effects.append(each)
+        return effects
+
+    def _report(self, result: OperationResult) -> None:
+        if self._is_caused_by_release(result):
+            return  # The next session begins with a probe.
+        state = self._state()
+        # A result without an agent run has no timestamp yet.
+        at = result.finished_wall or self.operations.correct_wall_time(self._wall)
+        result = replace(result, finished_wall=at)
+        if state.format < FORMAT_2:
+            result = replace(result, evidence=None, evidence_detail="")
+        result = fail_unleased_address(state, result)
+        self._submit_result(result, self._now, self._executor.active_count)
+
+    def _is_caused_by_release(self, result: OperationResult) -> bool:
+        """Return whether a monitor failed only because the lease ended."""
+        return (
+            result.operation == "monitor"
+            and (bool(result.interval) or result.operation_id.endswith(f"@{NOTICED}"))
+            and result.is_failure
+            and self.lease.is_over(self._now)
+            and self.lease.is_leased(result.instance)
+        )
+
+    def _bind_to_lease(
+        self, run: executor_effects.RunAgent
+    ) -> executor_effects.RunAgent:
+        """Limit a start to the present lease; keep maintenance out of the lease."""
+        if run.exclusive:
+            session = {"CLUSTERD_SESSION": str(self._renewals.session)}
+            return replace(
+                run,
+                not_after=self.lease.reserve_start_deadline(),
+                environment={**run.environment, **session},
+            )
+        if run.action == "monitor" and self.lease.is_suspended(run.instance):
+            return replace(run, leased=False, inspect=False)
+        return run

@@ -6,34 +6,41 @@ Hashing or comparing the part instead would cost as much as building the index.
 """
 
 from collections.abc import Callable
-from typing import Generic, TypeVar
+from typing import Generic, TypeVar, TypeVarTuple
 
-Source = TypeVar("Source")
+Sources = TypeVarTuple("Sources")
 Result = TypeVar("Result")
 
 RESULTS_KEPT = 16
 
 
-class IdentityCache(Generic[Source, Result]):
-    """A decorator for a pure function of one argument that is never modified."""
+class IdentityCache(Generic[*Sources, Result]):
+    """A decorator for a pure function whose arguments are never modified."""
 
-    def __init__(self, compute: Callable[[Source], Result]) -> None:
+    def __init__(
+        self, compute: Callable[[*Sources], Result], kept: int = RESULTS_KEPT
+    ) -> None:
         self._compute = compute
-        # An entry keeps its source alive, so that the id cannot be reused.
-        self._known: dict[int, tuple[Source, Result]] = {}
+        self._kept = kept
+        # An entry keeps its sources alive, so that their ids cannot be reused.
+        self._known: dict[object, tuple[object, Result]] = {}
 
-    def __call__(self, source: Source) -> Result:
-        """Return the result for `source`; the caller must not modify it."""
-        known = self._known.get(id(source))
+    def __call__(self, *sources: *Sources) -> Result:
+        """Return the result for `sources`; the caller must not modify it."""
+        known = self._known.get(_key(sources))
         if known is not None:
             return known[1]
-        result = self._compute(source)
-        self.store(source, result)
+        result = self._compute(*sources)
+        self.store(*sources, result=result)
         return result
 
-    def store(self, source: Source, result: Result) -> None:
+    def store(self, *sources: *Sources, result: Result) -> None:
         """Cache a result that the caller has derived from an earlier one."""
         known = self._known
-        known[id(source)] = (source, result)
-        if len(known) > RESULTS_KEPT:
+        known[_key(sources)] = (sources, result)
+        if len(known) > self._kept:
             del known[next(iter(known))]
+
+
+def _key(sources: tuple[object, ...]) -> object:
+    return id(sources[0]) if len(sources) == 1 else tuple(map(id, sources))

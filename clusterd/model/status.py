@@ -1,7 +1,7 @@
 """Runtime status: operation history, fail counts, standby, bans, moves, attributes."""
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import TypeVar
@@ -211,6 +211,10 @@ class Status:
         history = self.history
         return [history[key] for key in _history_keys(history).get(node, ())]
 
+    def nodes_with(self, name: ResourceName) -> Sequence[NodeName]:
+        """Return the nodes that have an operation history of primitive `name`."""
+        return _nodes_by_primitive(_history_keys(self.history)).get(name, ())
+
     def fail_counts_on(self, node: NodeName) -> tuple[FailCount, ...]:
         """Return the fail counts of `node`."""
         return _fail_counts_by_node(self.fail_counts).get(node, ())
@@ -226,7 +230,7 @@ class Status:
         if key not in self.history:
             keys = {**keys, new.node: (*keys.get(new.node, ()), key)}
         history = {**self.history, key: new}
-        _history_keys.store(history, keys)
+        _history_keys.store(history, result=keys)
         return replace(self, history=history)
 
     def with_histories_on(self, node: NodeName, new: list[NodeHistory]) -> "Status":
@@ -237,7 +241,7 @@ class Status:
         for key in keys.get(node, ()):
             del history[key]
         history.update(own)
-        _history_keys.store(history, {**keys, node: tuple(own)})
+        _history_keys.store(history, result={**keys, node: tuple(own)})
         return replace(self, history=history)
 
 
@@ -273,6 +277,17 @@ def _history_keys(
     for key, each in history.items():
         keys[each.node].append(key)
     return {node: tuple(group) for node, group in keys.items()}
+
+
+@IdentityCache
+def _nodes_by_primitive(
+    keys: Mapping[NodeName, tuple[str, ...]],
+) -> Mapping[str, Sequence[NodeName]]:
+    nodes: defaultdict[str, list[NodeName]] = defaultdict(list)
+    for node, own in keys.items():
+        for key in own:
+            nodes[key[len(node) + 1 :]].append(node)
+    return nodes
 
 
 def is_drained_for_reboot(status: Status, node: NodeName) -> bool:

@@ -9,6 +9,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory
+from clusterd.state.hosts import hosts_of
 from clusterd.state.replicated import Replicated
 
 _SURELY_STOPPED = (
@@ -109,7 +110,7 @@ def promoted_elsewhere(
     """Return the nodes other than `node` where `name` may be promoted."""
     return tuple(
         member.name
-        for member in state.hosts
+        for member in hosts_of(state, name)
         if member.name != node
         and member.state in (MemberState.ONLINE, MemberState.LOST)
         and may_be_promoted(history := state.status.of(member.name, name))
@@ -123,10 +124,11 @@ def active_elsewhere(
     """Return a node other than `node` where `name` may be active, or None.
 
     `arrives`: this is a live migration, so the source node is ignored. A member that
-    was never probed counts. Offline and pending members do not, nor does a lost member
-    that is cleared of the resource's release class.
+    was never probed counts, unless it is a remote member that may not run the resource.
+    Offline and pending members do not, nor does a lost member that is cleared of the
+    resource's release class.
     """
-    for member in state.hosts:
+    for member in hosts_of(state, name):
         if member.name == node or member.state in (
             MemberState.OFFLINE,
             MemberState.PENDING,

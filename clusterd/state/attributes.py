@@ -3,6 +3,7 @@
 Applies the `SetAttributes` command, and drops attributes whose lifetime has ended.
 """
 
+from bisect import bisect_left, bisect_right
 from dataclasses import replace
 
 from clusterd.model.attribute import AttributeChange, AttributeKind, NodeAttribute
@@ -24,19 +25,23 @@ def set_attributes(
     state: Replicated, command: SetAttributes
 ) -> tuple[Replicated, Reply]:
     """Change attributes; the reply's `detail` is the number that changed."""
-    nodes = {each.name for each in state.members}
-    nodes |= {each.name for each in state.configuration.nodes}
     for change in command.changes:
-        if change.kind.is_per_node and change.node not in nodes:
+        if change.kind.is_per_node and not _is_known(state, change.node):
             return state, unknown_node(change.node)
-    known = {_key(each): each for each in state.status.attributes}
+    attributes = state.status.attributes
+    # Only the range of the named nodes is rebuilt.
+    nodes = [each.node for each in command.changes]
+    start = bisect_left(attributes, min(nodes, default=NodeName("")), key=_node)
+    end = bisect_right(attributes, max(nodes, default=NodeName("")), key=_node)
+    known = {_key(each): each for each in attributes[start:end]}
     changed = [each for each in command.changes if _apply_change(known, each, command)]
-    if len(known) > ATTRIBUTES_MAX:
-        text = f"too many node attributes: {len(known)} (the limit is {ATTRIBUTES_MAX})"
+    if (count := len(attributes) - (end - start) + len(known)) > ATTRIBUTES_MAX:
+        text = f"too many node attributes: {count} (the limit is {ATTRIBUTES_MAX})"
         return state, Refused(why=Refusal.BUSY, text=text)
     if not changed:
         return state, Accepted(index=state.index)
-    new = with_attributes(state, tuple(known[key] for key in sorted(known)))
+    rebuilt = (known[key] for key in sorted(known))
+    new = with_attributes(state, (*attributes[:start], *rebuilt, *attributes[end:]))
     events = [
         entry(
             "attribute",
@@ -80,14 +85,17 @@ def drop_node_attributes(
     state: Replicated, node: NodeName, *, permanent: bool = False
 ) -> Replicated:
     """Drop the transient attributes of `node`, or all of them if `permanent`."""
-    kept = tuple(
+    attributes = state.status.attributes
+    start = bisect_left(attributes, node, key=_node)
+    end = bisect_right(attributes, node, key=_node)
+    kept = [
         each
-        for each in state.status.attributes
-        if each.node != node or not (permanent or each.kind.ends_with_session)
-    )
-    if len(kept) == len(state.status.attributes):
+        for each in attributes[start:end]
+        if not (permanent or each.kind.ends_with_session)
+    ]
+    if len(kept) == end - start:
         return state
-    return with_attributes(state, kept)
+    return with_attributes(state, (*attributes[:start], *kept, *attributes[end:]))
 
 
 def drop_unconfigured_needs(state: Replicated) -> Replicated:
@@ -111,6 +119,15 @@ def with_attributes(
 
 
 Key = tuple[str, str, str]
+
+
+def _is_known(state: Replicated, node: NodeName) -> bool:
+    configured = (each.name for each in state.configuration.nodes)
+    return state.member(node) is not None or node in configured
+
+
+def _node(attribute: NodeAttribute) -> NodeName:
+    return attribute.node
 
 
 def _key(each: NodeAttribute | AttributeChange) -> Key:

@@ -15,6 +15,7 @@ from clusterd.state.command import ClearHold, Configure, EndMove, SetHold, Start
 from clusterd.state.fail_counts import end_pauses
 from clusterd.state.formats import FORMAT_2, uses_release_stop
 from clusterd.state.history import accept, entry
+from clusterd.state.hosts import hosts_of
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import (
@@ -185,7 +186,7 @@ def _is_wait_over(state: Replicated, hold: Hold) -> bool:
 
 
 def _is_over(state: Replicated, move: Move) -> bool:
-    nodes = [m.name for m in state.members if m.name != move.source]
+    nodes = (m.name for m in hosts_of(state, move.resource) if m.name != move.source)
     targets = [move.node] if move.node else nodes
     return any(
         _has_arrived(state, move, node) or _has_failed(state, move, node)

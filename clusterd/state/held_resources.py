@@ -11,7 +11,8 @@ from clusterd.model.exclusive import is_unleased, release_in_force
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import GuardRule, Protection, StopStep, Suspension
-from clusterd.model.resource import Release
+from clusterd.model.remote_placement import resources_on
+from clusterd.model.resource import Release, primitives_of
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan
 from clusterd.safety.timing import BOUNDS
@@ -23,13 +24,19 @@ from clusterd.state.replicated import Replicated
 def held_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Release]:
     """Return every exclusive primitive that may be active on `node`, with its class.
 
-    This includes primitives that were never probed there.
+    This includes primitives that were never probed there, unless `node` is a remote
+    member on which they may not run.
     """
     member = state.member(node)
     if member is not None and member.is_witness:
         return {}
     status = state.status
-    names = {each.name for each in state.configuration.primitives()}
+    configuration = state.configuration
+    tops = configuration.resources
+    if member is not None and member.is_remote:
+        allowed = resources_on(configuration, status, node)
+        tops = tuple(filter(None, map(configuration.top_of, allowed)))
+    names = {each.name for top in tops for each in primitives_of(top)}
     names |= {history_name(each.instance) for each in status.histories_on(node)}
     found: dict[ResourceName, Release] = {}
     for name in sorted(names):

@@ -20,6 +20,7 @@ from clusterd.model.status import NodeHistory, Operation, history_key
 from clusterd.model.stop_plan import stop_plan
 from clusterd.state.activity import is_active, may_be_active
 from clusterd.state.formats import FORMAT_2
+from clusterd.state.hosts import hosts_of
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, is_managed
 
@@ -182,7 +183,7 @@ def is_in_maintenance(state: Replicated, name: ResourceName) -> bool:
     if top is None:
         return False
     return not is_managed(top, name, state) or all(
-        in_maintenance(each.name, state) for each in state.hosts
+        in_maintenance(each.name, state) for each in hosts_of(state, name)
     )
 
 

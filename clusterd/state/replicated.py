@@ -92,6 +92,11 @@ class Replicated:
         return _remotes(self.members)
 
     @property
+    def member_positions(self) -> Mapping[NodeName, int]:
+        """The index in `members` by name. `with_member` keeps this object."""
+        return _positions(self.members)
+
+    @property
     def can_lose_one(self) -> bool:
         """Tell whether the cluster can continue after losing one more online node.
 
@@ -112,7 +117,7 @@ class Replicated:
         positions = _positions(self.members)
         at = positions[member.name]
         members = (*self.members[:at], member, *self.members[at + 1 :])
-        _positions.store(members, positions)
+        _positions.store(members, result=positions)
         return replace(self, members=members)
 
     def user(self, fingerprint: str) -> User | None:

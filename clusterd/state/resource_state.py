@@ -7,8 +7,10 @@ maintenance.
 from collections.abc import Iterator
 from enum import Enum
 
-from clusterd.model.attribute import AttributeKind
+from clusterd.model.attribute import AttributeKind, NodeAttribute
+from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Ticket
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
@@ -152,21 +154,28 @@ def all_names(replicated: Replicated) -> Iterator[ResourceName]:
 
 def in_standby(node: NodeName, replicated: Replicated) -> bool:
     """Tell whether `node` is in standby, by a hold or by configuration."""
-    return _has_hold(node, HoldKind.STANDBY, replicated) or any(
-        each.standby for each in replicated.configuration.nodes if each.name == node
-    )
+    held = _held_nodes(replicated.status.holds, replicated.configuration)
+    return (HoldKind.STANDBY, node) in held
 
 
 def in_maintenance(node: NodeName, replicated: Replicated) -> bool:
     """Tell whether `node` is in maintenance, by a hold or by configuration."""
-    return _has_hold(node, HoldKind.MAINTENANCE, replicated) or any(
-        each.maintenance for each in replicated.configuration.nodes if each.name == node
+    held = _held_nodes(replicated.status.holds, replicated.configuration)
+    return (HoldKind.MAINTENANCE, node) in held
+
+
+@IdentityCache
+def _held_nodes(
+    holds: tuple[Hold, ...], configuration: Configuration
+) -> frozenset[tuple[HoldKind, NodeName | None]]:
+    nodes = configuration.nodes
+    return frozenset(
+        (
+            *((each.kind, each.node) for each in holds),
+            *((HoldKind.STANDBY, each.name) for each in nodes if each.standby),
+            *((HoldKind.MAINTENANCE, each.name) for each in nodes if each.maintenance),
+        )
     )
-
-
-def _has_hold(node: NodeName, kind: HoldKind, replicated: Replicated) -> bool:
-    holds = replicated.status.holds
-    return any(each.kind is kind and each.node == node for each in holds)
 
 
 def _missing_ticket(
@@ -177,9 +186,7 @@ def _missing_ticket(
     With `role`, only tickets for that role count. A ticket for the promoted role alone
     does not stop the instances.
     """
-    attributes = state.status.attributes
-    tickets = [each for each in attributes if each.kind is AttributeKind.TICKET]
-    granted = {each.name for each in tickets if each.value != "standby"}
+    granted = _granted_tickets(state.status.attributes)
     return next(
         (
             each.ticket
@@ -191,6 +198,12 @@ def _missing_ticket(
         ),
         "",
     )
+
+
+@IdentityCache
+def _granted_tickets(attributes: tuple[NodeAttribute, ...]) -> frozenset[str]:
+    tickets = [each for each in attributes if each.kind is AttributeKind.TICKET]
+    return frozenset(each.name for each in tickets if each.value != "standby")
 
 
 def _dependents(constraint: Ticket, state: Replicated) -> set[str]:

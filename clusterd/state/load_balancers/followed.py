@@ -18,6 +18,7 @@ from clusterd.model.resource import Clone, Role, primitives_of
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import NodeHistory
 from clusterd.state.activity import is_promoted
+from clusterd.state.hosts import hosts_of
 from clusterd.state.replicated import Replicated
 
 DRAINED_ACTIONS = frozenset({"stop", "demote", "migrate_to"})
@@ -116,7 +117,8 @@ def proxy_nodes(
     state: Replicated, balancer: LoadBalancer, known: BalancerState
 ) -> list[NodeName]:
     """Return the nodes with a running proxy."""
-    return [e.name for e in state.members if running_proxy(balancer, known, e.name)]
+    members = state.full_members
+    return [e.name for e in members if running_proxy(balancer, known, e.name)]
 
 
 def address_holder(
@@ -124,7 +126,7 @@ def address_holder(
 ) -> NodeName | None:
     """Return the node that holds the first of the addresses that are running."""
     for address in balancer.addresses:
-        for member in state.members:
+        for member in hosts_of(state, address.resource):
             if instance_key(member.name, address.resource, None) in known.instances:
                 return member.name
     return None

@@ -9,6 +9,7 @@ from clusterd.model.load_balancer import Algorithm, LoadBalancer, Pool, PoolMemb
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxyServer, ProxySpec, ServerMode
+from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers.followed import indexes_of, instance_key
 from clusterd.state.replicated import Replicated
 
@@ -61,12 +62,12 @@ def proxy_spec(state: Replicated, name: str, node: NodeName) -> ProxySpec | None
         for each in pool_servers(state, known, pool)
         if each.address
     ]
-    hosts = state.hosts if balancer.peers_port else ()
+    hosts = state.full_members if balancer.peers_port else ()
     return ProxySpec(
         balancer=balancer,
         node=node,
         servers=tuple(servers),
-        peers={each.name: _first_link(each) for each in hosts},
+        peers={each.name: _first_link(each) for each in hosts if not each.is_witness},
     )
 
 
@@ -87,9 +88,8 @@ def iter_servers(
     held = {each.target for each in known.drains if each.pool == pool.name}
     has_standbys = pool.algorithm is Algorithm.SINGLE and not as_writers
     writer = known.writers.get(pool.name)
-    hosts = state.hosts
     for index, member in enumerate(pool.members):
-        for node, address, mode in _places(known, member, hosts):
+        for node, address, mode in _places(state, known, member):
             name = server_name(member, node)
             is_held = name in held or member.resource in held
             final = mode
@@ -130,12 +130,12 @@ def can_serve(server: PoolServer) -> bool:
 
 
 def _places(
-    known: BalancerState, member: PoolMember, hosts: tuple[Member, ...]
+    state: Replicated, known: BalancerState, member: PoolMember
 ) -> Iterator[tuple[NodeName | None, str, ServerMode]]:
     if member.resource is None:
         yield None, member.address, ServerMode.READY
         return
-    for host in hosts:
+    for host in hosts_of(state, member.resource):
         key = instance_key(host.name, member.resource, member.role)
         instance = known.instances.get(key)
         mode = ServerMode.OFF

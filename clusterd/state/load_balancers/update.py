@@ -6,6 +6,7 @@ the very entry that evicts the node, and on all nodes alike.
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from itertools import zip_longest
 
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.balancer_state import (
@@ -16,9 +17,11 @@ from clusterd.model.balancer_state import (
 )
 from clusterd.model.history import HistoryEntry
 from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.state.command import Command, Intend, Record
 from clusterd.state.history import append_history
+from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers.followed import (
     BalancerIndex,
     Followed,
@@ -88,27 +91,46 @@ def _follow(
     has_new_members = state.members is not before.members
     if is_configured:
         known = _after_configure(before, state, index, known)
-    if has_new_members and _links(state) != _links(before):
+    has_new_attributes = state.status.attributes is not before.status.attributes
+    may_select_others = is_configured or has_new_members or has_new_attributes
+    if may_select_others and _links(state, index) != _links(before, index):
         known = replace(known, revision=state.index)
     if is_configured or has_new_members:
         drains = _valid_drains(state, index.balancer, known)
         known = known if drains == known.drains else replace(known, drains=drains)
-    if index.attributes and (
-        is_configured
-        or has_new_members
-        or state.status.attributes is not before.status.attributes
-    ):
-        addresses = _attribute_addresses(state, index.attributes, known.addresses)
+    if index.attributes and may_select_others:
+        addresses = _attribute_addresses(state, index, known.addresses)
         if addresses != known.addresses:
             known = replace(known, addresses=addresses, revision=state.index)
     if isinstance(command, Intend | Record):
         places = list(_touched(index, command))
         return _observe(state, places, known, wall, is_complete=False)
     has_new_history = state.status.history is not before.status.history
-    if is_configured or has_new_members or has_new_history:
-        places = [(e, host.name) for e in index.followed for host in state.hosts]
+    if is_configured:
+        places = [
+            (each, host.name)
+            for each in index.followed
+            for host in hosts_of(state, each.resource)
+        ]
         return _observe(state, places, known, wall, is_complete=True)
+    if has_new_members or has_new_history:
+        nodes = _changed_nodes(before, state)
+        places = [(each, node) for each in index.followed for node in nodes]
+        return _observe(state, places, known, wall, is_complete=False)
     return known
+
+
+def _changed_nodes(before: Replicated, state: Replicated) -> list[NodeName]:
+    """Return the nodes whose member record or operation history was replaced."""
+    pairs: list[tuple[Member | None, Member | None]] = []
+    if state.members is not before.members:
+        pairs = [*zip_longest(before.members, state.members)]
+    nodes = {e.name for old, new in pairs if old is not new for e in (old, new) if e}
+    was, now = before.status.history, state.status.history
+    if was is not now:
+        nodes.update([e.node for key, e in now.items() if was.get(key) is not e])
+        nodes.update([was[key].node for key in was.keys() - now.keys()])
+    return sorted(nodes)
 
 
 def _after_configure(
@@ -132,8 +154,14 @@ def _member_primitives(index: BalancerIndex) -> set[ResourceName]:
     return {name for e in index.followed if e.is_member for name in e.primitives}
 
 
-def _links(state: Replicated) -> list[tuple[NodeName, str]]:
-    return [(each.name, each.address) for each in state.hosts]
+def _links(state: Replicated, index: BalancerIndex) -> list[tuple[NodeName, str]]:
+    """Return the addresses of the nodes that can be HAProxy peers or servers."""
+    return [(each.name, each.address) for each in _hosts(state, index)]
+
+
+def _hosts(state: Replicated, index: BalancerIndex) -> list[Member]:
+    names = [index.balancer.proxy, *(e.resource for e in index.followed if e.is_member)]
+    return [*{e.name: e for name in names for e in hosts_of(state, name)}.values()]
 
 
 def _valid_drains(
@@ -152,13 +180,14 @@ def _valid_drains(
 
 
 def _attribute_addresses(
-    state: Replicated, names: tuple[str, ...], old: Mapping[str, AttributeAddress]
+    state: Replicated, index: BalancerIndex, old: Mapping[str, AttributeAddress]
 ) -> dict[str, AttributeAddress]:
     """Return the hosts' values of these attributes; transient ones take precedence.
 
     A transient value is kept when a session or runner ends, until an agent sets or
     deletes it again. Otherwise a runner restart would remove healthy servers.
     """
+    names, hosts = index.attributes, _hosts(state, index)
     found = {
         f"{node.name}/{name}": AttributeAddress(value=value[:_VALUE_MAX])
         for node in state.configuration.nodes
@@ -179,7 +208,7 @@ def _attribute_addresses(
             address = AttributeAddress(value=value, is_transient=is_transient)
             (transient if is_transient else found)[key] = address
     found.update(transient)
-    keys = [f"{host.name}/{name}" for host in state.hosts for name in names]
+    keys = [f"{host.name}/{name}" for host in hosts for name in names]
     return {key: found[key] for key in keys if key in found}
 
 
@@ -206,12 +235,11 @@ def _observe(
     """Update the instances at `places`; if that is all of them, drop any others."""
     if not places and not is_complete:
         return known
-    members = {each.name: each for each in state.members}
     instances: dict[str, ServingInstance] = {} if is_complete else {**known.instances}
     revision = known.revision
     for followed, node in places:
         key = instance_key(node, followed.resource, followed.role)
-        old, member = known.instances.get(key), members.get(node)
+        old, member = known.instances.get(key), state.member(node)
         new = None if member is None else observe(state, followed, member, old, wall)
         if new is None:
             instances.pop(key, None)

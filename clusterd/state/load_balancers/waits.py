@@ -15,6 +15,7 @@ from clusterd.model.resource import Clone, primitives_of
 from clusterd.model.status import NodeHistory, Operation
 from clusterd.model.stop_plan import needed_by, prerequisites
 from clusterd.state.activity import is_promoted
+from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers.followed import (
     DRAINED_ACTIONS,
     BalancerIndex,
@@ -160,14 +161,13 @@ def _draining_instances(
 ) -> dict[str, _Draining]:
     """Return the draining members by `instance_key`."""
     found: dict[str, _Draining] = {}
-    hosts = [each.name for each in state.hosts]
     for pool in balancer.pools:
         is_single = pool.algorithm is Algorithm.SINGLE
         is_empty = not has_usable_server(state, known, pool)
         for member in pool.members:
             if member.resource is None:
                 continue
-            for node in hosts:
+            for node in [each.name for each in hosts_of(state, member.resource)]:
                 key = instance_key(node, member.resource, member.role)
                 instance = known.instances.get(key)
                 if instance is None or not instance.is_draining:
@@ -204,7 +204,7 @@ def _is_clone_recovering(state: Replicated, name: ResourceName, node: NodeName) 
     return any(
         history.failure is not None
         and any(each.operation in DRAINED_ACTIONS for each in history.pending)
-        for member in state.members
+        for member in hosts_of(state, top.name)
         for primitive in primitives_of(top)
         if (history := state.status.of(member.name, primitive.name)) is not None
     )
@@ -224,7 +224,7 @@ def _is_unavailable(state: Replicated, name: ResourceName, node: NodeName) -> bo
         names = [each.name for each in primitives_of(top)]
     healthy: list[NodeHistory | None] = [
         history
-        for member in state.members
+        for member in hosts_of(state, top.name if top else name)
         if member.state is MemberState.ONLINE
         for each in names
         if is_healthy(history := state.status.of(member.name, each))

@@ -12,6 +12,7 @@ from clusterd.model.names import NodeName, history_name
 from clusterd.model.proxy import ServerMode
 from clusterd.model.status import Operation
 from clusterd.state.documents import HoldDocument, ProblemDocument, Severity
+from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers.followed import (
     address_holder,
     instance_key,
@@ -180,7 +181,7 @@ def _unusable_addresses(
         if each.node_attribute and each.resource is not None
     }
     for resource, role, attribute in wanted:
-        for node in [each.name for each in state.hosts]:
+        for node in [each.name for each in hosts_of(state, resource)]:
             found = known.addresses.get(f"{node}/{attribute}")
             is_valid = found is not None and canonical_ip(found.value)
             if is_valid or instance_key(node, resource, role) not in known.instances:

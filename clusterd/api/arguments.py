@@ -10,11 +10,10 @@ from clusterd.api.errors import (
 )
 from clusterd.api.protocol import Exit, Json
 from clusterd.model.membership import Member
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.names import NAME_RULE, NodeName, ResourceName, is_valid_name
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
 
-NAME_MAX = 64
 MESSAGE_MAX = 500
 """Maximum length of a `-m` message, which `status` prints on one line."""
 _ORDER_HINT = "check the argument order: the resource comes first, then the node"
@@ -45,12 +44,8 @@ class Arguments:
         name = self.optional_text(key)
         if not name:
             return None
-        allowed = all(c.isascii() and (c.isalnum() or c in "-_.") for c in name)
-        if not allowed or len(name) > NAME_MAX or not name[0].isalnum():
-            raise usage_error(
-                f'invalid name "{name}"',
-                f"use letters, digits, `-`, `_` and `.`; at most {NAME_MAX} characters",
-            )
+        if not is_valid_name(name):
+            raise usage_error(f'invalid name "{name}"', NAME_RULE)
         return name
 
     def texts(self, key: str) -> tuple[str, ...]:

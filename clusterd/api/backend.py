@@ -10,6 +10,7 @@ from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
+from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxySpec
 from clusterd.model.transition import Transition
@@ -52,6 +53,20 @@ class ClusterMembership:
     node: NodeName
     fingerprint: str
     members: tuple[NodeName, ...]
+    is_remote: bool = False
+    """This node is a remote member, and `members` are the voters."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TokenOptions:
+    """The options of `cluster token`, as in `IssueToken`; `valid_for` is in seconds."""
+
+    valid_for: float
+    author: str
+    kind: MemberKind = MemberKind.FULL
+    uses: int = 1
+    labels: tuple[tuple[str, str], ...] = ()
+    converts: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,6 +75,7 @@ class IssuedToken:
 
     text: str
     expires_wall: float
+    digest: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -182,8 +198,8 @@ class Backend(Protocol):
     async def rotate_ca(self) -> str:
         """Rotate the CA on all members, which must respond; return its fingerprint."""
 
-    async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
-        """Create a join token for one node, valid for `valid_for` seconds."""
+    async def issue_token(self, options: TokenOptions) -> IssuedToken:
+        """Create a join token."""
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Issue a user certificate; it is valid once `SetUser` is committed."""

@@ -12,7 +12,6 @@ from clusterd.api.member_names import (
     Renames,
     remaining_mentions,
     rename_nodes,
-    short_name,
 )
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
 from clusterd.config.ignored_settings import ignored_settings
@@ -28,7 +27,7 @@ from clusterd.model.configuration import Configuration, NodeKind
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member, MemberState, Proof
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.names import NodeName, ResourceName, short_name
 from clusterd.model.resource import Bundle, Clone, Group, Primitive
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
@@ -119,7 +118,8 @@ def check_addresses(
 def _cluster_addresses(
     members: Iterable[Member], resolved: Mapping[str, Collection[str]]
 ) -> Iterator[tuple[str, NodeName]]:
-    for member in members:
+    # A remote member chose its address, so that must not block a configuration.
+    for member in (each for each in members if not each.is_remote):
         for host in hosts_of(member.address):
             for ip in resolved.get(host, (host,)):
                 with suppress(ValueError):  # A name that has not been resolved.

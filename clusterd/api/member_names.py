@@ -18,7 +18,7 @@ from clusterd.model.configuration import (
     NodeSettings,
 )
 from clusterd.model.constraint import Location, RuledLocation
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, short_name
 from clusterd.model.resource import Primitive
 
 T = TypeVar("T")
@@ -28,11 +28,6 @@ Renames = Mapping[str, NodeName]
 _WORD = re.compile(r"[\w.-]+")
 _KEY = re.compile(r"(?<![^\s;])[\w.-]+(?=[:=])")
 """The NODE of a `NODE:VALUE` entry."""
-
-
-def short_name(node: str) -> str:
-    """Return the host name without its domain, in lower case."""
-    return node.partition(".")[0].lower()
 
 
 def match_members(

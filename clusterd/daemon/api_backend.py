@@ -13,6 +13,7 @@ from clusterd.api.backend import (
     ClusterMembership,
     IssuedToken,
     JoinOptions,
+    TokenOptions,
     UserCredentials,
 )
 from clusterd.config.live_bundles import expand_bundles
@@ -271,9 +272,9 @@ class DaemonBackend:
         """Rotate the cluster CA and return its fingerprint."""
         return await self._lifecycle.rotate_ca()
 
-    async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
-        """Create a join token for one node, valid for `valid_for` seconds."""
-        return await self._lifecycle.issue_token(valid_for, author)
+    async def issue_token(self, options: TokenOptions) -> IssuedToken:
+        """Create a join token."""
+        return await self._lifecycle.issue_token(options)
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Issue a user certificate; it is valid once `SetUser` is committed."""

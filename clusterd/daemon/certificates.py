@@ -20,11 +20,13 @@ from pathlib import Path
 from clusterd.api.errors import RequestRefusedError, request_error
 from clusterd.daemon.engine import Engine
 from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net import tls
 from clusterd.net.certificate_checks import add_trusted_ca, needs_renewal, trust_only_ca
 from clusterd.net.certificate_files import (
+    has_ca_key,
     load_ca,
     load_credentials,
     save_ca_key,
@@ -69,6 +71,18 @@ class Exchange:
     key: str
 
 
+def sign_for(
+    member: Member, request: bytes, authority: tls.CertificateAuthority
+) -> bytes:
+    """Sign the key of a witness or remote member. Raises CertificateError."""
+    if member.key_digest not in ("", tls.requested_key_digest(request)):
+        raise CertificateError(f"this is not the key that {member.name} joined with")
+    subject = tls.CertifiedMember(
+        name=member.name, kind=member.kind, raft_id=member.raft_id
+    )
+    return tls.issue_restricted_certificate(authority, request, subject, wall_time())
+
+
 class CertificateManager:
     """Manages this node's certificate and trusted CAs, on disk and in use."""
 
@@ -103,9 +117,11 @@ class CertificateManager:
 
     def renew(self, before: timedelta = RENEW_BEFORE) -> None:
         """Renew the certificate if it expires soon or is not yet valid."""
+        if not has_ca_key(self._directory):
+            return
         credentials, authority = load_credentials(self._directory), self.authority
         now = wall_time()
-        if needs_renewal(credentials, authority, now, before):
+        if needs_renewal(credentials, authority.certificate, now, before):
             self._install(
                 tls.renew_credentials(credentials, authority, self._addresses, now)
             )

@@ -30,6 +30,8 @@ class NodeIdentity:
     timing: str
     seeds: tuple[tuple[int, NodeName, str], ...] = ()
     is_witness: bool = False
+    is_remote: bool = False
+    """A remote member has no log; its `seeds` are the voters."""
 
 
 def load_identity(file: Path) -> NodeIdentity | None:
@@ -73,4 +75,5 @@ def _parse(found: object) -> NodeIdentity:
         timing=str(found["timing"]),
         seeds=tuple((int(i), NodeName(str(n)), str(a)) for i, n, a in seeds),
         is_witness=found.get("is_witness") is True,
+        is_remote=found.get("is_remote") is True,
     )

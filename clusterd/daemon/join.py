@@ -4,15 +4,19 @@ import asyncio
 import contextlib
 from pathlib import Path
 
+from clusterd.daemon.certificates import sign_for
 from clusterd.daemon.engine import Engine
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.membership import MemberState
-from clusterd.model.names import NodeName
+from clusterd.model.names import NAME_RULE, NodeName, is_valid_name
 from clusterd.net import tls
 from clusterd.net.addresses import links_of
-from clusterd.net.certificate_files import load_ca, load_credentials
+from clusterd.net.certificate_files import has_ca_key, load_ca, load_credentials
+from clusterd.net.errors import CertificateError
 from clusterd.net.token import secret_digest
 from clusterd.state.command import AddMember
+from clusterd.state.enrolment import add_member, may_hold_ca_key
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused
 from clusterd.wire.join import (
@@ -51,33 +55,67 @@ class JoinHandler:
         if reason := token_refusal(self._engine.state(), digest, request.node, now):
             hint = "create a new token on a member: clusterctl cluster token"
             return JoinRefused(reason=reason, hint=hint)
-        reply = await self._engine.propose(
-            AddMember(
-                token_digest=digest,
-                node=request.node,
-                address=request.address,
-                version=request.version,
-                is_witness=request.is_witness,
-                wall=now,
+        try:
+            return await self._add_member(request, digest, now)
+        except CertificateError as error:
+            return JoinRefused(reason=error.text, hint=error.hint)
+
+    async def _add_member(
+        self, request: JoinRequest, digest: str, now: float
+    ) -> JoinResponse:
+        engine, state = self._engine, self._engine.state()
+        if not has_ca_key(self._keys):
+            return JoinRefused(
+                reason=f"{engine.identity.name} has no CA key and cannot admit a"
+                " member",
+                hint="create a new token on another member: clusterctl cluster token",
             )
+        key_digest = tls.requested_key_digest(request.request)
+        is_finalized = state.format >= FORMAT_2
+        if not is_valid_name(request.node):
+            return JoinRefused(reason="the node name is invalid", hint=NAME_RULE)
+        if request.raft_id and not is_finalized:
+            return JoinRefused(reason="this cluster has no remote members")
+        command = AddMember(
+            token_digest=digest,
+            node=request.node,
+            address=request.address,
+            version=request.version,
+            is_witness=request.is_witness,
+            wall=now,
+            key_digest=key_digest if is_finalized else "",
+            raft_id=request.raft_id,
         )
+        _, reply = add_member(state, command)  # A refusal needs no log write.
+        if not isinstance(reply, Refused):
+            reply = await engine.propose(command)
         if isinstance(reply, Refused):
             return JoinRefused(reason=reply.text, hint=reply.hint)
+        state = engine.state()
+        member = state.member(request.node)
+        if member is None or member.raft_id != reply.detail:
+            return JoinRefused(
+                reason=f"{request.node} was removed while it was joining"
+            )
         authority = load_ca(self._keys)
-        certificate = tls.issue_certificate(
-            authority, request.request, request.node, links_of(request.address), now
-        )
-        members = self._engine.state().members
+        if may_hold_ca_key(member, state):
+            key, links = authority.key, links_of(request.address)
+            signed = tls.issue_certificate(
+                authority, request.request, member.name, links, now
+            )
+        else:
+            key, signed = b"", sign_for(member, request.request, authority)
         return JoinReply(
-            cluster=self._engine.identity.cluster,
-            timing=self._engine.identity.timing,
-            raft_id=reply.detail,
-            certificate=certificate,
+            cluster=engine.identity.cluster,
+            timing=engine.identity.timing,
+            raft_id=member.raft_id,
+            certificate=signed,
             authority_certificate=load_credentials(self._keys).trusted_cas,
-            authority_key=authority.key,
+            authority_key=key,
             members=tuple(
                 MemberAddress(node=m.name, raft_id=m.raft_id, address=m.address)
-                for m in members
+                for m in state.full_members
+                if m.has_vote or not member.is_remote
             ),
         )
 

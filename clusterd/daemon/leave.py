@@ -64,7 +64,7 @@ async def step_down(engine: Engine) -> None:
     candidates = [
         each.name
         for each in engine.state().hosts
-        if each.state is MemberState.ONLINE and each.name != own
+        if each.state is MemberState.ONLINE and each.name != own and not each.is_remote
     ]
     if not candidates or not engine.machine.facts(boot_time()).is_leader:
         return
@@ -100,5 +100,4 @@ async def _wait_until_removed(engine: Engine) -> None:
 
 
 def _is_drained(state: Replicated, name: NodeName) -> bool:
-    own = [h for h in state.status.history.values() if h.node == name]
-    return not any(may_be_active(each) for each in own)
+    return not any(may_be_active(each) for each in state.status.histories_on(name))

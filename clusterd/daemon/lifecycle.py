@@ -7,17 +7,17 @@ import ssl
 from collections.abc import Callable
 from pathlib import Path
 
-from clusterd import __version__
 from clusterd.api.backend import (
     BootstrapOptions,
     ClusterMembership,
     IssuedToken,
     JoinOptions,
+    TokenOptions,
     UserCredentials,
 )
 from clusterd.api.errors import from_refusal, request_error
 from clusterd.api.remote_server import RemoteServer
-from clusterd.daemon import peer_commands
+from clusterd.daemon import enrolment, peer_commands
 from clusterd.daemon.advertised_address import (
     AddressError,
     advertised_address,
@@ -50,6 +50,7 @@ from clusterd.net.addresses import (
     remote_api_address,
     split_address,
 )
+from clusterd.net.certificate_checks import issuing_ca
 from clusterd.net.certificate_files import (
     load_ca,
     load_credentials,
@@ -59,19 +60,14 @@ from clusterd.net.certificate_files import (
     save_credentials,
 )
 from clusterd.net.errors import NetworkError
-from clusterd.net.join import join
 from clusterd.net.join_server import JoinServer
 from clusterd.net.token import (
-    Token,
-    create_secret,
     parse_token,
-    secret_digest,
-    token_text,
 )
 from clusterd.node.effects import Stop
 from clusterd.safety.timing import DEFAULT, FAST, parse_timing
 from clusterd.state.apply import apply
-from clusterd.state.command import Found, IssueToken, Proposal
+from clusterd.state.command import Found, Proposal
 from clusterd.state.formats import FORMAT
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused, Reply
@@ -227,33 +223,11 @@ class Lifecycle:
         token = parse_token(options.token)
         name = options.node or _host_name()
         address = await _address(options.address, token.addresses[0])
-        joined = await join(
-            token,
-            name,
-            address,
-            now_wall=wall_time(),
-            version=__version__,
-            is_witness=options.is_witness,
+        identity = await enrolment.enrol(
+            self._paths, token, name, address, is_witness=options.is_witness
         )
-        reply = joined.reply
-        authority = tls.CertificateAuthority(
-            certificate=reply.authority_certificate, key=reply.authority_key
-        )
-        save_ca(self._paths.keys, authority)
-        save_credentials(self._paths.keys, joined.credentials)
-        create_log(self._paths.log, None)
-        identity = NodeIdentity(
-            cluster=reply.cluster,
-            name=name,
-            raft_id=reply.raft_id,
-            address=address,
-            timing=reply.timing,
-            seeds=tuple((m.raft_id, m.node, m.address) for m in reply.members),
-            is_witness=options.is_witness,
-        )
-        save_identity(self._paths.identity, identity)
         await self._start_membership(identity)
-        return self._membership(identity, tuple(m.node for m in reply.members))
+        return self._membership(identity, tuple(node for _, node, _ in identity.seeds))
 
     async def leave(self, author: str, *, is_alone: bool) -> Reply:
         """Drain this node, remove it from the cluster and delete its local data.
@@ -325,28 +299,9 @@ class Lifecycle:
                 text = f"cannot delete {file}: {error.strerror}; delete it by hand"
                 self._log(Note(name="not-deleted", level=Level.ERROR, text=text))
 
-    async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
-        """Create a join token; the log stores only the hash of its secret."""
-        engine = self.member_engine
-        secret = create_secret()
-        now = wall_time()
-        command = IssueToken(
-            digest=secret_digest(secret),
-            expires_wall=now + valid_for,
-            author=author,
-            wall=now,
-        )
-        reply = await engine.propose(command)
-        if isinstance(reply, Refused):
-            raise request_error(reply.why.value, reply.text)
-        own = engine.identity.name
-        members = sorted(engine.state().members, key=lambda m: m.name != own)
-        token = Token(
-            addresses=tuple(join_service_address(each.address) for each in members),
-            fingerprint=tls.fingerprint(load_ca(self._paths.keys).certificate),
-            secret=secret,
-        )
-        return IssuedToken(text=token_text(token), expires_wall=command.expires_wall)
+    async def issue_token(self, options: TokenOptions) -> IssuedToken:
+        """Create a join token."""
+        return await enrolment.issue_token(self.member_engine, self._paths, options)
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Issue a user certificate; it is valid once `SetUser` is committed."""
@@ -358,7 +313,7 @@ class Lifecycle:
             fingerprint=tls.fingerprint(issued.certificate),
             endpoints=tuple(
                 (each.name, remote_api_address(each.address))
-                for each in engine.state().members
+                for each in engine.state().full_members
             ),
         )
 
@@ -455,12 +410,13 @@ class Lifecycle:
     def _membership(
         self, identity: NodeIdentity, members: tuple[NodeName, ...]
     ) -> ClusterMembership:
-        authority = load_ca(self._paths.keys)
+        authority = issuing_ca(load_credentials(self._paths.keys))
         return ClusterMembership(
             cluster=identity.cluster,
             node=identity.name,
-            fingerprint=tls.fingerprint(authority.certificate),
+            fingerprint=tls.fingerprint(authority),
             members=members,
+            is_remote=identity.is_remote,
         )
 
 

@@ -21,3 +21,5 @@ class HistoryEntry:
     cause: str = ""
     transition: str = ""
     duration: float = 0.0
+    is_remote: bool = False
+    """`node` was a remote member; such entries have a quota (log format 2)."""

@@ -21,6 +21,15 @@ class MemberState(Enum):
     OFFLINE = "offline"
 
 
+class MemberKind(Enum):
+    """How far a member is trusted; fixed by its join token."""
+
+    FULL = "full"
+    """A voter or non-voter, which holds the log, the CA key and all secrets."""
+    WITNESS = "witness"
+    REMOTE = "remote"
+
+
 class Proof(Enum):
     """The evidence that a lost node no longer runs exclusive resources."""
 
@@ -69,6 +78,15 @@ class Member:
 
     Its `raft_id` only identifies it; it is never in the Raft configuration.
     """
+    key_digest: str = ""
+    """The SHA-256 of the public key that it joined with; empty before log format 2."""
+
+    @property
+    def kind(self) -> MemberKind:
+        """Whether it is a full member, a witness or a remote member."""
+        if self.is_remote:
+            return MemberKind.REMOTE
+        return MemberKind.WITNESS if self.is_witness else MemberKind.FULL
 
 
 def machine_boot_id(boot: str) -> str:

@@ -1,5 +1,6 @@
 """Distinct string types for node, resource, instance and constraint names."""
 
+import re
 from typing import NewType
 
 NodeName = NewType("NodeName", str)
@@ -14,6 +15,15 @@ InstanceName = NewType("InstanceName", str)
 ConstraintName = NewType("ConstraintName", str)
 """The id of a constraint; derived from its parts where the user gave none."""
 
+NAME_MAX = 64
+NAME_RULE = f"use letters, digits, `-`, `_` and `.`; at most {NAME_MAX} characters"
+_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
+
+
+def is_valid_name(name: str) -> bool:
+    """Tell whether a node, cluster or user may have this name."""
+    return len(name) <= NAME_MAX and _NAME.fullmatch(name) is not None
+
 
 def instance_name(primitive: ResourceName, number: int | None) -> InstanceName:
     """Return the name of clone instance `number` (from 0); None: not cloned."""
@@ -27,3 +37,8 @@ def history_name(instance: InstanceName) -> ResourceName:
     is stored under the primitive's name, as in Pacemaker.
     """
     return ResourceName(instance.partition(":")[0])
+
+
+def short_name(node: str) -> str:
+    """Return the host name without its domain, in lower case."""
+    return node.partition(".")[0].lower()

@@ -12,7 +12,6 @@ from cryptography.hazmat.primitives import serialization
 from clusterd.model.names import NodeName
 from clusterd.net.errors import CertificateError
 from clusterd.net.tls import (
-    CertificateAuthority,
     Credentials,
     common_name,
     load_certificate,
@@ -40,18 +39,18 @@ def check_credentials(
 
 def needs_renewal(
     credentials: Credentials,
-    ca: CertificateAuthority,
+    ca: bytes,
     now_wall: float,
     before: timedelta,
 ) -> bool:
     """Return whether the node certificate should and can be renewed now.
 
     It should if it expires within `before`, or is not valid yet because it was issued
-    with a wrong clock. It can if `ca` is valid now. A certificate from another cluster
-    is a mistake and is never renewed.
+    with a wrong clock. It can if the certificate `ca` is valid now. A certificate from
+    another cluster is a mistake and is never renewed.
     """
     now = datetime.datetime.fromtimestamp(now_wall, datetime.UTC)
-    leaf, signer = map(load_certificate, (credentials.certificate, ca.certificate))
+    leaf, signer = map(load_certificate, (credentials.certificate, ca))
     is_good = leaf.not_valid_before_utc <= now < leaf.not_valid_after_utc - before
     can_sign = signer.not_valid_before_utc <= now < signer.not_valid_after_utc
     trusted = load_certificates(credentials.trusted_cas)
@@ -78,11 +77,16 @@ def trust_only_ca(credentials: Credentials, ca: bytes) -> Credentials:
     return replace(credentials, trusted_cas=ca)
 
 
-def with_issuer(credentials: Credentials) -> Credentials:
-    """Return credentials whose chain includes the CA, for joining nodes."""
+def issuing_ca(credentials: Credentials) -> bytes:
+    """Return the PEM certificate of the CA that issued the node certificate."""
     certificate = load_certificate(credentials.certificate)
     issuer = _issuer(certificate, load_certificates(credentials.trusted_cas))
-    chain = credentials.certificate + issuer.public_bytes(serialization.Encoding.PEM)
+    return issuer.public_bytes(serialization.Encoding.PEM)
+
+
+def with_issuer(credentials: Credentials) -> Credentials:
+    """Return credentials whose chain includes the CA, for joining nodes."""
+    chain = credentials.certificate + issuing_ca(credentials)
     return replace(credentials, certificate=chain)
 
 

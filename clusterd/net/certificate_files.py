@@ -5,10 +5,22 @@ Key files are created with mode 0600, and are rejected if other users can access
 
 import os
 import ssl
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
-from clusterd.net.errors import CertificateError
-from clusterd.net.tls import CertificateAuthority, Credentials, find_ca_for_key
+from clusterd.net.errors import (
+    CertificateError,
+    FingerprintMismatchError,
+    JoinRefusedError,
+    NoReachableMemberError,
+)
+from clusterd.net.tls import (
+    CertificateAuthority,
+    Credentials,
+    create_key,
+    find_ca_for_key,
+)
 
 _PRIVATE = 0o600
 _PUBLIC = 0o644
@@ -32,6 +44,35 @@ def save_ca(directory: Path, ca: CertificateAuthority) -> None:
 def save_ca_key(directory: Path, ca: CertificateAuthority) -> None:
     """Replace only the signing key; `save_credentials` writes the trusted CAs."""
     _write(directory / "ca.key", ca.key, _PRIVATE)
+
+
+def has_ca_key(directory: Path) -> bool:
+    """Return whether this node holds a CA key."""
+    return (directory / "ca.key").exists()
+
+
+def delete_ca_key(directory: Path) -> None:
+    """Delete the CA key, if this node holds one."""
+    (directory / "ca.key").unlink(missing_ok=True)
+
+
+@contextmanager
+def joining_key(directory: Path) -> Iterator[bytes]:
+    """Yield the key for a join, stored first because a retry must present it.
+
+    A new key is deleted again if the join certainly had no effect.
+    """
+    path = directory / "node.key"
+    is_new = not path.exists()
+    if is_new:
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        _write(path, create_key(), _PRIVATE)
+    try:
+        yield _read_private(path)
+    except (JoinRefusedError, NoReachableMemberError, FingerprintMismatchError):
+        if is_new:
+            path.unlink()
+        raise
 
 
 def load_credentials(directory: Path) -> Credentials:

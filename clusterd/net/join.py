@@ -7,6 +7,7 @@
 
 import asyncio
 import os
+import random
 import ssl
 import sys
 from collections.abc import Sequence
@@ -50,6 +51,13 @@ from clusterd.wire.join import (
 _DER = 2  # _ssl.ENCODING_DER
 JOIN_DEADLINE = 15.0
 """Seconds to wait for the cluster to commit the new member to its log."""
+BUSY_TIMEOUT = 25.0
+"""Seconds for which a busy join service is retried; within the CLI's timeout."""
+_BUSY_PAUSE_MAX = 4.0
+
+
+class _BusyError(JoinError):
+    """The join service is at its limit of connections or requests."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,14 +76,17 @@ async def join(
     now_wall: float,
     version: str = "",
     is_witness: bool = False,
+    key: bytes | None = None,
+    raft_id: int = 0,
 ) -> JoinResult:
     """Join as `node`, reachable by the other members at `address`.
 
     The token's addresses are tried in turn until one responds. Raises JoinError or a
     subclass, or CertificateError (usually a wrong clock). If the response was lost, the
-    token may be used up for other nodes but still admits this one.
+    token may be used up for other nodes but still admits this one with the same `key`.
+    See `JoinRequest` for `raft_id`.
     """
-    key = create_key()
+    key = key or create_key()
     request = JoinRequest(
         node=node,
         address=address,
@@ -83,8 +94,9 @@ async def join(
         secret=token.secret,
         version=version,
         is_witness=is_witness,
+        raft_id=raft_id,
     )
-    reply = await _try_members(token, request, now_wall)
+    reply = await _retry_while_busy(token, request, now_wall)
     credentials = Credentials(
         certificate=reply.certificate, key=key, trusted_cas=reply.authority_certificate
     )
@@ -92,16 +104,35 @@ async def join(
     return JoinResult(credentials=credentials, reply=reply)
 
 
+async def _retry_while_busy(
+    token: Token, request: JoinRequest, now_wall: float
+) -> JoinReply:
+    """Retry with jitter while too many other hosts are joining."""
+    clock = asyncio.get_running_loop().time
+    deadline, longest = clock() + BUSY_TIMEOUT, 0.1
+    while True:
+        try:
+            return await _try_members(token, request, now_wall)
+        except _BusyError as error:
+            if clock() > deadline:
+                raise JoinError(error.text, "join again with the same token") from None
+        longest = min(2 * longest, _BUSY_PAUSE_MAX)
+        await asyncio.sleep(random.uniform(0, longest))  # noqa: S311  # Jitter.
+
+
 async def _try_members(
     token: Token, request: JoinRequest, now_wall: float
 ) -> JoinReply:
     causes: dict[str, str] = {}
+    is_busy = False
     for address in token.addresses:
         try:
             chain = await _fetch_verified_chain(address, token, now_wall)
         except TimeoutError:
             causes[address] = "no response"
         except OSError as error:
+            # gRPC closes connections above its limit before the TLS handshake.
+            is_busy |= isinstance(error, ConnectionResetError)
             causes[address] = _describe_connect_error(error)
         except (FingerprintMismatchError, CertificateError):
             raise
@@ -109,7 +140,8 @@ async def _try_members(
             causes[address] = error.text
         else:
             return await _send_join_request(address, chain, request)
-    raise NoReachableMemberError(causes)
+    failure = NoReachableMemberError(causes)
+    raise _BusyError(failure.text) if is_busy else failure
 
 
 def _describe_connect_error(error: OSError) -> str:
@@ -158,6 +190,11 @@ async def _send_join_request(
 
 
 def _to_join_error(address: str, error: grpc.aio.AioRpcError) -> JoinError:
+    if error.code() in (
+        grpc.StatusCode.RESOURCE_EXHAUSTED,
+        grpc.StatusCode.UNAVAILABLE,
+    ):
+        return _BusyError(f"{address}: {error.details()}")
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return JoinError(
             f"{address} did not answer the join request within {JOIN_DEADLINE:.0f} s",

@@ -1,20 +1,24 @@
 """Create the cluster CA and issue the TLS certificates of nodes and API users.
 
 All keys are ECDSA P-256. A node certificate has the node name as its common name and as
-a subject alternative name, and that name is the node's identity. `now_wall` is the time
-in seconds since the Unix epoch.
+a subject alternative name, and that name is the node's identity. The subject of a
+member without the CA key also states its kind and Raft ID. `now_wall` is the time in
+seconds since the Unix epoch.
 """
 
 import datetime
+import hashlib
 import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
 from clusterd.net.errors import CertificateError
 
@@ -44,6 +48,18 @@ class Credentials:
     certificate: bytes
     key: bytes
     trusted_cas: bytes
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CertifiedMember:
+    """The member that a certificate was issued to.
+
+    `raft_id` is 0 for a full member, which holds the CA key and could state any.
+    """
+
+    name: NodeName
+    kind: MemberKind
+    raft_id: int
 
 
 def create_ca(cluster: str, now_wall: float) -> CertificateAuthority:
@@ -84,25 +100,77 @@ def issue_certificate(
     The subject is always `node`, whatever the request says. `addresses` are the node's
     IP addresses or host names. Raises CertificateError.
     """
+    names = x509.SubjectAlternativeName(_alternative_names(node, addresses))
+    usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+    public = _requested_key(request)
+    builder = _leaf(ca, _x509_name(node), public, now_wall, NODE_CERTIFICATE_LIFETIME)
+    return _sign(ca, builder.add_extension(names, critical=False), usages)
+
+
+def issue_restricted_certificate(
+    ca: CertificateAuthority, request: bytes, member: CertifiedMember, now_wall: float
+) -> bytes:
+    """Sign the key of a witness or remote member. Raises CertificateError.
+
+    The certificate is valid for no other name, and a remote member's not for a server.
+    """
+    subject = x509.Name(
+        [
+            x509.NameAttribute(NameOID.ORGANIZATIONAL_UNIT_NAME, member.kind.value),
+            x509.NameAttribute(NameOID.SERIAL_NUMBER, str(member.raft_id)),
+            *_x509_name(member.name),
+        ]
+    )
+    public = _requested_key(request)
+    builder = _leaf(ca, subject, public, now_wall, NODE_CERTIFICATE_LIFETIME)
+    usages = [ExtendedKeyUsageOID.CLIENT_AUTH]
+    if member.kind is not MemberKind.REMOTE:
+        usages.append(ExtendedKeyUsageOID.SERVER_AUTH)
+        names = x509.SubjectAlternativeName([x509.DNSName(member.name)])
+        builder = builder.add_extension(names, critical=False)
+    return _sign(ca, builder, usages)
+
+
+def certified_member(certificate: bytes) -> CertifiedMember:
+    """Return the member that a PEM certificate names. Raises CertificateError."""
+    subject = load_certificate(certificate).subject
+    found = {each.oid: str(each.value) for each in subject}
+    try:
+        return CertifiedMember(
+            name=NodeName(found[NameOID.COMMON_NAME]),
+            kind=MemberKind(found.get(NameOID.ORGANIZATIONAL_UNIT_NAME, "full")),
+            raft_id=int(found.get(NameOID.SERIAL_NUMBER, "0")),
+        )
+    except (KeyError, ValueError):
+        raise CertificateError("the certificate does not name a member") from None
+
+
+def requested_key_digest(request: bytes) -> str:
+    """Return the SHA-256 of the key in a signing request. Raises CertificateError."""
+    encoded = _requested_key(request).public_bytes(
+        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
+    )
+    return hashlib.sha256(encoded).hexdigest()
+
+
+def _requested_key(request: bytes) -> ec.EllipticCurvePublicKey:
+    """Return the key of a signing request whose signature proves possession of it."""
     try:
         csr = x509.load_pem_x509_csr(request)
-    except ValueError as error:
+        public, is_signed = csr.public_key(), csr.is_signature_valid
+    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion) as error:
         raise CertificateError(
             f"invalid certificate signing request: {error}"
         ) from None
-    if not csr.is_signature_valid:
+    if not is_signed:
         raise CertificateError(
             "the certificate signing request has an invalid signature"
         )
-    public = csr.public_key()
     if not isinstance(public, ec.EllipticCurvePublicKey):
         raise CertificateError(
             "the key in the certificate signing request is not an elliptic-curve key"
         )
-    names = x509.SubjectAlternativeName(_alternative_names(node, addresses))
-    usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
-    builder = _leaf(ca, _x509_name(node), public, now_wall, NODE_CERTIFICATE_LIFETIME)
-    return _sign(ca, builder.add_extension(names, critical=False), usages)
+    return public
 
 
 def issue_node_credentials(

@@ -24,7 +24,7 @@ _HINT = "copy the whole line that `clusterctl cluster token` printed"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Token:
-    """A single-use credential that lets one node join.
+    """A credential that lets a node join; the cluster knows of what kind.
 
     `addresses` are the members' join services, as `host:port`. `fingerprint` is the
     SHA-256 of the CA certificate in hexadecimal. The cluster stores only the digest of

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import assert_never
 
 from clusterd.state import command as commands
-from clusterd.state import configuration, membership
+from clusterd.state import configuration, enrolment, membership
 from clusterd.state.attributes import set_attributes
 from clusterd.state.command import Command, Proposal
 from clusterd.state.deduplication import LATE, cache_reply, cached_reply, is_late
@@ -87,13 +87,15 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
         case commands.Finalize():
             return finalize(state, command)
         case commands.IssueToken():
-            return membership.issue_token(state, command)
+            return enrolment.issue_token(state, command)
+        case commands.RevokeToken():
+            return enrolment.revoke_token(state, command)
         case commands.SetUser():
             return set_user(state, command)
         case commands.RemoveUser():
             return remove_user(state, command)
         case commands.AddMember():
-            return membership.add_member(state, command)
+            return enrolment.add_member(state, command)
         case commands.SetAddress():
             return membership.set_address(state, command)
         case commands.SetVote():

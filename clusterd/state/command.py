@@ -11,7 +11,7 @@ from clusterd.model.attribute import AttributeChange
 from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import FenceAction, FencingState
-from clusterd.model.membership import Proof
+from clusterd.model.membership import MemberKind, Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import FailCount, OperationResult
@@ -206,10 +206,28 @@ class SetAttributes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class IssueToken:
-    """Register a join token by its SHA-256 and expiry time."""
+    """Register a join token by its SHA-256 and expiry time.
+
+    From format 2 on: the token enrols `uses` members of this `kind` and gives them
+    `labels` as permanent attributes; or it only `converts` that non-voter to a remote
+    member.
+    """
 
     digest: str
     expires_wall: float
+    author: str = ""
+    wall: float = 0.0
+    kind: MemberKind = MemberKind.FULL
+    uses: int = 1
+    labels: tuple[tuple[str, str], ...] = ()
+    converts: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RevokeToken:
+    """Delete the join token with this digest, or all if it is empty (format 2)."""
+
+    digest: str = ""
     author: str = ""
     wall: float = 0.0
 
@@ -240,6 +258,10 @@ class AddMember:
     version: str = ""
     is_witness: bool = False
     wall: float = 0.0
+    key_digest: str = ""
+    """The SHA-256 of the node's public key (format 2)."""
+    raft_id: int = 0
+    """If set, the node is already this member, and no member is added (format 2)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -455,6 +477,7 @@ Command: TypeAlias = (
     | SetDrain
     | SetConstraint
     | SetRollouts
+    | RevokeToken
 )
 
 

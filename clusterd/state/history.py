@@ -3,22 +3,46 @@
 from dataclasses import replace
 
 from clusterd.model.history import HistoryEntry
+from clusterd.model.names import NodeName
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
 HISTORY_KEPT = 500
+REMOTE_QUOTA = HISTORY_KEPT // 2
+"""Entries about remote members push out other entries only up to this number."""
 
 
 def append_history(state: Replicated, *entries: HistoryEntry) -> Replicated:
     """Append entries (stamped with the state's index), dropping the oldest."""
-    stamped = tuple(replace(each, index=state.index) for each in entries)
-    return replace(state, history=(state.history + stamped)[-HISTORY_KEPT:])
+    if not entries:
+        return state
+    history = state.history + tuple(_stamp(state, each) for each in entries)
+    excess = len(history) - HISTORY_KEPT
+    if excess > 0 and state.remotes:
+        remote = [at for at, each in enumerate(history) if each.is_remote]
+        kept = list(history)
+        for at in reversed(remote[:-REMOTE_QUOTA][:excess]):
+            del kept[at]
+        history = tuple(kept)
+    return replace(state, history=history[-HISTORY_KEPT:])
+
+
+def _stamp(state: Replicated, event: HistoryEntry) -> HistoryEntry:
+    member = state.member(NodeName(event.node))
+    is_remote = event.is_remote or (member is not None and member.is_remote)
+    return replace(event, index=state.index, is_remote=is_remote)
 
 
 def entry(kind: str, text: str, wall: float, **fields: str) -> HistoryEntry:
     """Return an entry without index; `fields` are its optional text fields."""
     return HistoryEntry(
-        index=0, at_wall=wall, kind=kind, text=text, duration=0.0, **fields
+        index=0,
+        at_wall=wall,
+        kind=kind,
+        text=text,
+        duration=0.0,
+        is_remote=False,
+        **fields,
     )
 
 

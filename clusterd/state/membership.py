@@ -1,34 +1,29 @@
-"""Apply the membership commands: bootstrap, join, node lost, node back and remove."""
+"""Apply the membership commands: bootstrap, node lost, node back and remove."""
 
 from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.model.fencing import FencingState
 from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
-from clusterd.model.names import history_name
-from clusterd.model.status import NodeHistory, history_key
+from clusterd.model.status import NodeHistory
 from clusterd.state.activity import reset_for_probe
 from clusterd.state.attributes import drop_node_attributes
 from clusterd.state.command import (
-    AddMember,
     Admit,
     Clear,
     Evict,
     Found,
-    IssueToken,
     Release,
     RemoveMember,
     SetAddress,
     SetVote,
     TakeOver,
 )
-from clusterd.state.formats import FORMAT_2, LAST_FORMAT_1_VERSION
 from clusterd.state.held_resources import held_resources
 from clusterd.state.history import accept, append_history, entry
-from clusterd.state.replicated import JoinToken, Replicated, voting
+from clusterd.state.replicated import Replicated, voting
 from clusterd.state.reply import (
     Accepted,
-    Refusal,
     Refused,
     Reply,
     not_safe,
@@ -44,8 +39,6 @@ _PROOF_TEXT = {
     Proof.FENCED: "it was fenced",
     Proof.CONFIRMED: "confirmed by the operator",
 }
-
-TOKENS_KEPT = 50
 
 
 def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
@@ -72,69 +65,14 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
     return accept(created, event, detail=command.raft_id)
 
 
-def issue_token(state: Replicated, command: IssueToken) -> tuple[Replicated, Reply]:
-    """Store a join token's digest, and drop expired tokens."""
-    unexpired = [t for t in state.tokens if t.expires_wall > command.wall]
-    token = JoinToken(digest=command.digest, expires_wall=command.expires_wall)
-    changed = replace(state, tokens=(*unexpired, token)[-TOKENS_KEPT:])
-    return changed, Accepted(index=state.index)
-
-
-def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply]:
-    """Add a node. A retry by the same node gets the same reply."""
-    token = next((t for t in state.tokens if t.digest == command.token_digest), None)
-    known = state.member(command.node)
-    if token is None or token.expires_wall < command.wall:
-        return state, _bad_token("the join token is unknown or has expired")
-    if token.used_by and token.used_by != command.node:
-        return state, _bad_token(f"the join token was already used by {token.used_by}")
-    if known is not None:
-        if token.used_by == command.node:
-            return state, Accepted(index=state.index, detail=known.raft_id)
-        return state, Refused(
-            why=Refusal.NAME_TAKEN,
-            text=f'a node named "{command.node}" ({known.address}) is already a member',
-            hint="choose another name, or remove the old member: clusterctl node"
-            f" remove {command.node}",
-        )
-    if state.format >= FORMAT_2 and command.version == LAST_FORMAT_1_VERSION:
-        return state, not_safe(
-            f"{command.node} runs clusterd {command.version}, which cannot read this"
-            " cluster's Raft log",
-            hint=f"upgrade clusterd on {command.node}; the token stays valid",
-        )
-
-    member = Member(
-        name=command.node,
-        raft_id=state.next_raft_id,
-        address=command.address,
-        since_wall=command.wall,
-        version=command.version,
-        is_witness=command.is_witness,
-    )
-    role = " as a witness" if command.is_witness else ""
-    used = replace(token, used_by=command.node)
-    changed = replace(
-        state,
-        members=(*state.members, member),
-        next_raft_id=state.next_raft_id + 1,
-        tokens=tuple(used if t is token else t for t in state.tokens),
-    )
-    event = entry(
-        "joined",
-        f"{command.node} joined{role} ({command.address})",
-        command.wall,
-        node=command.node,
-    )
-    return accept(changed, event, detail=member.raft_id)
-
-
 def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Reply]:
     """Change a member's address; the member listens there once it applies this."""
     member = state.member(command.node)
     if member is None:
         return state, unknown_node(command.node)
-    changed = _with_member(state, replace(member, address=command.address))
+    if member.is_remote:
+        return state, has_no_links(member)
+    changed = state.with_member(replace(member, address=command.address))
     event = entry(
         "address",
         f"address of {command.node} changed to {command.address}",
@@ -143,6 +81,16 @@ def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Rep
         author=command.author,
     )
     return accept(changed, event)
+
+
+def has_no_links(member: Member) -> Refused:
+    """Refuse to change the links of a remote member."""
+    return not_safe(
+        f"{member.name} is a remote member: it connects to the voters and has no links"
+        " of its own",
+        hint=f"to change its address, let {member.name} leave the cluster and join"
+        " again",
+    )
 
 
 def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated, Reply]:
@@ -175,7 +123,7 @@ def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated,
         node=command.node,
         author=command.author,
     )
-    return accept(changed, event)
+    return accept(changed, replace(event, is_remote=member.is_remote))
 
 
 def _check_removable(
@@ -188,6 +136,8 @@ def _check_removable(
             f"{member.name} may still be running {', '.join(held)}",
             hint=f"on {member.name}: clusterctl cluster leave",
         )
+    if member.is_remote:
+        return None
     return check_remaining_voters(f"without {member.name}", kept)
 
 
@@ -214,7 +164,7 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
         has_filter=command.has_filter,
         watchdog=command.watchdog,
     )
-    changed = _with_member(state, admitted)
+    changed = state.with_member(admitted)
     changed = _reset_node_history(
         changed, member, command.boot, clear_fail_counts=rebooted
     )
@@ -241,7 +191,7 @@ def _readmit_online(
         has_filter=command.has_filter,
         watchdog=command.watchdog,
     )
-    state = _with_member(state, updated)
+    state = state.with_member(updated)
     if member.boot == command.boot:
         return state, accepted
     # After a reboot nothing is running, which is not a resource failure.
@@ -290,7 +240,7 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
         node=member.name,
         cause=command.reason,
     )
-    changed = drop_node_attributes(_with_member(state, lost), member.name)
+    changed = drop_node_attributes(state.with_member(lost), member.name)
     return accept(changed, event)
 
 
@@ -310,7 +260,7 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
         node=member.name,
         cause="its lease ran out",
     )
-    return accept(_with_member(state, cleared), event)
+    return accept(state.with_member(cleared), event)
 
 
 def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
@@ -321,9 +271,7 @@ def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
     offline = replace(
         member, state=MemberState.OFFLINE, since_wall=command.wall, proof=command.proof
     )
-    changed = _drop_released_history(
-        _with_member(state, offline), member, command.proof
-    )
+    changed = _drop_released_history(state.with_member(offline), member, command.proof)
     if command.proof is Proof.CONFIRMED:
         changed = _confirm_pending_fencings(changed, command)
     event = entry(
@@ -365,19 +313,6 @@ def take_over(state: Replicated, command: TakeOver) -> tuple[Replicated, Reply]:
     return accept(changed, event)
 
 
-def _bad_token(text: str) -> Refused:
-    return Refused(
-        why=Refusal.BAD_TOKEN,
-        text=text,
-        hint="create a new token on a member: clusterctl cluster token",
-    )
-
-
-def _with_member(state: Replicated, member: Member) -> Replicated:
-    members = tuple(member if m.name == member.name else m for m in state.members)
-    return replace(state, members=members)
-
-
 def _end_reboot_holds(state: Replicated, before: Member, boot: str) -> Replicated:
     """Clear the node's until-reboot holds if it has rebooted."""
     if machine_boot_id(before.boot) == machine_boot_id(boot):
@@ -398,7 +333,7 @@ def _reset_node_history(
     runs_on = machine_boot_id(before.boot) == machine_boot_id(boot)
     left = [each for each in _histories_to_probe(state, before) if runs_on]
     forgotten = _with_history(state, before, left)
-    if not clear_fail_counts:
+    if not clear_fail_counts or not state.status.fail_counts_on(before.name):
         return forgotten
     status = forgotten.status
     counts = tuple(each for each in status.fail_counts if each.node != before.name)
@@ -421,16 +356,14 @@ def _drop_released_history(
 
 def _histories_to_probe(state: Replicated, member: Member) -> list[NodeHistory]:
     """Return what is kept of a node's histories until it has been probed."""
-    known = (h for h in state.status.history.values() if h.node == member.name)
+    known = state.status.histories_on(member.name)
     return [left for each in known if (left := reset_for_probe(each)) is not None]
 
 
 def _with_history(
     state: Replicated, member: Member, histories: list[NodeHistory]
 ) -> Replicated:
-    others = {k: h for k, h in state.status.history.items() if h.node != member.name}
-    own = {history_key(h.node, history_name(h.instance)): h for h in histories}
-    return replace(state, status=replace(state.status, history={**others, **own}))
+    return replace(state, status=state.status.with_histories_on(member.name, histories))
 
 
 def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
@@ -438,6 +371,12 @@ def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
     member = state.member(command.node)
     if member is None:
         return state, unknown_node(command.node)
+    if member.is_remote and command.has_vote:
+        return state, not_safe(
+            f"{member.name} is a remote member, which has no Raft log and cannot vote",
+            hint=f"let {member.name} leave the cluster, then join it with a token from"
+            " `clusterctl cluster token`",
+        )
     if member.is_witness and not command.has_vote:
         return state, not_safe(
             f"{member.name} is a witness (a node that only votes), so its vote cannot"

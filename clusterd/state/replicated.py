@@ -12,7 +12,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import Fencing
 from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
-from clusterd.model.membership import Member, MemberState
+from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Status
 from clusterd.model.user import User
@@ -32,11 +32,22 @@ class ConfigVersion:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinToken:
-    """The SHA-256 of a single-use join token, and its expiry time."""
+    """The SHA-256 of a join token, its expiry time and its use so far.
+
+    The fields after `used_by` need log format 2; see `IssueToken`.
+    """
 
     digest: str
     expires_wall: float
     used_by: str = ""
+    """The full member or witness that joined with it."""
+    kind: MemberKind = MemberKind.FULL
+    uses: int = 1
+    joined: int = 0
+    """The number of remote members that joined with it."""
+    labels: tuple[tuple[str, str], ...] = ()
+    converts: str = ""
+    author: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

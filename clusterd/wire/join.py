@@ -23,6 +23,8 @@ class JoinRequest:
     is_witness: bool = False
     protocol_min: int = PROTOCOL_MIN
     protocol_max: int = PROTOCOL_MAX
+    raft_id: int = 0
+    """Set by a member that asks for a remote member's certificate under its own ID."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,8 +47,9 @@ class JoinReply:
     certificate: bytes
     authority_certificate: bytes
     authority_key: bytes
+    """Empty for a witness or remote member; `certificate` states the kind."""
     members: tuple[MemberAddress, ...]
-    """All members, the new one included."""
+    """The members with a log, the new one included. For a remote member: the voters."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,6 +80,7 @@ def request_from_bytes(data: bytes) -> JoinRequest:
         protocol_max=wire.protocol_max,
         version=wire.version,
         is_witness=wire.is_witness,
+        raft_id=wire.raft_id,
     )
 
 

@@ -13,6 +13,7 @@ from clusterd.api.backend import (
     ClusterMembership,
     IssuedToken,
     JoinOptions,
+    TokenOptions,
     UserCredentials,
 )
 from clusterd.api.errors import RequestRefusedError
@@ -464,10 +465,20 @@ class FakeBackend:
         self.authority = create_ca("prod", wall_time())
         return fingerprint(self.authority.certificate)
 
-    async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
-        expires = self.wall + valid_for
-        self.commit(IssueToken(digest="d", expires_wall=expires, author=author))
-        return IssuedToken(text="good-token", expires_wall=expires)
+    async def issue_token(self, options: TokenOptions) -> IssuedToken:
+        """Register a token whose digest is its number, repeated."""
+        command = IssueToken(
+            digest=f"{len(self.replicated.tokens) + 1:02}" * 32,
+            expires_wall=self.wall + options.valid_for,
+            author=options.author,
+            kind=options.kind,
+            uses=options.uses,
+            labels=options.labels,
+        )
+        self.commit(command)
+        return IssuedToken(
+            text="good-token", expires_wall=command.expires_wall, digest=command.digest
+        )
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Issue a real certificate from the fake's own CA."""

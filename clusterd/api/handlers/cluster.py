@@ -3,11 +3,18 @@
 import asyncio
 
 from clusterd.api.arguments import Arguments, known_member
-from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
+from clusterd.api.backend import (
+    BootstrapOptions,
+    ClusterMembership,
+    JoinOptions,
+    TokenOptions,
+)
+from clusterd.api.change import Change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     from_refusal,
     no_quorum,
+    not_finalized,
     not_safe,
     request_error,
     require_accepted,
@@ -18,14 +25,15 @@ from clusterd.api.preconditions import (
     require_other_eligible_node,
     require_quorum_after_leave,
 )
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import Exit, Json, Request
 from clusterd.api.registry import MethodGroup
 from clusterd.api.secret_checks import check_secret
-from clusterd.model.membership import MemberState
-from clusterd.model.names import NodeName
+from clusterd.model.membership import MemberKind, MemberState
+from clusterd.model.names import NodeName, is_valid_name
 from clusterd.model.user import Role
-from clusterd.state.command import Audit, Finalize
+from clusterd.state.command import Audit, Finalize, RevokeToken
 from clusterd.state.destroy import destroy_refusal
+from clusterd.state.enrolment import TOKEN_ID_LENGTH, token_id, uses_left
 from clusterd.state.formats import FORMAT, FORMAT_2
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
@@ -34,6 +42,9 @@ methods = MethodGroup("Cluster")
 
 TOKEN_SECONDS = 3600.0
 TOKEN_SECONDS_MAX = 7 * 86_400.0
+TOKEN_USES_MAX = 10_000
+LABELS_MAX = 16
+LABEL_VALUE_MAX = 255
 _POLL_INTERVAL = 0.05
 
 
@@ -59,26 +70,109 @@ async def bootstrap(context: RequestContext) -> Json:
 
 
 @methods.request(
-    "cluster-token", Role.ADMIN, args="valid_for?", result="token expires_wall"
+    "cluster-token",
+    Role.ADMIN,
+    args="valid_for? kind? uses? labels?",
+    result="token expires_wall id",
 )
 async def create_token(context: RequestContext) -> Json:
-    """Create a join token for one node, valid for one hour by default."""
-    context.state()
+    """Create a join token, by default for one node and valid for one hour.
+
+    `kind` is `full` (the default), `witness` or `remote`. A token for remote members
+    can enrol `uses` nodes, and gives them `labels`, a list of `NAME=VALUE`.
+    """
+    state, arguments = context.state(), context.arguments
     context.require_quorum()
-    valid_for = context.arguments.number("valid_for") or TOKEN_SECONDS
+    valid_for = arguments.number("valid_for") or TOKEN_SECONDS
     if not 0 < valid_for <= TOKEN_SECONDS_MAX:
         raise usage_error("a join token can be valid for at most 7 days")
-    result = await context.await_change(
-        context.backend.issue_token(valid_for, context.request.author)
+    try:
+        kind = MemberKind(arguments.optional_text("kind") or "full")
+    except ValueError:
+        raise usage_error("`kind` must be full, witness or remote") from None
+    uses, labels = arguments.integer("uses"), _parse_labels(arguments)
+    if uses is not None and not 0 < uses <= TOKEN_USES_MAX:
+        raise usage_error(f"a join token can enrol 1 to {TOKEN_USES_MAX} nodes")
+    if kind is not MemberKind.REMOTE and (labels or uses not in (None, 1)):
+        raise usage_error(
+            "only a token for remote members can have labels or several uses",
+            "clusterctl cluster token --remote",
+        )
+    if kind is not MemberKind.FULL and state.format < FORMAT_2:
+        raise not_finalized()
+    options = TokenOptions(
+        valid_for=valid_for,
+        author=context.request.author,
+        kind=kind,
+        uses=uses or 1,
+        labels=labels,
     )
-    return {"token": result.text, "expires_wall": result.expires_wall}
+    result = await context.await_change(context.backend.issue_token(options))
+    return {
+        "token": result.text,
+        "expires_wall": result.expires_wall,
+        "id": result.digest[:TOKEN_ID_LENGTH],
+    }
+
+
+def _parse_labels(arguments: Arguments) -> tuple[tuple[str, str], ...]:
+    labels: dict[str, str] = {}
+    for text in arguments.texts("labels"):
+        name, _, value = text.partition("=")
+        is_value = 0 < len(value) <= LABEL_VALUE_MAX and value.isprintable()
+        if not is_valid_name(name) or not is_value:
+            raise usage_error(
+                f'invalid label "{text[:LABEL_VALUE_MAX]}"',
+                f"use NAME=VALUE, with a value of at most {LABEL_VALUE_MAX} characters",
+            )
+        if name in labels:
+            raise usage_error(f"label {name} is given twice")
+        labels[name] = value
+    if len(labels) > LABELS_MAX:
+        raise usage_error(f"a join token can have at most {LABELS_MAX} labels")
+    return tuple(labels.items())
+
+
+@methods.request("cluster-tokens", Role.ADMIN, result="tokens")
+async def list_tokens(context: RequestContext) -> Json:
+    """List the join tokens that have not expired, without their secrets."""
+    now = context.backend.now_wall()
+    return {
+        "tokens": [
+            {
+                "id": token_id(each),
+                "kind": each.kind.value,
+                "uses": each.uses,
+                "uses_left": uses_left(each),
+                "labels": dict(each.labels),
+                "author": each.author,
+                "expires_wall": each.expires_wall,
+            }
+            for each in context.state().tokens
+            if each.expires_wall >= now
+        ]
+    }
+
+
+@methods.change("cluster-token-revoke", Role.ADMIN, args="id")
+def revoke_token(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Revoke a join token; the nodes that have joined with it remain members."""
+    wanted = Arguments(request.args).text("id")
+    token = next((each for each in state.tokens if token_id(each) == wanted), None)
+    if token is None:
+        text, hint = "no join token has this ID", "clusterctl cluster token --list"
+        raise request_error("E-TOKEN", text, hint)
+    if state.format < FORMAT_2:
+        raise not_finalized()
+    command = RevokeToken(digest=token.digest, author=request.author, wall=now_wall)
+    return Change(commands=(command,), summary=(f"join token {wanted} is revoked",))
 
 
 @methods.request(
     "cluster-join",
     Role.ADMIN,
     args="token name? address? witness?",
-    result="cluster node fingerprint members",
+    result="cluster node fingerprint members remote?",
 )
 async def join(context: RequestContext) -> Json:
     """Join the cluster that issued the token."""
@@ -233,7 +327,11 @@ async def hand_over(context: RequestContext) -> Json:
 def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
     """Return the requested or best new coordinator. Raises RequestRefusedError."""
     wanted = arguments.node("node", state)
-    eligible = [each.name for each in state.hosts if each.state is MemberState.ONLINE]
+    eligible = [
+        each.name
+        for each in state.hosts
+        if each.state is MemberState.ONLINE and not each.is_remote
+    ]
     if wanted is None:
         others = [each for each in eligible if each != state.coordinator]
         if not others:
@@ -246,13 +344,10 @@ def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
         return min(others, key=lambda node: in_standby(node, state))
     if wanted not in eligible:
         member = known_member(wanted, state)
-        is_off = member.state is not MemberState.ONLINE
-        why = (
-            member.state.value
-            if is_off
-            else "a witness (vote-only node) and cannot be the coordinator (Raft"
-            " leader)"
-        )
+        role = "remote member" if member.is_remote else "witness (vote-only node)"
+        why = f"a {role} and cannot be the coordinator (Raft leader)"
+        if member.state is not MemberState.ONLINE:
+            why = member.state.value
         raise request_error(
             "E-NODE", f"{wanted} is {why}", f"clusterctl node show {wanted}"
         )
@@ -345,6 +440,7 @@ def _node_name(arguments: Arguments) -> NodeName | None:
 
 def _membership_response(membership: ClusterMembership) -> Json:
     return {
+        **({"remote": True} if membership.is_remote else {}),
         "cluster": membership.cluster,
         "node": membership.node,
         "fingerprint": membership.fingerprint,

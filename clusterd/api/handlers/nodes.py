@@ -6,7 +6,13 @@ from dataclasses import asdict
 from clusterd.api.arguments import Arguments, known_member, known_node
 from clusterd.api.change import Change, commit_change
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import not_finalized, not_safe, request_error, usage_error
+from clusterd.api.errors import (
+    from_refusal,
+    not_finalized,
+    not_safe,
+    request_error,
+    usage_error,
+)
 from clusterd.api.preconditions import require_other_eligible_node
 from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
@@ -26,6 +32,7 @@ from clusterd.state.command import (
     SetVote,
 )
 from clusterd.state.formats import FORMAT_1
+from clusterd.state.membership import has_no_links
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
 from clusterd.state.views.resources import resource_document
@@ -253,6 +260,8 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
     member = state.member(node) if node is not None else None
     if member is None:
         raise usage_error("`node` is missing")
+    if member.is_remote:
+        raise from_refusal(has_no_links(member))
     known = links_of(member.address)
     added = [_parse_link(each) for each in arguments.texts("add")]
     removed = [_parse_link(each) for each in arguments.texts("remove")]

@@ -1,19 +1,17 @@
-"""`clusterctl cluster` and its `init`, `join`, `leave` and `token`."""
+"""`clusterctl cluster` and its `init`, `join` and `leave`."""
 
 import sys
-import time
 from pathlib import Path
-from typing import TypedDict, cast
+from typing import NotRequired, TypedDict, cast
 
 import click
 
 from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.cluster_health import health, info
-from clusterd.cli.durations import format_clock, format_span
 from clusterd.cli.errors import CommandLineError, os_error_text
-from clusterd.cli.options import Duration, session_options, yes_option
-from clusterd.cli.session import Session, now_wall
+from clusterd.cli.options import session_options, yes_option
+from clusterd.cli.session import Session
 
 MEMBERSHIP_TIMEOUT = 30.0
 """Seconds to generate keys, fetch certificates and catch up with the log."""
@@ -32,6 +30,7 @@ class MembershipDocument(TypedDict):
     node: str
     fingerprint: str
     members: list[str]
+    remote: NotRequired[bool]
 
 
 class LeaveDocument(TypedDict):
@@ -41,13 +40,6 @@ class LeaveDocument(TypedDict):
     node: str
     index: int
     alone: bool
-
-
-class TokenDocument(TypedDict):
-    """A single-use join token."""
-
-    token: str
-    expires_wall: float
 
 
 @click.group(cls=Group)
@@ -67,6 +59,7 @@ cluster.add_command(info)
 cluster.add_lazy_commands(
     "cluster_lifecycle", "start", "stop", "hand-over", "recover", "destroy", "rename"
 )
+cluster.add_lazy_commands("cluster_token", "token")
 cluster.add_lazy_commands("cluster_key", "key")
 cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 
@@ -156,7 +149,8 @@ def join(
     response = session.change("cluster-join", args, MEMBERSHIP_TIMEOUT)
     joined = cast("MembershipDocument", response)
     members = ", ".join(joined["members"])
-    text = f"{joined['node']} joined cluster {joined['cluster']}: {members}"
+    role = " as a remote member; its voters" if joined.get("remote") else ""
+    text = f"{joined['node']} joined cluster {joined['cluster']}{role}: {members}"
     session.print_result(MembershipDocument, joined, text)
 
 
@@ -197,43 +191,6 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
                 "the other nodes were not notified; if any remain, run on one of them:"
                 f" {hint}"
             )
-
-
-@cluster.command()
-@click.option(
-    "--valid-for", type=Duration(), default=3600.0, show_default="1h",
-    help="Lifetime of the token.",
-)  # fmt: skip
-@click.option(
-    "--count",
-    type=click.IntRange(1, 16),
-    default=1,
-    help="Number of tokens to create; they are printed one per line.",
-)
-@session_options()
-def token(session: Session, valid_for: float, count: int) -> None:
-    """Create a single-use token with which a new node can join the cluster.
-
-    Examples:
-      clusterctl cluster token
-      clusterctl cluster token --valid-for 10min --count 2
-    """
-    args: dict[str, Json] = {"valid_for": valid_for}
-    tokens = [
-        cast("TokenDocument", session.change("cluster-token", args))
-        for _ in range(count)
-    ]
-    if session.is_data_output and count == 1:
-        session.print_document(TokenDocument, tokens[0])
-    elif session.is_data_output:
-        session.print_list(TokenDocument, tokens)
-    else:
-        session.write("\n".join(each["token"] for each in tokens))
-        end, now = tokens[0]["expires_wall"], now_wall()
-        at = format_clock(end, now, time.localtime)
-        session.inform(
-            f"the token is valid for one join, until {at} ({format_span(end - now)})"
-        )
 
 
 def _read_token(text: str) -> str:

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63lusterd/wire/v1/enrol.proto\x12\x10\x63lusterd.wire.v1\"\x9e\x01\n\x0bJoinRequest\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\x0f\n\x07request\x18\x03 \x01(\x0c\x12\x0e\n\x06secret\x18\x04 \x01(\x0c\x12\x14\n\x0cprotocol_min\x18\x05 \x01(\r\x12\x14\n\x0cprotocol_max\x18\x06 \x01(\r\x12\x0f\n\x07version\x18\x07 \x01(\t\x12\x12\n\nis_witness\x18\x08 \x01(\x08\"r\n\nJoinAnswer\x12*\n\x06joined\x18\x01 \x01(\x0b\x32\x18.clusterd.wire.v1.JoinedH\x00\x12\x30\n\x07refused\x18\x02 \x01(\x0b\x32\x1d.clusterd.wire.v1.JoinRefusedH\x00\x42\x06\n\x04kind\"\xb3\x01\n\x06Joined\x12\x0f\n\x07\x63luster\x18\x01 \x01(\t\x12\x0e\n\x06timing\x18\x02 \x01(\t\x12\x0f\n\x07raft_id\x18\x03 \x01(\x04\x12\x13\n\x0b\x63\x65rtificate\x18\x04 \x01(\x0c\x12\x1d\n\x15\x61uthority_certificate\x18\x05 \x01(\x0c\x12\x15\n\rauthority_key\x18\x06 \x01(\x0c\x12,\n\x07members\x18\x07 \x03(\x0b\x32\x1b.clusterd.wire.v1.Neighbour\";\n\tNeighbour\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07raft_id\x18\x02 \x01(\x04\x12\x0f\n\x07\x61\x64\x64ress\x18\x03 \x01(\t\"+\n\x0bJoinRefused\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x0c\n\x04hint\x18\x02 \x01(\t2L\n\x05\x45nrol\x12\x43\n\x04Join\x12\x1d.clusterd.wire.v1.JoinRequest\x1a\x1c.clusterd.wire.v1.JoinAnswerb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63lusterd/wire/v1/enrol.proto\x12\x10\x63lusterd.wire.v1\"\xaf\x01\n\x0bJoinRequest\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\x0f\n\x07request\x18\x03 \x01(\x0c\x12\x0e\n\x06secret\x18\x04 \x01(\x0c\x12\x14\n\x0cprotocol_min\x18\x05 \x01(\r\x12\x14\n\x0cprotocol_max\x18\x06 \x01(\r\x12\x0f\n\x07version\x18\x07 \x01(\t\x12\x12\n\nis_witness\x18\x08 \x01(\x08\x12\x0f\n\x07raft_id\x18\t \x01(\x04\"r\n\nJoinAnswer\x12*\n\x06joined\x18\x01 \x01(\x0b\x32\x18.clusterd.wire.v1.JoinedH\x00\x12\x30\n\x07refused\x18\x02 \x01(\x0b\x32\x1d.clusterd.wire.v1.JoinRefusedH\x00\x42\x06\n\x04kind\"\xb3\x01\n\x06Joined\x12\x0f\n\x07\x63luster\x18\x01 \x01(\t\x12\x0e\n\x06timing\x18\x02 \x01(\t\x12\x0f\n\x07raft_id\x18\x03 \x01(\x04\x12\x13\n\x0b\x63\x65rtificate\x18\x04 \x01(\x0c\x12\x1d\n\x15\x61uthority_certificate\x18\x05 \x01(\x0c\x12\x15\n\rauthority_key\x18\x06 \x01(\x0c\x12,\n\x07members\x18\x07 \x03(\x0b\x32\x1b.clusterd.wire.v1.Neighbour\";\n\tNeighbour\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07raft_id\x18\x02 \x01(\x04\x12\x0f\n\x07\x61\x64\x64ress\x18\x03 \x01(\t\"+\n\x0bJoinRefused\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x0c\n\x04hint\x18\x02 \x01(\t2L\n\x05\x45nrol\x12\x43\n\x04Join\x12\x1d.clusterd.wire.v1.JoinRequest\x1a\x1c.clusterd.wire.v1.JoinAnswerb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -32,15 +32,15 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'clusterd.wire.v1.enrol_pb2'
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_JOINREQUEST']._serialized_start=51
-  _globals['_JOINREQUEST']._serialized_end=209
-  _globals['_JOINANSWER']._serialized_start=211
-  _globals['_JOINANSWER']._serialized_end=325
-  _globals['_JOINED']._serialized_start=328
-  _globals['_JOINED']._serialized_end=507
-  _globals['_NEIGHBOUR']._serialized_start=509
-  _globals['_NEIGHBOUR']._serialized_end=568
-  _globals['_JOINREFUSED']._serialized_start=570
-  _globals['_JOINREFUSED']._serialized_end=613
-  _globals['_ENROL']._serialized_start=615
-  _globals['_ENROL']._serialized_end=691
+  _globals['_JOINREQUEST']._serialized_end=226
+  _globals['_JOINANSWER']._serialized_start=228
+  _globals['_JOINANSWER']._serialized_end=342
+  _globals['_JOINED']._serialized_start=345
+  _globals['_JOINED']._serialized_end=524
+  _globals['_NEIGHBOUR']._serialized_start=526
+  _globals['_NEIGHBOUR']._serialized_end=585
+  _globals['_JOINREFUSED']._serialized_start=587
+  _globals['_JOINREFUSED']._serialized_end=630
+  _globals['_ENROL']._serialized_start=632
+  _globals['_ENROL']._serialized_end=708
 # @@protoc_insertion_point(module_scope)

@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class JoinRequest(_message.Message):
-    __slots__ = ("node", "address", "request", "secret", "protocol_min", "protocol_max", "version", "is_witness")
+    __slots__ = ("node", "address", "request", "secret", "protocol_min", "protocol_max", "version", "is_witness", "raft_id")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
@@ -16,6 +16,7 @@ class JoinRequest(_message.Message):
     PROTOCOL_MAX_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     IS_WITNESS_FIELD_NUMBER: _ClassVar[int]
+    RAFT_ID_FIELD_NUMBER: _ClassVar[int]
     node: str
     address: str
     request: bytes
@@ -24,7 +25,8 @@ class JoinRequest(_message.Message):
     protocol_max: int
     version: str
     is_witness: bool
-    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., request: _Optional[bytes] = ..., secret: _Optional[bytes] = ..., protocol_min: _Optional[int] = ..., protocol_max: _Optional[int] = ..., version: _Optional[str] = ..., is_witness: _Optional[bool] = ...) -> None: ...
+    raft_id: int
+    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., request: _Optional[bytes] = ..., secret: _Optional[bytes] = ..., protocol_min: _Optional[int] = ..., protocol_max: _Optional[int] = ..., version: _Optional[str] = ..., is_witness: _Optional[bool] = ..., raft_id: _Optional[int] = ...) -> None: ...
 
 class JoinAnswer(_message.Message):
     __slots__ = ("joined", "refused")

@@ -30,7 +30,8 @@ ROLES = {
     """,
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
-        cluster-recover cluster-token config-apply confirm-off constraint-set facts
+        cluster-recover cluster-token cluster-tokens cluster-token-revoke
+        config-apply confirm-off constraint-set facts
         fail fence fencing-test node-link node-remove rotate-keys secret-set
         upgrade-finalize user-create user-remove users vote
     """,

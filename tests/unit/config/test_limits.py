@@ -19,7 +19,7 @@ from clusterd.config.load_balancers.values import TEXT_MAX
 from clusterd.config.loader import load
 from clusterd.config.schema_load_balancers import TIMEOUT_MAX
 from clusterd.host.runner_protocol import LINE_MAX
-from clusterd.model import attribute, replicas, score
+from clusterd.model import attribute, names, replicas, score
 from clusterd.policy.unpack import clone_options
 from clusterd.state import attributes, configuration, users
 
@@ -54,7 +54,7 @@ ENFORCED = {
     "Node attribute name": attribute.NAME_MAX,
     "Node attribute value": attribute.VALUE_MAX,
     "Node attributes": attributes.ATTRIBUTES_MAX,
-    "Member, cluster or user name": arguments.NAME_MAX,
+    "Member, cluster or user name": names.NAME_MAX,
     "Change message": arguments.MESSAGE_MAX,
     "Remote users": users.USERS_MAX,
     "API request": protocol.REQUEST_BYTES,

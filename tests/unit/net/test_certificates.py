@@ -128,11 +128,13 @@ def test_renewal_is_due_before_expiry_but_not_with_a_wrong_clock() -> None:
     half = NODE_CERTIFICATE_LIFETIME / 2
     later = NOW + half.total_seconds() + DAY
 
-    assert not needs_renewal(GOOD, CA, NOW + DAY, half)
-    assert needs_renewal(GOOD, CA, later, half)
-    assert needs_renewal(renew_credentials(GOOD, CA, [], later), CA, NOW, half)
-    assert not needs_renewal(GOOD, CA, NOW - 10_000 * DAY, half)
-    assert not needs_renewal(GOOD, CA, NOW + 10_000 * DAY, half)
+    assert not needs_renewal(GOOD, CA.certificate, NOW + DAY, half)
+    assert needs_renewal(GOOD, CA.certificate, later, half)
+    assert needs_renewal(
+        renew_credentials(GOOD, CA, [], later), CA.certificate, NOW, half
+    )
+    assert not needs_renewal(GOOD, CA.certificate, NOW - 10_000 * DAY, half)
+    assert not needs_renewal(GOOD, CA.certificate, NOW + 10_000 * DAY, half)
 
 
 def test_old_and_new_certificates_are_valid_during_ca_rotation() -> None:

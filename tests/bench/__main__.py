@@ -13,13 +13,14 @@ from tests.bench import (
     failover,
     fleet,
     heartbeats,
+    idle,
     killing,
     loading,
     policy,
     recovery,
     status,
 )
-from tests.bench.idle import Idle, observe
+from tests.bench.idle import OWN_PARTS, Idle, observe
 from tests.bench.load_balancer import command as load_balancer
 from tests.bench.planning import measure
 
@@ -31,6 +32,7 @@ BENCHMARKS = {
         failover,
         fleet,
         heartbeats,
+        idle,
         killing,
         loading,
         recovery,
@@ -92,25 +94,21 @@ def _status_time(cluster: Cluster) -> float:
     return time.perf_counter() - began
 
 
-def _report(idle: Idle) -> None:
+def _report(usage: Idle) -> None:
     _print(f"  {'node':5} {'process':9} {'CPU':>8} {'RSS':>10} {'PSS':>10}")
-    for cost in sorted(idle.costs, key=lambda each: (each.node, each.part)):
+    for cost in sorted(usage.costs, key=lambda each: (each.node, each.part)):
         _print(
             f"  {cost.node:5} {cost.part:9} {cost.cpu:6.2f} % "
             f"{cost.rss:6.1f} MiB {cost.pss:6.1f} MiB"
         )
-    for node, rate in idle.traffic.items():
-        own = [c for c in idle.costs if c.node == node and _is_clusterd(c.part)]
+    for node, rate in usage.traffic.items():
+        own = [c for c in usage.costs if c.node == node and c.part in OWN_PARTS]
         _print(
             f"  {node}: clusterd total {sum(c.cpu for c in own):.2f} % CPU, "
             f"{sum(c.rss for c in own):.0f} MiB RSS, "
             f"{sum(c.pss for c in own):.0f} MiB PSS; "
             f"network {rate / 1000:.1f} kB/s, health checks included"
         )
-
-
-def _is_clusterd(part: str) -> bool:
-    return part in ("clusterd", "guard", "runner", "planner")
 
 
 def _print(line: str) -> None:

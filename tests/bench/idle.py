@@ -1,12 +1,23 @@
-"""Measure the CPU, memory and traffic of idle nodes through /proc."""
+"""Measure the CPU time of three idle voters on timing `fast`.
+
+First without resources, then with examples/control-plane.yaml. `observe` reads CPU,
+memory and traffic from /proc for the other benchmarks too.
+"""
 
 import os
+import sys
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from scripts.lab.cluster import ROOT, Cluster
 from scripts.lab.host import Host
+from scripts.lab.topology import lab
 
+SECONDS = 20.0
+SETTLE = 3.0
+"""Seconds for the startup and the first monitors to end."""
+OWN_PARTS = ("clusterd", "guard", "runner", "planner")
 TICKS = os.sysconf("SC_CLK_TCK")
 PROC = Path("/proc")
 PARTS = {
@@ -37,6 +48,35 @@ class Idle:
 
     costs: tuple[Cost, ...]
     traffic: dict[str, float]
+
+
+def main() -> None:
+    """Measure and print."""
+    with lab() as built:
+        cluster = Cluster(built)
+        cluster.prepare_services()
+        cluster.start_all()
+        cluster.form(timing="fast")
+        _report(cluster, "no resources")
+        cluster.apply(ROOT / "examples/control-plane.yaml")
+        _report(cluster, "examples/control-plane.yaml")
+
+
+def _report(cluster: Cluster, title: str) -> None:
+    time.sleep(SETTLE)
+    costs = observe(cluster.lab.nodes, SECONDS).costs
+    coordinator = cluster.status_of(cluster.lab.nodes[0])["coordinator"]
+    lines = [f"{title}: percent of one core over {SECONDS:g} s, agents included"]
+    for node in cluster.lab.nodes:
+        used = {
+            part: sum(e.cpu for e in costs if (e.node, e.part) == (node.name, part))
+            for part in OWN_PARTS
+        }
+        parts = ", ".join(f"{part} {cpu:.2f}" for part, cpu in used.items())
+        role = "coordinator" if node.name == coordinator else "follower"
+        lines.append(f"  {node.name} {role:11} {sum(used.values()):5.2f}: {parts}")
+    sys.stdout.write("\n".join([*lines, ""]))
+    sys.stdout.flush()
 
 
 def observe(nodes: list[Host], seconds: float) -> Idle:

@@ -3,7 +3,7 @@
 import argparse
 import sys
 
-from tests.bench.load_balancer import changes, planned_work, throughput
+from tests.bench.load_balancer import changes, crash, planned_work, throughput
 from tests.lab.balanced_cluster import SCENARIOS
 
 
@@ -14,6 +14,7 @@ def main(arguments: list[str]) -> None:
     for name, times, about in (
         ("planned-work", 20, "Failed requests and the longest delay in planned work."),
         ("throughput", 10, "Requests per second against a hand-written HAProxy."),
+        ("crash", 10, "Outage when HAProxy is killed, declared and hand-written."),
         ("change", 20, "Time until all nodes serve a configuration change."),
         ("scale", 5, "100 listeners with 1,000 members."),
     ):
@@ -31,6 +32,8 @@ def main(arguments: list[str]) -> None:
         lines = planned_work.measure(options.only, options.times)
     elif options.kind == "throughput":
         lines = throughput.measure(options.times)
+    elif options.kind == "crash":
+        lines = crash.measure(options.times)
     elif options.kind == "change":
         lines = changes.measure_change(options.times)
     else:

@@ -52,6 +52,7 @@ from clusterd.policy.live.notation import (
     boolean,
     score,
 )
+from clusterd.policy.live.proxy_recovery import effective_constraints
 
 SUPPORTED_OPTIONS = frozenset(
     spec.pacemaker_names[0] for spec in PROPERTY_TABLE if spec.forwarded
@@ -302,7 +303,7 @@ def node_names(state: ClusterState) -> list[str]:
 def constraints(state: ClusterState) -> tuple[CibConstraint, ...]:
     """Return the configured constraints, then those of tools, holds and moves."""
     return (
-        *map(constraint, state.configuration.constraints),
+        *map(constraint, effective_constraints(state)),
         *runtime_constraints(state),
         *map(_hold_constraint, hold_locations(state)),
     )

@@ -53,6 +53,10 @@ def _add_global(file: ConfigFile, spec: ProxySpec, site: Site) -> None:
         file.add(f"log-tag haproxy-{identifier(balancer.name)}")
     if has_peers(spec):
         file.add(f"localpeer {identifier(spec.node)}")
+    if not balancer.has_raw_lines:
+        # Only raw lines can use HAProxy's HTTP client. Loading the system's CAs for it
+        # takes three quarters of HAProxy's start.
+        file.add("httpclient.ssl.verify none")
     file.add_raw(
         [
             (balancer.raw, ()),

@@ -198,6 +198,12 @@ class LoadBalancer:
         return names | {each.member_ca for each in self.pools if each.member_ca}
 
     @property
+    def has_raw_lines(self) -> bool:
+        """Whether any scope has raw HAProxy configuration."""
+        scopes = [self.raw, *(each.raw for each in self.listeners)]
+        return any(e != RawLines() for e in (*scopes, *(e.raw for e in self.pools)))
+
+    @property
     def proxy_clone(self) -> ResourceName:
         """The name of the clone that runs HAProxy."""
         return ResourceName(f"{self.name}-proxy")

@@ -35,7 +35,7 @@ from clusterd.builtin_agents.haproxy.versions import (
     read_spec,
 )
 from clusterd.builtin_agents.haproxy.workers import Workers
-from clusterd.model.load_balancer import ListenerProtocol, RawLines
+from clusterd.model.load_balancer import ListenerProtocol
 from clusterd.model.proxy import ProxyProblem, ProxySpec, SyncResult
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed, NotInstalled
@@ -239,8 +239,7 @@ class DeclaredProxy:
         are returned, and the text goes to a private file.
         """
         balancer = version.spec.balancer
-        scopes = [balancer.raw, *(e.raw for e in balancer.listeners)]
-        if all(e == RawLines() for e in (*scopes, *(e.raw for e in balancer.pools))):
+        if not balancer.has_raw_lines:
             return str(error)
         file = self._call.file("error")
         replace_file(file, f"{error}\n", mode=0o600)

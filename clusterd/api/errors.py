@@ -161,5 +161,7 @@ def _exit_code(why: Refusal) -> Exit:
             return Exit.NOT_SAFE
         case Refusal.BAD_TOKEN | Refusal.BUSY | Refusal.STOPPING | Refusal.DEFECT:
             return Exit.REFUSED
+        case Refusal.FORBIDDEN:
+            return Exit.FORBIDDEN
         case _:
             assert_never(why)

@@ -248,7 +248,7 @@ class CoordinatorMachine:
     def _next_wake(self, context: Context) -> float:
         """Return the next heartbeat, or earlier when a lost node's lease ends."""
         wake = context.now + self._timing.heartbeat
-        for member in context.state.members:
+        for member in context.state.full_members:
             if member.state is MemberState.LOST:
                 over = next_release_time(context, member)
                 if over is not None and over > context.now:

@@ -1,11 +1,13 @@
 """Decide when the leader evicts a silent node, allows failover, and readmits the node.
 
 These are pure functions of the current state and time. The coordinator evaluates them
-at every heartbeat and proposes the commands that they return.
+at every heartbeat and proposes the commands that they return. For remote members it
+does so less often; see `coordinator.remote_sessions`.
 """
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from functools import cache
 
 from clusterd.membership.machine import MembershipMachine
 from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
@@ -13,7 +15,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.transition import Action
 from clusterd.safety.lease import Voters, has_majority, released_at
-from clusterd.safety.timing import Timing
+from clusterd.safety.timing import Timing, remote_timing
 from clusterd.state.command import Admit, Clear, Command, Evict, Release, StartFencing
 from clusterd.state.held_resources import (
     effective_watchdog,
@@ -21,6 +23,8 @@ from clusterd.state.held_resources import (
     release_bound,
 )
 from clusterd.state.replicated import Replicated
+
+_remote_timing = cache(remote_timing)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,16 +41,26 @@ class Context:
     awaiting_unfencing: frozenset[NodeName] = frozenset()
     """Nodes that cannot be admitted until they have been unfenced."""
 
+    @property
+    def remote_timing(self) -> Timing:
+        """The timing of the remote members."""
+        return _remote_timing(self.timing)
+
+    def timing_of(self, member: Member) -> Timing:
+        """Return the timing of the heartbeats and the lease of `member`."""
+        return self.remote_timing if member.is_remote else self.timing
+
 
 def due_commands(context: Context) -> Iterator[Command]:
-    """Yield the membership commands that should be proposed now."""
-    for member in context.state.members:
-        command = _due_command(context, member)
+    """Yield the membership commands that should be proposed now for full members."""
+    for member in context.state.full_members:
+        command = due_command(context, member)
         if command is not None:
             yield command
 
 
-def _due_command(context: Context, member: Member) -> Command | None:
+def due_command(context: Context, member: Member) -> Command | None:
+    """Return the membership command that should be proposed now for one member."""
     match member.state:
         case MemberState.ONLINE:
             return check_eviction(context, member) or check_runner_restart(
@@ -85,11 +99,10 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
 
 def _is_silent_for_majority(context: Context, member: Member) -> bool:
     """Tell whether a majority of the voters has had no heartbeat for `loss`."""
-    ids = {each.name: each.raft_id for each in context.state.members}
+    ids = {each.name: each.raft_id for each in context.state.full_members}
     silence = context.membership.silence(member.name, context.now)
-    silent = [
-        ids[w] for w, age in silence.items() if age > context.timing.loss and w in ids
-    ]
+    loss = context.timing_of(member).loss
+    silent = [ids[w] for w, age in silence.items() if age > loss and w in ids]
     return has_majority(context.voters, silent)
 
 
@@ -148,7 +161,8 @@ def is_reachable(context: Context, member: Member) -> bool:
     if member.name == context.node:
         return True
     peer = context.membership.peers.get(member.name)
-    return peer.ever_heard and context.now - peer.heard_at <= context.timing.loss
+    loss = context.timing_of(member).loss
+    return peer.ever_heard and context.now - peer.heard_at <= loss
 
 
 def _released_session(context: Context, member: Member) -> int:
@@ -184,10 +198,11 @@ def release_times(
     there appear; a class that lease expiry does not release maps to None. The result is
     None until a majority of the voters has reported.
     """
-    ids = {each.name: each.raft_id for each in context.state.members}
+    ids = {each.name: each.raft_id for each in context.state.full_members}
     acks = context.membership.last_acks(member, context.now)
     known = {ids[name]: instant for name, instant in acks.items() if name in ids}
-    if released_at(context.voters, known, context.timing, 0.0) is None:
+    timing = context.timing_of(member)
+    if released_at(context.voters, known, timing, 0.0) is None:
         return None
     held = set(held_resources(context.state, member.name).values())
     ends: dict[ReleaseClass, float | None] = {}
@@ -197,7 +212,7 @@ def release_times(
             ends[release] = (
                 None
                 if bound is None
-                else released_at(context.voters, known, context.timing, bound)
+                else released_at(context.voters, known, timing, bound)
             )
     return ends
 
@@ -231,7 +246,8 @@ def check_admission(context: Context, member: Member) -> Admit | None:
             else None
         )
     peer = context.membership.peers.get(member.name)
-    steady = 0.0 if member.state is MemberState.PENDING else context.timing.loss
+    is_new = member.state is MemberState.PENDING
+    steady = 0.0 if is_new else context.timing_of(member).loss
     if not is_reachable(context, member) or context.now - peer.heard_since < steady:
         return None
     if _is_silent_for_majority(context, member):

@@ -4,7 +4,7 @@ A device gets one call at a time, because power switches can hang on concurrent 
 """
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 
 from clusterd.fencing.agent_input import build_instruction
@@ -16,6 +16,9 @@ from clusterd.fencing.settings import Settings
 from clusterd.fencing.timeouts import query_timeout
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
+
+REMOTE_CALLS_MAX = 8
+"""Concurrent calls for remote members: a hundred agents would slow all others down."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -115,14 +118,21 @@ class CallQueues:
         self._count += 1
         return f"{self._name}.{self._count}"
 
-    def ready(self) -> Iterator[Job]:
-        """Dequeue and yield each job whose device is idle.
+    def ready(self, remotes: Container[NodeName | None] = ()) -> Iterator[Job]:
+        """Dequeue and yield each job whose device is idle; those for `remotes` last.
 
         Unless the caller marks the job as running, the device's next job follows.
         """
         for queue in tuple(self._queues.values()):
             while queue.running is None and queue.waiting:
-                yield queue.waiting.popleft()
+                job = next((e for e in queue.waiting if e.target not in remotes), None)
+                if job is None:
+                    calls = self.running_calls()
+                    if sum(e.job.target in remotes for e in calls) >= REMOTE_CALLS_MAX:
+                        break
+                    job = queue.waiting[0]
+                queue.waiting.remove(job)
+                yield job
 
     def mark_running(self, running: RunningCall) -> None:
         """Mark the device as busy with this call."""

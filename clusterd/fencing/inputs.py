@@ -32,6 +32,8 @@ class Peers:
     here: NodeName | None = None
     """The coordinator itself: reached without a network."""
     verified: Mapping[ResourceName, frozenset[NodeName]] = field(default_factory=dict)
+    remotes: frozenset[NodeName] = frozenset()
+    """The remote members. They run no agents, and are fenced after the others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -182,7 +182,7 @@ class Fencer:
 
     def _launch(self, now: float) -> bool:
         moved = False
-        for job in self._calls.ready():
+        for job in self._calls.ready(self._peers.remotes):
             moved = True
             node = choose_caller(
                 job.device, job.action, job.target, self._peers, job.attempt

@@ -86,6 +86,11 @@ class Renew:
 
     It distinguishes the sender from a replaced machine of the same name.
     """
+    covers_remotes: bool = False
+    """`heard` and `refusals` also list the silent and the evicted remote members.
+
+    A voter sends such a report about once a second, and it replaces the previous one.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -6,7 +6,7 @@ It runs on every node and needs no leader: a lease rests on the acknowledgements
 majority of the voters.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from clusterd.membership.heartbeat import (
@@ -16,10 +16,13 @@ from clusterd.membership.heartbeat import (
     RenewAck,
     Saved,
 )
-from clusterd.membership.peers import Peers
+from clusterd.membership.peers import Peers, RemoteReport
+from clusterd.membership.remotes import REPORT_LIFETIME, RemoteSilence, is_well_formed
 from clusterd.membership.renewals import Identity, Renewals
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
+from clusterd.safety.lease import Voters
+from clusterd.safety.timing import REMOTE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,6 +31,9 @@ class Outgoing:
 
     to: NodeName
     message: LinkMessage
+
+
+_MAY_BE_EVICTED = (MemberState.ONLINE, MemberState.LOST)
 
 
 class MembershipMachine(Renewals):
@@ -42,9 +48,17 @@ class MembershipMachine(Renewals):
         super().__init__(identity, heartbeat, now)
         self._started_at = now
         self._members: dict[NodeName, Member] = {}
+        self._member_list: Iterable[Member] = ()
+        self._full: list[Member] = []
+        self._remotes: list[Member] = []
+        self._others: list[NodeName] = []
+        """The other full members, with which this node exchanges heartbeats."""
+        self._voters: Voters = ()
+        self._voters_since = now
         self._refused: Mapping[tuple[NodeName, int], int] = {}
         self._saved_to = float("inf")
         self.peers = Peers(now, loss)
+        self.remote_silence = RemoteSilence(self.peers, now)
         self.rollback_reports: dict[NodeName, Saved | None] = {}
         """Per peer that has responded: the position it saw if we were rolled back."""
         self.newest_id = 0
@@ -57,12 +71,23 @@ class MembershipMachine(Renewals):
 
     def set_members(self, members: Iterable[Member]) -> None:
         """Update the members from the replicated state."""
+        if members is self._member_list:
+            return
+        self._member_list = members
         before, self._members = self._members, {each.name: each for each in members}
         for name, member in self._members.items():
             if name not in before or before[name].raft_id != member.raft_id:
                 self.peers.reset_if_replaced(name, member.raft_id)
+        self._full = [each for each in self._members.values() if not each.is_remote]
+        self._remotes = [each for each in self._members.values() if each.is_remote]
+        self._others = [e.name for e in self._full if e.name != self._identity.name]
         own = self._members.get(self._identity.name)
         self._set_session(own.session if own is not None else 0)
+
+    def set_voters(self, voters: Voters, now: float) -> None:
+        """Record the Raft voter sets that this node has applied."""
+        if voters != self._voters:
+            self._voters, self._voters_since = voters, now
 
     def refuse(
         self,
@@ -74,26 +99,37 @@ class MembershipMachine(Renewals):
         An eviction beyond `saved_to` is not yet durable. Its session is refused at
         once, but the refusal is reported only when a crash can no longer undo it.
         """
+        if sessions != self._refused:
+            self.remote_silence.report_soon()
         self._refused = sessions
         self._saved_to = saved_to
 
     def tick(self, now: float) -> list[Outgoing]:
-        """Send renewals to every other member if they are due."""
+        """Send renewals to every other full member if they are due."""
         if not self._begin_round(now):
             return []
         own = self._identity.name
         if self._grants(own, self.session):
             self._acked[own] = now
             self.peers.get(own).acked_at = now
-        others = self._others()
-        heard = self.peers.ages(others, now)
-        renew = self._renewal(now, heard, tuple(self._refusals(now)))
-        return [Outgoing(to=name, message=renew) for name in others]
+        heard = self.peers.ages(self._others, now)
+        refusals = [*self._refusals(self._full, now)]
+        silent = None
+        if self._remotes:
+            silent = self.remote_silence.take_report(self._remotes, now)
+        if silent is not None:
+            heard |= silent
+            evicted = (e for e in self._remotes if e.state in _MAY_BE_EVICTED)
+            refusals += self._refusals(evicted, now)
+        renew = self._renewal(
+            now, heard, tuple(refusals), covers_remotes=silent is not None
+        )
+        return [Outgoing(to=name, message=renew) for name in self._others]
 
     def receive(
         self, sender: NodeName, message: LinkMessage, now: float
     ) -> list[Outgoing]:
-        """Process a renewal or an acknowledgement."""
+        """Process a renewal or an acknowledgement of a full member."""
         if message.sender != sender:
             return []  # The claimed sender must match the certificate.
         self.newest_id = max(self.newest_id, message.raft_id)
@@ -112,10 +148,44 @@ class MembershipMachine(Renewals):
                         self._record_ack(message)
                 return []
 
+    def receive_remote(self, member: Member, renew: Renew, now: float) -> bool | None:
+        """Record a remote member's renewal; return whether it is granted.
+
+        Returns None for a malformed one, which is ignored.
+        """
+        if not is_well_formed(renew, member):
+            return None
+        peer = self.peers.record_own_status(renew, now, REMOTE.loss)
+        is_granted = self._grants(member.name, renew.session)
+        if is_granted:
+            peer.acked_at = now
+        return is_granted
+
+    def remotes_missed_by_others(self, now: float) -> set[NodeName]:
+        """Return the nodes in the voters' reports: silent remotes, and full members."""
+        return {name for _, each in self._remote_reports(now) for name in each.heard}
+
+    def _remote_reports(self, now: float) -> Iterator[tuple[NodeName, RemoteReport]]:
+        for observer in self._others:
+            report = self.peers.get(observer).remote_report
+            if report is not None and now - report.at <= REPORT_LIFETIME:
+                yield observer, report
+
     def silence(self, subject: NodeName, now: float) -> dict[NodeName, float]:
         """Return how long each observer, this node included, has missed `subject`."""
+        member = self._members.get(subject)
+        if member is not None and member.is_remote:
+            reports = self._remote_reports(now)
+            return {
+                self._identity.name: self.remote_silence.of(subject, now),
+                **{
+                    o: each.heard[subject]
+                    for o, each in reports
+                    if subject in each.heard
+                },
+            }
         found = {self._identity.name: now - self.peers.get(subject).heard_at}
-        for observer in self._others():
+        for observer in self._others:
             seen = self.peers.silence_seen_by(observer, subject, now)
             if observer != subject and seen is not None:
                 found[observer] = seen
@@ -131,20 +201,30 @@ class MembershipMachine(Renewals):
         found: dict[NodeName, float] = {}
         if not self._grants(name, subject.session):
             found[self._identity.name] = min(now, self._own_last_ack(name))
-        for observer in self._others():
+        if subject.is_remote:
+            return self._last_acks_of_remote(subject, found, now)
+        for observer in self._others:
             at = self.peers.refusal_by(observer, name, index)
             if at is not None:
                 found[observer] = at
         return found
 
+    def _last_acks_of_remote(
+        self, subject: Member, own: dict[NodeName, float], now: float
+    ) -> dict[NodeName, float]:
+        # Its lease may rest on former voters, but only from before they were replaced.
+        found = {name: max(at, self._voters_since) for name, at in own.items()}
+        for observer, report in self._remote_reports(now):
+            refusal = report.refusals.get(subject.name)
+            if refusal is not None and refusal.index == subject.evicted_at:
+                found[observer] = report.at - refusal.ack_age
+        return found
+
     def _own_last_ack(self, subject: NodeName) -> float:
         return max(self.peers.get(subject).acked_at, self._started_at)
 
-    def _others(self) -> list[NodeName]:
-        return [name for name in self._members if name != self._identity.name]
-
-    def _refusals(self, now: float) -> Iterable[Refusal]:
-        for member in self._members.values():
+    def _refusals(self, members: Iterable[Member], now: float) -> Iterable[Refusal]:
+        for member in members:
             if self._grants(member.name, member.session):
                 continue
             session = (member.name, member.session)

@@ -7,6 +7,15 @@ from clusterd.membership.heartbeat import Refusal, Renew, Saved
 from clusterd.model.names import NodeName
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RemoteReport:
+    """A voter's report on the remote members, received at `at`; see `Renew`."""
+
+    at: float
+    heard: Mapping[NodeName, float]
+    refusals: Mapping[NodeName, Refusal]
+
+
 @dataclass(slots=True)
 class Peer:
     """The last known state of another member. Times are on this node's clock."""
@@ -31,6 +40,7 @@ class Peer:
     """The furthest durable Raft position it has reported."""
     raft_id: int = 0
     """The Raft ID it reports."""
+    remote_report: RemoteReport | None = None
 
     def check_rollback(self, saved: Saved | None) -> Saved | None:
         """Record a reported position; return the previous one if this is a rollback."""
@@ -58,9 +68,20 @@ class Peers:
         return self._peers[name]
 
     def record_renewal(self, renew: Renew, now: float) -> Peer:
-        """Update the sender's state from a renewal."""
+        """Update a full member's state from its renewal."""
+        peer = self.record_own_status(renew, now, self._gap)
+        peer.heard = renew.heard
+        peer.refusals = renew.refusals
+        if renew.covers_remotes:
+            refusals = {each.node: each for each in renew.refusals}
+            report = RemoteReport(at=now, heard=renew.heard, refusals=refusals)
+            peer.remote_report = report
+        return peer
+
+    def record_own_status(self, renew: Renew, now: float, gap: float) -> Peer:
+        """Record only what the sender says about itself; `gap` is its loss timeout."""
         peer = self.get(renew.sender)
-        if not peer.ever_heard or now - peer.heard_at > self._gap:
+        if not peer.ever_heard or now - peer.heard_at > gap:
             peer.heard_since = now
         peer.heard_at = now
         peer.ever_heard = True
@@ -71,8 +92,6 @@ class Peers:
         peer.version = renew.version
         peer.has_filter = renew.has_filter
         peer.watchdog = renew.watchdog
-        peer.heard = renew.heard
-        peer.refusals = renew.refusals
         peer.raft_id = renew.raft_id
         return peer
 

@@ -84,6 +84,8 @@ class Renewals:
         now: float,
         heard: Mapping[NodeName, float],
         refusals: tuple[Refusal, ...],
+        *,
+        covers_remotes: bool = False,
     ) -> Renew:
         return Renew(
             sender=self._identity.name,
@@ -101,6 +103,7 @@ class Renewals:
             version=self._identity.version,
             saved=self.saved,
             raft_id=self._identity.raft_id,
+            covers_remotes=covers_remotes,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

@@ -43,6 +43,13 @@ def secret_values(params: Mapping[str, str], private: Collection[str]) -> set[st
     return values
 
 
+def secret_references(params: Mapping[str, str]) -> Iterator[str]:
+    """Yield the NAME of each parameter with the value `secret:NAME`."""
+    for value in params.values():
+        if value.startswith(_REFERENCE):
+            yield value.removeprefix(_REFERENCE)
+
+
 def _embedded_secrets(value: str) -> Iterator[str]:
     yield from _URL_PASSWORD.findall(value)
     for name, *forms in (*_ASSIGNMENT.findall(value), *_OPTION.findall(value)):

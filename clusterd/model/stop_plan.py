@@ -68,6 +68,20 @@ def _plan(configuration: Configuration) -> StopPlan:
     return plan
 
 
+def stop_order(
+    configuration: Configuration, names: Iterable[ResourceName]
+) -> Iterator[tuple[ResourceName, ResourceName]]:
+    """Yield each pair of these leased primitives of which the first stops earlier."""
+    plan, before = stop_plan(configuration), _graph(configuration)
+    leased = [name for name in names if name in plan]
+    for later in leased:
+        earlier = set(_depth_first([later], before))
+        level = plan[later].level  # It decides within a cycle.
+        yield from (
+            (e, later) for e in leased if e in earlier and plan[e].level < level
+        )
+
+
 def slowest_related(
     configuration: Configuration, waits: Mapping[str, float]
 ) -> dict[str, str]:

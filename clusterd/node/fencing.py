@@ -5,7 +5,7 @@ The fencer chooses the agents to call. The outcome is committed as `EndFencing`,
 success releases the target's resources.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import TypeAlias, assert_never
 
@@ -26,6 +26,7 @@ from clusterd.fencing.views import preview_target
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
@@ -98,9 +99,30 @@ class FencingDriver:
             self._start_term(context, term)
         yield from self._update_fencer(context)
         yield from self._sync_requests(context)
-        yield from self._fence_lost_nodes(context)
-        yield from self._unfence_nodes(context)
+        yield from self._fence_lost_nodes(context, context.state.full_members)
+        yield from self._unfence_nodes(context, context.state.full_members)
         yield from self._feed_fencer(inputs.Wake(), context)
+
+    def examine_remotes(
+        self, context: Context, members: list[Member]
+    ) -> Iterator[FencingOutput]:
+        """Request or withdraw the fencing of these remote members.
+
+        `reconcile` runs at every heartbeat, and so does this only for full members.
+        """
+        names = {each.name for each in members}
+        for fencing in context.state.fencings:
+            is_open = fencing.is_pending and fencing.number in self._submitted
+            if is_open and fencing.target in names:
+                yield from self._withdraw_if_unneeded(fencing, context)
+        yield from self._fence_lost_nodes(context, members)
+        yield from self._unfence_nodes(context, members)
+
+    @property
+    def has_fabric_devices(self) -> bool:
+        """Whether a device may have to unfence nodes, also those that are online."""
+        devices = () if self._fencer is None else self._fencer.registry.devices
+        return any(each.unfences for each in devices)
 
     def _start_term(self, context: Context, term: int) -> None:
         self._fencer = Fencer(str(term), self._rng)
@@ -115,7 +137,7 @@ class FencingDriver:
 
     def _update_fencer(self, context: Context) -> Iterator[FencingOutput]:
         """Pass configuration and membership changes to the fencer."""
-        nodes = frozenset(each.name for each in context.state.members)
+        nodes = _names(context.state.members)
         configuration = context.state.configuration
         if configuration is not self._configuration or nodes != self._nodes:
             self._configuration, self._nodes = configuration, nodes
@@ -139,7 +161,8 @@ class FencingDriver:
         for number in tuple(self._submitted):
             fencing = wanted.get(number)
             if fencing is not None and fencing.is_pending:
-                yield from self._withdraw_if_unneeded(fencing, context)
+                if not _is_remote(context.state, fencing.target):
+                    yield from self._withdraw_if_unneeded(fencing, context)
                 continue
             del self._submitted[number]
             if number in self._ending:
@@ -194,7 +217,8 @@ class FencingDriver:
         """Return why an online node must not be fenced, or "" if it may be."""
         if not self.can_fence(fencing.target, state.configuration):
             return "no fence device can fence the node; see `clusterctl fencing status`"
-        if not fencing.by_operator and not state.can_lose_one:
+        is_exempt = fencing.by_operator or _is_remote(state, fencing.target)
+        if not is_exempt and not state.can_lose_one:
             return f"the cluster would lose quorum if {fencing.target} were fenced"
         return ""
 
@@ -232,19 +256,22 @@ class FencingDriver:
             inputs.Withdraw(target=fencing.target, why=reason), context
         )
 
-    def _fence_lost_nodes(self, context: Context) -> Iterator[FencingOutput]:
+    def _fence_lost_nodes(
+        self, context: Context, members: Iterable[Member]
+    ) -> Iterator[FencingOutput]:
         """Request fencing of each lost node that may hold a resource, if possible.
 
         A node that still sends heartbeats gets time to release by itself.
         """
         configuration = context.state.configuration
-        for member in context.state.members:
+        for member in members:
             if member.state is not MemberState.LOST or context.state.fencing_of(
                 member.name
             ):
                 continue
             since = self._lost.setdefault((member.name, member.session), context.now)
-            grace = 2 * context.timing.lease + teardown_time(context.state, member.name)
+            lease = context.timing_of(member).lease
+            grace = 2 * lease + teardown_time(context.state, member.name)
             if _is_heard(member, context) and context.now - since < grace:
                 continue
             if _is_back(member, context):
@@ -267,11 +294,13 @@ class FencingDriver:
                     wall=context.wall,
                 )
 
-    def _unfence_nodes(self, context: Context) -> Iterator[FencingOutput]:
+    def _unfence_nodes(
+        self, context: Context, members: Iterable[Member]
+    ) -> Iterator[FencingOutput]:
         """Request unfencing for the nodes that need it to join."""
         if self._traits is None or not context.state.configuration.has_fencing:
             return
-        for member in context.state.members:
+        for member in members:
             name = member.name
             if (
                 _is_unfencing_recent(name, context)
@@ -288,9 +317,11 @@ class FencingDriver:
                     wall=context.wall,
                 )
 
-    def awaiting_unfencing(self, state: Replicated) -> frozenset[NodeName]:
-        """Return the nodes that must be unfenced before they are admitted."""
-        outside = [each for each in state.members if not _is_online(each)]
+    def awaiting_unfencing(
+        self, state: Replicated, members: Iterable[Member]
+    ) -> frozenset[NodeName]:
+        """Return those of `members` that must be unfenced before they are admitted."""
+        outside = [each for each in members if not _is_online(each)]
         if not outside or not state.configuration.has_fencing:
             return frozenset()
         return frozenset(e.name for e in outside if self._needs_unfencing(e, state))
@@ -415,20 +446,30 @@ def _is_suspended(state: Replicated, member: Member, name: ResourceName) -> bool
     return is_recorded and is_in_maintenance(state, name)
 
 
+@IdentityCache
+def _names(members: tuple[Member, ...]) -> frozenset[NodeName]:
+    return frozenset(each.name for each in members)
+
+
+def _is_remote(state: Replicated, node: NodeName) -> bool:
+    member = state.member(node)
+    return member is not None and member.is_remote
+
+
 def _is_online(member: Member) -> bool:
     return member.state is MemberState.ONLINE
 
 
 def _is_heard(member: Member, context: Context) -> bool:
     silence = context.now - context.membership.peers.get(member.name).heard_at
-    return member.name == context.node or silence <= context.timing.loss
+    return member.name == context.node or silence <= context.timing_of(member).loss
 
 
 def _peers(context: Context) -> inputs.Peers:
     """Return the nodes that can call agents, and where each device is active."""
     alive = {
         each.name
-        for each in context.state.members
+        for each in context.state.full_members
         if each.name == context.node
         or (each.state is not MemberState.LOST and _is_heard(each, context))
     }
@@ -440,7 +481,12 @@ def _peers(context: Context) -> inputs.Peers:
         )
         for device in context.state.configuration.devices
     }
-    return inputs.Peers(alive=frozenset(alive), here=context.node, verified=verified)
+    return inputs.Peers(
+        alive=frozenset(alive),
+        here=context.node,
+        verified=verified,
+        remotes=_names(context.state.remotes),
+    )
 
 
 def _reason(node: NodeName, held: list[ResourceName]) -> str:

@@ -11,13 +11,14 @@ from typing import assert_never
 from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.machine import CoordinatorMachine
 from clusterd.coordinator.membership import Context
+from clusterd.coordinator.remote_sessions import RemoteSweep
 from clusterd.executor.inputs import (
     AgentExited,
     Noticed,
     RunnerAttached,
     RunnerLost,
 )
-from clusterd.membership.heartbeat import RenewAck, Saved
+from clusterd.membership.heartbeat import Renew, RenewAck, Saved
 from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
@@ -39,6 +40,7 @@ from clusterd.node.effects import (
     LogNote,
     RequestPlan,
     Respond,
+    SendRemote,
     Stop,
     link_effects,
 )
@@ -83,6 +85,7 @@ from clusterd.node.raft_driver import (
     tick_length,
 )
 from clusterd.node.recovery import HAS_QUORUM, without_others
+from clusterd.node.remote.relay import Relay
 from clusterd.node.resource_host import ResourceHost
 from clusterd.node.rollback_check import step_unless_rolled_back, verify_log
 from clusterd.node.settings import NodeSettings
@@ -91,7 +94,14 @@ from clusterd.node.two_node import TwoNodeTakeover
 from clusterd.raft.follower import LEADER_MESSAGE_RULES
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message
-from clusterd.state.command import EndFencing, Release, ReportProxy, SetAttributes
+from clusterd.state.command import (
+    ChangeSessions,
+    EndFencing,
+    Release,
+    ReportProxy,
+    SetAttributes,
+    single_commands,
+)
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 
@@ -167,6 +177,12 @@ class NodeMachine:
             self._proposer.submit_result,
             now,
         )
+        self._relay = Relay(
+            f"{settings.name}/{settings.instance}",
+            self._proposer,
+            self._membership.peers,
+        )
+        self._remote_sweep = RemoteSweep()
         self._dampening = Dampening()
         self._replay_to = restored.hard_state.commit
         self._leader_term = 0
@@ -210,7 +226,9 @@ class NodeMachine:
     def facts(self, now: float) -> Facts:
         """Return the node-local status as of `now`."""
         leader = self._live_leader(now)
-        others = [m.name for m in self.state.members if m.name != self.settings.name]
+        # Remote members send their heartbeats only to voters.
+        heard = self.state.members if self._has_vote else self.state.full_members
+        others = [m.name for m in heard if m.name != self.settings.name]
         return Facts(
             is_leader=self._driver.is_leader,
             is_raft_member=self.settings.raft_id in self._driver.member_ids,
@@ -224,6 +242,11 @@ class NodeMachine:
             heard_ages=self._membership.peers.ages(others, now),
             term=self._driver.term,
         )
+
+    @property
+    def _has_vote(self) -> bool:
+        own = self.state.member(self.settings.name)
+        return own is not None and own.has_vote
 
     def _live_leader(self, now: float) -> NodeName | None:
         """Return the leader, unless it was silent for the longest election timeout.
@@ -257,6 +280,8 @@ class NodeMachine:
             self._coordinator.deadline(),
             self._fencing.deadline(),
             self._proposer.deadline(),
+            self._relay.deadline(),
+            self._remote_sweep.deadline(),
             self._dampening.deadline(),
             self._balancers.deadline(),
         ):
@@ -274,6 +299,7 @@ class NodeMachine:
         while not is_done:
             if self._driver.has_ready:  # First, so a deposed leader proposes nothing.
                 effects.extend(self._process_raft_output(self._driver.drain()))
+            effects.extend(self._relay.flush(self.state, now))
             effects.extend(self._proposer.flush(now))
             is_done = not self._driver.has_ready
         if self._driver.is_leader:
@@ -296,6 +322,12 @@ class NodeMachine:
                 return self._tick()
             case Batch(inputs):
                 return [effect for each in inputs for effect in self._dispatch(each)]
+            case RemoteReceived():
+                return self._receive_from_remote(event)
+            case RaftReceived(sender=sender) | LinkReceived(sender=sender) if (
+                self._is_remote(sender)
+            ):
+                return []  # The transport should not have let it through.
             case RaftReceived(sender=sender, message=message):
                 # Drop messages with a false sender ID, and those addressed to a removed
                 # member that had this node's name.
@@ -353,10 +385,60 @@ class NodeMachine:
                 return self._handle_client_request(event)
             case RecoveryRequested() | LeadershipRequested() | ReleaseRequested():
                 return self._handle_local_request(event)
-            case RemoteReceived() | VoterReceived() | VoterLinkChanged():
-                return []
+            case VoterReceived() | VoterLinkChanged():
+                return []  # Only a remote member gets these.
             case _:
                 assert_never(event)
+
+    def _is_remote(self, node: NodeName) -> bool:
+        member = self.state.member(node)
+        return member is not None and member.is_remote
+
+    def _receive_from_remote(self, event: RemoteReceived) -> list[Effect]:
+        state, message = self.state, event.message
+        member = state.member(event.sender)
+        if member is None or not member.is_remote or member.raft_id != event.member_id:
+            return []
+        if isinstance(message, Renew):
+            is_granted = self._membership.receive_remote(member, message, self._now)
+            if is_granted is None:
+                return []
+            ack = self._remote_ack(message, is_granted=is_granted)
+            return [SendRemote(to=member.name, message=ack)]
+        if self.settings.is_witness:
+            return []  # It has no secrets to send with a view.
+        return self._relay.receive(member, message, state, self._now, self._wall)
+
+    def _remote_ack(self, renew: Renew, *, is_granted: bool) -> RenewAck:
+        leader = None if self.settings.is_witness else self._live_leader(self._now)
+        return RenewAck(
+            sender=self.settings.name,
+            session=renew.session,
+            sequence=renew.sequence,
+            sent_at=renew.sent_at,
+            granted=is_granted and self._driver.is_log_verified,
+            raft_id=self.settings.raft_id,
+            voters=self._driver.voters,
+            leader=leader or "",
+            applied=self.state.index,
+            view=self._relay.view_index(renew.sender),
+        )
+
+    def _sweep_remotes(self) -> list[Effect]:
+        """Examine the next few remote members for eviction, fencing and admission."""
+        context = self._context()
+        members = self._remote_sweep.next_members(
+            context, skips_healthy=not self._fencing.has_fabric_devices
+        )
+        if not members:
+            return []
+        awaiting = self._fencing.awaiting_unfencing(self.state, members)
+        context = replace(context, awaiting_unfencing=awaiting)
+        if (changes := self._remote_sweep.due_changes(context, members)) is not None:
+            self._proposer.submit_coordinator_command(changes, self._now)
+        return self._route_fencing_effects(
+            self._fencing.examine_remotes(context, members)
+        )
 
     def _tick(self) -> list[Effect]:
         self._ticker.run_due_ticks(self._now)
@@ -365,6 +447,8 @@ class NodeMachine:
             # A witness leads only briefly, when it alone has the newest entries.
             self._driver.transfer_leadership()
         self._membership.saved = self._driver.saved
+        if self._has_vote and self._live_leader(self._now) is not None:
+            self._membership.remote_silence.note_listening(self._now)
         effects.extend(link_effects(self._membership.tick(self._now)))
         effects.extend(self._renew_lease())
         effects.extend(self._host.tick())
@@ -375,6 +459,8 @@ class NodeMachine:
             wanted = self._coordinator.tick(self._context())
             effects.extend(self._route_coordinator_effects(wanted))
             effects.extend(self._run_fencing())
+            if self.state.remotes or self._remote_sweep.deadline() is not None:
+                effects.extend(self._sweep_remotes())
         else:
             effects.extend(self._run_two_node_takeover())
         for stable in self._dampening.pop_due(self._now):
@@ -415,22 +501,28 @@ class NodeMachine:
     def _process_raft_output(self, output: RaftOutput) -> list[Effect]:
         """React to applied commands and leadership changes."""
         self._membership.refuse(self._state_machine.evicted(), self._driver.saved_to)
+        self._membership.set_voters(self._driver.voters, self._now)
         effects = list(output.effects)
         if self.state is not self._seen_state:  # By entries, or by a snapshot.
             effects.extend(self._on_state_changed())
         if output.has_restored:
             self._host.operations.resync()
+            self._relay.recheck_views()
         for applied in output.applied:
             is_live = applied.after.index > self._replay_to
             effects.extend(self._proposer.on_applied(applied, is_live=is_live))
+            self._relay.on_applied(applied)
             if applied.is_duplicate:
                 continue
             self._host.operations.on_command(applied.command)
             if isinstance(applied.command, EndFencing) and applied.command.proves:
                 # Heartbeats from before the fencing must not readmit the node.
                 self._membership.peers.mark_fenced(applied.command.target)
-            wanted = self._coordinator.applied(applied.command, self._context())
-            effects.extend(self._route_coordinator_effects(wanted))
+            if isinstance(applied.command, ChangeSessions):
+                self._remote_sweep.on_committed(self._now)
+            for command in single_commands(applied.command):
+                wanted = self._coordinator.applied(command, self._context())
+                effects.extend(self._route_coordinator_effects(wanted))
         effects.extend(self._track_leadership())
         if output.applied:
             effects.extend(self._run_fencing())
@@ -520,6 +612,7 @@ class NodeMachine:
             return []
         self._leader_term = term
         self._proposer.drop_coordinator_commands()
+        self._remote_sweep = RemoteSweep()
         if not term:
             self._coordinator.follow()
             self._fencing.step_down()
@@ -573,7 +666,8 @@ class NodeMachine:
         """Advance the pending fencings if this node is the coordinator."""
         if not self._coordinator.is_in_charge:
             return []
-        targets = [m.name for m in self.state.members if self.state.fencing_of(m.name)]
+        state = self.state
+        targets = [m.name for m in state.full_members if state.fencing_of(m.name)]
         if targets == [self.settings.name]:
             self._driver.transfer_leadership()  # Let another node fence this one.
         return self._route_fencing_effects(
@@ -626,5 +720,7 @@ class NodeMachine:
             timing=self.settings.timing,
             now=self._now,
             wall=self._wall,
-            awaiting_unfencing=self._fencing.awaiting_unfencing(self.state),
+            awaiting_unfencing=self._fencing.awaiting_unfencing(
+                self.state, self.state.full_members
+            ),
         )

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from clusterd.executor.inputs import Adopt, AgentExited, Begin, Cancel, Recorded
 from clusterd.model.exclusive import release_of
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.protection import Suspension
 from clusterd.model.result import Outcome
@@ -70,6 +71,26 @@ class OperationInbox:
                 )
             case _:
                 pass
+
+    def on_view(self, before: Replicated, after: Replicated) -> None:
+        """Collect the changes between two views of a remote member, which has no log.
+
+        As on a full member, monitors outlast a history that is reset for a probe.
+        """
+        was, member = before.member(self._node), after.member(self._node)
+        is_same_session = (
+            was is not None
+            and member is not None
+            and (was.session, was.boot) == (member.session, member.boot)
+            and member.state is MemberState.ONLINE
+        )
+        old, new = _scheduled(before, self._node), _scheduled(after, self._node)
+        self._new.extend(
+            Cancel(operation=each)
+            for name, each in old.items()
+            if is_same_session and each.interval and name not in new
+        )
+        self._new.extend(each for name, each in new.items() if name not in old)
 
     def correct_wall_time(self, wall: float) -> float:
         """Return the completion time for a result, given the local wall clock.
@@ -138,6 +159,14 @@ class OperationInbox:
             results=tuple(r for r in results if r.outcome is not Outcome.PENDING),
             boot=member.boot if member is not None else "",
         )
+
+
+def _scheduled(state: Replicated, node: NodeName) -> dict[str, Operation]:
+    return {
+        each.operation_id: each
+        for history in state.status.histories_on(node)
+        for each in (*history.pending, *history.recurring.values())
+    }
 
 
 def _is_still_scheduled(state: Replicated, operation: Operation) -> bool:

@@ -16,7 +16,7 @@ from clusterd.node.lease import exclusive_on
 from clusterd.node.raft_driver import RaftDriver
 from clusterd.node.state_machine import Applied, StateMachine
 from clusterd.raft.entry import Entry
-from clusterd.state.command import Admit, Command, Record, StartFencing
+from clusterd.state.command import Admit, Command, Record, StartFencing, single_commands
 from clusterd.state.reply import Refusal, Refused
 
 RETRY_INTERVAL = 0.5
@@ -204,7 +204,7 @@ def _dry_run(state_machine: StateMachine, command: Command) -> str:
             (Entry(term=0, index=state_machine.state.index + 1, data=data),)
         )
         if after.configuration != state_machine.state.configuration:
-            for host in after.hosts:
+            for host in (*after.full_members, *after.remotes[:1]):
                 exclusive_on(after, host.name)
     except Exception as error:  # noqa: BLE001  # Any exception is a bug.
         return f"{type(error).__name__}: {error}"
@@ -213,6 +213,9 @@ def _dry_run(state_machine: StateMachine, command: Command) -> str:
 
 MAX_HISTORY_PER_COMMAND = 20
 """How many of the newest history entries are checked for logging after a command."""
+
+_DEFECT_TEXT = "internal error while validating the change; nothing was committed ({})"
+_FULL_TEXT = "too many changes are waiting to be committed"
 
 _NOTICE_KINDS = frozenset(
     {"node-lost", "node-released", "coordinator", "failed", "configured"}
@@ -254,10 +257,7 @@ class Proposer:
                 Refusal.BUSY,
             )
         if error := _dry_run(self._state_machine, client_request.command):
-            text = (
-                "internal error while validating the change;"
-                f" nothing was committed ({error})"
-            )
+            text = _DEFECT_TEXT.format(error)
             note = Note(name="defect", level=Level.ERROR, text=text)
             return [LogNote(note=note), *_refuse(correlation_id, text, Refusal.DEFECT)]
         if (
@@ -266,10 +266,25 @@ class Proposer:
             )
             is None
         ):
-            return _refuse(
-                correlation_id, "too many changes are waiting to be committed"
-            )
+            return _refuse(correlation_id, _FULL_TEXT)
         return []
+
+    def is_pending(self, request: str) -> bool:
+        """Return whether this request was submitted here and is not yet applied."""
+        return self._pending.is_pending(request)
+
+    def submit_relayed(
+        self, command: Command, request: str, now: float
+    ) -> Refused | None:
+        """Queue a command of remote members, or return why it cannot be queued."""
+        # A relay builds results from checked values, so they need no trial.
+        if not isinstance(command, Record) and (
+            error := _dry_run(self._state_machine, command)
+        ):
+            return Refused(why=Refusal.DEFECT, text=_DEFECT_TEXT.format(error))
+        if self._pending.add(command, None, now, request=request) is None:
+            return Refused(why=Refusal.BUSY, text=_FULL_TEXT)
+        return None
 
     def submit_report(self, command: Command, now: float) -> None:
         """Queue a command of this node for which no client waits."""
@@ -352,10 +367,12 @@ class Proposer:
 def _conflicts(admission: Command, fencing: Command) -> bool:
     """Return whether the two commands together would fence a readmitted node."""
     return (
-        isinstance(admission, Admit)
-        and isinstance(fencing, StartFencing)
-        and fencing.target == admission.node
+        isinstance(fencing, StartFencing)
         and fencing.action is not FenceAction.ON
+        and any(
+            isinstance(each, Admit) and each.node == fencing.target
+            for each in single_commands(admission)
+        )
     )
 
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName
+from clusterd.state.activity import reset_for_probe
 from clusterd.state.apply import apply
 from clusterd.state.command import Command, Evict, Proposal, Release, RemoveMember
 from clusterd.state.replicated import Replicated
@@ -12,6 +13,8 @@ from clusterd.state.reply import Refusal, Refused
 
 RAFT_ID_GAP = 100
 """Raft IDs to skip: members may have joined without this node's knowledge."""
+SESSION_GAP = 1000
+"""Sessions to skip: a remote member may have been admitted in entries that are lost."""
 TERM_GAP = 1000
 """Terms to skip: the lost members may have held elections without this node."""
 HAS_QUORUM = Refused(
@@ -22,20 +25,55 @@ HAS_QUORUM = Refused(
 def without_others(
     state: Replicated, node: NodeName, author: str, wall: float
 ) -> Replicated:
-    """Return the state with `node` as a voter and the others off and removed."""
+    """Return the state with `node` as a voter and the others off and removed.
+
+    Remote members are kept, but evicted.
+    """
     members = tuple(
         replace(each, has_vote=True) if each.name == node else each
         for each in state.members
     )
     # The log may end with a `Destroy` that was never committed. Recovery overrides it.
     state = replace(state, members=members, destroyed_by="")
-    for member in state.members:
+    for member in state.full_members:
         if member.name == node:
             continue
         for command in _removal_commands(member, author, wall):
             proposal = Proposal(request="", command=command)
             state, _ = apply(state, state.index + 1, proposal)
+    state = _with_remotes_evicted(state, wall)
     return replace(state, next_raft_id=state.next_raft_id + RAFT_ID_GAP)
+
+
+def _with_remotes_evicted(state: Replicated, wall: float) -> Replicated:
+    """Mark each remote member as lost and unprobed, in a session that it never had.
+
+    The lost entries may have started anything there. Its exclusive resources therefore
+    start elsewhere only after its lease, its own report or fencing.
+    """
+    members = tuple(
+        replace(
+            each,
+            state=MemberState.LOST,
+            session=each.session + SESSION_GAP,
+            evicted_at=state.index,
+            cleared=(),
+            proof=None,
+            since_wall=wall,
+            reason="the cluster was recovered from one node",
+        )
+        if each.is_remote
+        else each
+        for each in state.members
+    )
+    remotes = {each.name for each in state.remotes}
+    history = {
+        key: left
+        for key, each in state.status.history.items()
+        if (left := reset_for_probe(each) if each.node in remotes else each)
+    }
+    status = replace(state.status, history=history)
+    return replace(state, members=members, status=status)
 
 
 def _removal_commands(member: Member, author: str, wall: float) -> Iterator[Command]:

@@ -8,7 +8,7 @@ from clusterd.model.names import NodeName
 from clusterd.node.codec import Codec
 from clusterd.raft.entry import Entry, EntryKind
 from clusterd.state.apply import apply, skip
-from clusterd.state.command import Command, Evict, Proposal
+from clusterd.state.command import Command, Evict, Proposal, single_commands
 from clusterd.state.deduplication import LATE
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
@@ -118,7 +118,8 @@ class StateMachine:
         return {
             (command.node, command.session): index
             for index, proposal in self._tail.items()
-            if isinstance(command := proposal.command, Evict)
+            for command in single_commands(proposal.command)
+            if isinstance(command, Evict)
         }
 
     def apply(self, entry: Entry) -> Applied | None:

@@ -44,14 +44,14 @@ def lost_partner(context: Context) -> Member | None:
 
     Returns None if this node is not one of the two, for example after its removal.
     """
-    members = context.state.members
+    members = context.state.full_members
     voters = frozenset(each.raft_id for each in members)
     is_one = any(each.name == context.node for each in members)
     if len(members) != 2 or not is_one or context.voters != (voters,):
         return None
-    if any(each.is_witness for each in context.state.members):
+    if any(each.is_witness for each in members):
         return None
-    other = next(each for each in context.state.members if each.name != context.node)
+    other = next(each for each in members if each.name != context.node)
     peer = context.membership.peers.get(other.name)
     is_lost = peer.ever_heard and context.now - peer.heard_at > context.timing.loss
     return other if is_lost else None
@@ -78,7 +78,7 @@ class TwoNodeTakeover:
         """The state to continue with alone; None until the partner is fenced."""
         if self._state is None:
             return None
-        is_open = any(m.state is MemberState.LOST for m in self._state.members)
+        is_open = any(m.state is MemberState.LOST for m in self._state.full_members)
         return None if is_open else self._state
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:

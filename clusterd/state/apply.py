@@ -20,7 +20,7 @@ from clusterd.state.load_balancers.commands import report_proxy, set_drain
 from clusterd.state.load_balancers.update import update_balancers
 from clusterd.state.operations import intend
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Reply
+from clusterd.state.reply import Accepted, Reply
 from clusterd.state.restart import restart
 from clusterd.state.results import clean_up, forget, record
 from clusterd.state.rollouts import set_rollouts
@@ -110,6 +110,10 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.clear(state, command)
         case commands.Release():
             return membership.release(state, command)
+        case commands.ChangeSessions(parts=parts):
+            for part in parts:
+                state, _ = _dispatch(state, part)
+            return state, Accepted(index=state.index)
         case commands.StartFencing():
             return start_fencing(state, command)
         case commands.EndFencing():

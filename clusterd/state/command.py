@@ -346,6 +346,21 @@ class Release:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ChangeSessions:
+    """Apply membership commands for several remote members in one entry (format 2)."""
+
+    evicts: tuple[Evict, ...] = ()
+    clears: tuple[Clear, ...] = ()
+    releases: tuple[Release, ...] = ()
+    admits: tuple[Admit, ...] = ()
+
+    @property
+    def parts(self) -> tuple[Evict | Clear | Release | Admit, ...]:
+        """The commands in the order of application; each may be refused alone."""
+        return (*self.evicts, *self.clears, *self.releases, *self.admits)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class StartFencing:
     """Request fencing of a node, or unfencing if the action is `ON`.
 
@@ -478,7 +493,13 @@ Command: TypeAlias = (
     | SetConstraint
     | SetRollouts
     | RevokeToken
+    | ChangeSessions
 )
+
+
+def single_commands(command: Command) -> tuple[Command, ...]:
+    """Return the parts of a `ChangeSessions`, or else the command itself."""
+    return command.parts if isinstance(command, ChangeSessions) else (command,)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,6 +20,7 @@ class Refusal(Enum):
     BUSY = "E-BUSY"
     STOPPING = "E-STOPPING"
     DEFECT = "E-INTERNAL"
+    FORBIDDEN = "E-FORBIDDEN"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

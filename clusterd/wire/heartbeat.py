@@ -26,6 +26,7 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         version=renew.version,
         saved=_saved_to_wire(renew.saved),
         raft_id=renew.raft_id,
+        covers_remotes=renew.covers_remotes,
     )
 
 
@@ -47,6 +48,7 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         version=wire.version,
         saved=_saved_from_wire(wire.saved) if wire.HasField("saved") else None,
         raft_id=wire.raft_id,
+        covers_remotes=wire.covers_remotes,
     )
 
 

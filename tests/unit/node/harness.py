@@ -7,6 +7,7 @@ share one clock: these tests check event order, and the simulator covers drift.
 from collections import defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from hashlib import sha256
 from itertools import count
 
 from clusterd.daemon.codec import WireCodec
@@ -17,6 +18,7 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import FenceAction
+from clusterd.model.membership import MemberKind
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.note import Note
 from clusterd.model.random_source import RandomSource
@@ -36,7 +38,10 @@ from clusterd.node.effects import (
     Respond,
     SendLink,
     SendRaft,
+    SendRemote,
+    SendVoter,
     Stop,
+    StoreView,
     SyncProxy,
 )
 from clusterd.node.inputs import (
@@ -50,14 +55,17 @@ from clusterd.node.inputs import (
     Persisted,
     Planned,
     RaftReceived,
+    RemoteReceived,
     Tick,
+    VoterReceived,
 )
 from clusterd.node.machine import NodeMachine
+from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.policy.plan import plan
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
 from clusterd.raft.machine import Restored
-from clusterd.safety.timing import FAST
+from clusterd.safety.timing import FAST, Timing
 from clusterd.state.apply import apply
 from clusterd.state.command import (
     AddMember,
@@ -127,7 +135,10 @@ class Computer:
 
     settings: NodeSettings
     rng: RandomSource
-    machine: NodeMachine | None = None
+    machine: NodeMachine | RemoteMachine | None = None
+    is_remote: bool = False
+    view: StoreView | None = None
+    """The stored view of a remote member."""
     disk: Disk = field(default_factory=Disk)
     active: set[str] = field(default_factory=set)
     """The instances that truly run here."""
@@ -173,6 +184,8 @@ class Computer:
             self.results[effect.run] = replace(fault, run=effect.run, wall=wall)
             return self.results[effect.run]
         status = 0
+        if self.is_remote:  # As real agents do, ignore an anonymous instance's number.
+            effect = replace(effect, instance=effect.instance.partition(":")[0])
         if effect.action in self.failing:
             status = 1
         elif effect.action in ("start", "migrate_from"):
@@ -200,7 +213,8 @@ class Computer:
 class World:
     """The machines, the network between them and the clock."""
 
-    def __init__(self) -> None:
+    def __init__(self, timing: Timing = FAST) -> None:
+        self.timing = timing
         self.now = 100.0
         self.computers: dict[NodeName, Computer] = {}
         self.cut: set[NodeName] = set()
@@ -211,6 +225,10 @@ class World:
         self.notes: list[tuple[float, NodeName, Note]] = []
         self.answers: dict[int, Reply] = {}
         self.sent: list[tuple[NodeName, SendRaft | SendLink]] = []
+        self.relayed: list[tuple[NodeName, SendRemote | SendVoter]] = []
+        """Every message between a voter and a remote member, with its sender."""
+        self.passes: Callable[[NodeName, NodeName, Input], bool] = lambda *_: True
+        """Whether a message from the first node reaches the second."""
         self.connections: dict[NodeName, dict[NodeName, str]] = {}
         self.fenced: list[CallFenceAgent] = []
         """Every call of a fence agent."""
@@ -253,23 +271,33 @@ class World:
         *,
         has_filter: bool = False,
         is_witness: bool = False,
+        is_remote: bool = False,
     ) -> None:
         """Join this machine through an existing member."""
-        issue = IssueToken(digest=f"d-{name}", expires_wall=WALL + 1e6, wall=WALL)
+        issue = IssueToken(
+            digest=f"d-{name}",
+            expires_wall=WALL + 1e6,
+            wall=WALL,
+            kind=MemberKind.REMOTE if is_remote else MemberKind.FULL,
+        )
         assert isinstance(self.request(through, issue), Accepted)
+        host = f"192.0.2.{len(self.computers)}" if is_remote else name
         add = AddMember(
             token_digest=f"d-{name}",
             node=name,
-            address=f"{name}:7447",
+            address=f"{host}:7447",
             is_witness=is_witness,
             wall=WALL,
+            version="0.2.0" if is_remote else "",
+            key_digest=sha256(name.encode()).hexdigest() if is_remote else "",
         )
         reply = self.request(through, add)
         assert isinstance(reply, Accepted), reply
-        members = self.state(through).members
+        members = self.state(through).full_members
         seeds = {m.raft_id: (m.name, m.address) for m in members}
         computer = self._computer(name, reply.detail, seeds)
         computer.has_filter = has_filter
+        computer.is_remote = is_remote
         computer.settings = replace(computer.settings, is_witness=is_witness)
         self.start(name)
 
@@ -278,9 +306,13 @@ class World:
         computer = self.computers[name]
         computer.starts += 1
         settings = replace(computer.settings, instance=f"start-{computer.starts}")
-        machine = NodeMachine(
-            settings, CODEC, computer.disk.restored(), computer.rng, self.now
-        )
+        machine: NodeMachine | RemoteMachine
+        if computer.is_remote:
+            stored = computer.view.state if computer.view else None
+            machine = RemoteMachine(settings, stored, self.now)
+        else:
+            restored = computer.disk.restored()
+            machine = NodeMachine(settings, CODEC, restored, computer.rng, self.now)
         computer.machine = machine
         self._perform(name, machine.start(self.now, self._wall(name)))
         guard = GuardAttached(
@@ -363,14 +395,21 @@ class World:
         assert isinstance(self.request(name, command), Accepted)
 
     def machine(self, name: NodeName) -> NodeMachine:
-        """Return the machine of a node whose daemon runs."""
+        """Return the machine of a full member whose daemon runs."""
         machine = self.computers[name].machine
-        assert machine is not None, f"{name} is down"
+        assert isinstance(machine, NodeMachine), f"{name} is down"
+        return machine
+
+    def remote(self, name: NodeName) -> RemoteMachine:
+        """Return the machine of a remote member whose daemon runs."""
+        machine = self.computers[name].machine
+        assert isinstance(machine, RemoteMachine), f"{name} is down"
         return machine
 
     def state(self, name: NodeName) -> Replicated:
-        """Return what this node has applied."""
-        return self.machine(name).state
+        """Return what this node has applied, or its view."""
+        is_remote = self.computers[name].is_remote
+        return (self.remote(name) if is_remote else self.machine(name)).state
 
     def leader(self) -> NodeName:
         """Return the one node that leads and is not cut off."""
@@ -378,7 +417,7 @@ class World:
             name
             for name in self.computers
             if name not in self.cut
-            and self.computers[name].machine is not None
+            and isinstance(self.computers[name].machine, NodeMachine)
             and self.machine(name).facts(self.now).is_coordinator
         )
         return found
@@ -454,6 +493,10 @@ class World:
             case SendLink(to=to, message=link):
                 self._send(name, to, LinkReceived(sender=name, message=link))
                 self.sent.append((name, effect))
+            case SendRemote() | SendVoter():
+                self._relay(name, effect)
+            case StoreView():
+                computer.view = effect
             case RequestPlan(correlation_id=correlation_id, state=state):
                 planned = Planned(correlation_id=correlation_id, transition=plan(state))
                 self._queue.append((name, planned))
@@ -499,17 +542,27 @@ class World:
         if answer is not None:
             self._queue.append((name, answer))
 
+    def _relay(self, sender: NodeName, effect: SendRemote | SendVoter) -> None:
+        self.relayed.append((sender, effect))
+        event: Input
+        if isinstance(effect, SendRemote):
+            event = VoterReceived(sender=sender, message=effect.message)
+        else:
+            own = self.computers[sender].settings.raft_id
+            event = RemoteReceived(sender=sender, member_id=own, message=effect.message)
+        self._send(sender, effect.to, event)
+
     def _send(self, sender: NodeName, to: NodeName, event: Input) -> None:
         is_cut = self.split or sender in self.cut or to in self.cut
         is_cut = is_cut or (isinstance(event, RaftReceived) and not self.passes_log)
-        if not is_cut and to in self.computers:
+        if not is_cut and to in self.computers and self.passes(sender, to, event):
             self._queue.append((to, event))
 
     def _computer(
         self, name: NodeName, raft_id: int, seeds: dict[int, tuple[NodeName, str]]
     ) -> Computer:
         settings = NodeSettings(
-            name=name, raft_id=raft_id, instance="", timing=FAST, seeds=seeds
+            name=name, raft_id=raft_id, instance="", timing=self.timing, seeds=seeds
         )
         computer = Computer(settings=settings, rng=lambda sides: raft_id % sides)
         self.computers[name] = computer

@@ -1,0 +1,145 @@
+"""A remote member's contact with the voters: lease renewals and the choice of a relay.
+
+The member's view may list voters that were replaced long ago, so the lease does not
+rest on that list. Each acknowledgement names the voter sets that its sender has
+applied, and a majority must name the same. See `docs/explanation/remote-members.md`.
+"""
+
+import hashlib
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from clusterd.membership.heartbeat import Renew, RenewAck
+from clusterd.membership.renewals import Identity, Renewals
+from clusterd.model.names import NodeName
+from clusterd.safety.lease import Voters, lease_base
+
+MIN_RENEWAL_GAP = 0.1
+"""Seconds between two renewals when one is sent early."""
+SILENT_HEARTBEATS = 1.5
+"""A voter that has not answered for this many intervals cannot be the relay."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Answer:
+    """A voter's latest acknowledgement, and when it arrived."""
+
+    ack: RenewAck
+    at: float
+
+
+class VoterLinks(Renewals):
+    """Renews a remote member's lease with every voter, and chooses its `relay`."""
+
+    def __init__(self, identity: Identity, heartbeat: float, now: float) -> None:
+        """`heartbeat` is the interval in seconds."""
+        super().__init__(identity, heartbeat, now)
+        self._started_at = now
+        self._sent_at = -math.inf
+        self._ids: Mapping[NodeName, int] = {}
+        self._answers: dict[NodeName, _Answer] = {}
+        self._down: set[NodeName] = set()
+        self._grants: dict[Voters, dict[NodeName, float]] = {}
+        """`acked` of this session for each voter configuration that was named."""
+        self._applied = (0, 0)
+        """The highest applied index reported before each of the last two renewals."""
+        self.voters: Voters = ()
+        """The configuration in which `acked` gives the longest lease."""
+        self.relay: NodeName | None = None
+
+    def set_view(
+        self, voters: Mapping[NodeName, int], session: int, now: float
+    ) -> None:
+        """Set the voters to contact, with their IDs, and this node's session."""
+        self._answers = {
+            name: each
+            for name, each in self._answers.items()
+            if voters.get(name) == each.ack.raft_id
+        }
+        self._ids = voters
+        if session != self.session:
+            self._set_session(session)
+            self._grants, self.voters = {}, ()
+            self.renew_soon(now)
+
+    def renew_soon(self, now: float) -> None:
+        """Send the next renewal early, because there is news or a new connection."""
+        soon = max(now, self._sent_at + MIN_RENEWAL_GAP)
+        self._next_at = min(self._next_at, soon)
+
+    def tick(self, now: float) -> Renew | None:
+        """Return the renewal for all voters if one is due, and review the relay."""
+        if not self._begin_round(now):
+            return None
+        self._sent_at = now
+        applied = (each.ack.applied for each in self._answering(now).values())
+        self._applied = (self._applied[1], max(applied, default=0))
+        self._choose_relay(now)
+        return self._renewal(now, {}, ())
+
+    def on_link_changed(self, voter: NodeName, now: float, *, is_up: bool) -> None:
+        """React to an opened or broken connection before the heartbeats show it."""
+        if is_up:
+            self.renew_soon(now)
+            return
+        self._down.add(voter)
+        if voter == self.relay:
+            self._choose_relay(now)
+
+    def receive(self, sender: NodeName, ack: RenewAck, now: float) -> bool:
+        """Record an acknowledgement; return whether it is valid."""
+        is_voter = (ack.sender, ack.raft_id) == (sender, self._ids.get(sender))
+        if not is_voter or not self._answers_own_renewal(ack):
+            return False
+        self._answers[sender] = _Answer(ack, now)
+        self._down.discard(sender)
+        if ack.granted and ack.session == self.session and ack.voters:
+            self._record_grant(ack)
+        if self.relay is None or (sender == self.relay and not ack.leader):
+            self._choose_relay(now)
+        return True
+
+    def leader(self) -> NodeName | None:
+        """Return the Raft leader according to the relay; None without quorum."""
+        answer = None if self.relay is None else self._answers.get(self.relay)
+        return None if answer is None else NodeName(answer.ack.leader)
+
+    def ages(self, now: float) -> dict[NodeName, float]:
+        """Return for how many seconds each voter has been silent."""
+        heard = {name: each.at for name, each in self._answers.items()}
+        return {name: now - heard.get(name, self._started_at) for name in self._ids}
+
+    def _record_grant(self, ack: RenewAck) -> None:
+        self._acked = self._grants.setdefault(ack.voters, {})
+        self._record_ack(ack)
+        self.voters = max(self._grants, key=self._base)
+        self._acked = self._grants[self.voters]
+
+    def _base(self, voters: Voters) -> float:
+        ids, grants = self._ids, self._grants[voters]
+        base = lease_base(voters, {ids[n]: at for n, at in grants.items() if n in ids})
+        return -math.inf if base is None else base
+
+    def _answering(self, now: float) -> dict[NodeName, _Answer]:
+        return {
+            name: each
+            for name, each in self._answers.items()
+            if name not in self._down
+            and now - each.at <= SILENT_HEARTBEATS * self._heartbeat
+        }
+
+    def _choose_relay(self, now: float) -> None:
+        """Choose a voter that has a leader, preferably one whose log does not lag.
+
+        Rendezvous hashing spreads the remote members evenly, and moves only those of a
+        voter that fails or returns.
+        """
+        usable = {n: e.ack for n, e in self._answering(now).items() if e.ack.leader}
+
+        def rank(name: NodeName) -> tuple[bool, bytes]:
+            key = f"{self._identity.name} {name}".encode()
+            is_current = usable[name].applied >= self._applied[0]
+            return is_current, hashlib.sha256(key).digest()
+
+        self.relay = max(usable, key=rank, default=None)

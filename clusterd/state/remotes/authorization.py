@@ -1,0 +1,228 @@
+"""Authorize the commands of a remote member, which may report only about itself.
+
+The voter that receives a command runs this check, and proposes the returned copy: with
+the author set, the text bounded, and no field that the sender could choose freely.
+"""
+
+import math
+
+from clusterd.model.attribute import NAME_MAX, AttributeChange, AttributeKind
+from clusterd.model.membership import Member
+from clusterd.model.names import history_name
+from clusterd.model.remote_placement import attribute_refusal
+from clusterd.model.result import (
+    NOTICED,
+    ExitCode,
+    OperationResult,
+    Outcome,
+    exit_code,
+)
+from clusterd.model.status import Hold, HoldKind, Operation
+from clusterd.state.command import (
+    ClearHold,
+    Command,
+    Record,
+    RemoveMember,
+    SetAttributes,
+    SetHold,
+)
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Refusal, Refused, Reply, not_safe
+
+RESULTS_MAX = 32
+"""Results in one command."""
+ATTRIBUTES_MAX = 32
+"""Transient and private attributes of one remote member, deleted ones included."""
+TEXT_MAX = 1024
+"""Characters of an attribute value, a message, or an agent's output."""
+_WALL_MAX = float(2**33)
+"""A later Unix time is not a clock error, and could not be displayed."""
+_ATTRIBUTE_KINDS = (AttributeKind.TRANSIENT, AttributeKind.PRIVATE)
+
+
+def authorize(
+    state: Replicated, member: Member, command: Command, wall: float
+) -> Command | Reply:
+    """Return the command to propose for remote `member`, or else the reply to send.
+
+    The reply is `Accepted` if there is nothing to commit. `wall` is the receiver's
+    Unix time.
+    """
+    match command:
+        case Record(results=results):
+            return _authorize_results(state, member, results)
+        case SetAttributes():
+            return _authorize_attributes(state, member, command, wall)
+        case SetHold(hold=Hold(kind=HoldKind.STANDBY, node=member.name) as hold):
+            return _enter_standby(state, member, hold, wall)
+        case ClearHold(kind=HoldKind.STANDBY, node=member.name):
+            return _leave_standby(state, member, wall)
+        case RemoveMember(node=member.name):
+            if state.fencing_of(member.name) is not None:
+                return not_safe(f"{member.name} cannot leave while it is being fenced")
+            return RemoveMember(node=member.name, author=_author(member), wall=wall)
+        case _:
+            return _forbidden(member, "change the cluster or another node")
+
+
+def _author(member: Member) -> str:
+    return f"remote:{member.name}"
+
+
+def _forbidden(member: Member, action: str) -> Refused:
+    return Refused(
+        why=Refusal.FORBIDDEN,
+        text=f"permission denied: remote member {member.name} may not {action}",
+        hint="run the command on a full member",
+    )
+
+
+def _printable(text: str, limit: int = TEXT_MAX) -> str:
+    """Shorten text, and replace characters that could control a terminal."""
+    return "".join(
+        each if each.isprintable() or each == "\n" else " " for each in text[:limit]
+    )
+
+
+def _authorize_results(
+    state: Replicated, member: Member, results: tuple[OperationResult, ...]
+) -> Record | Reply:
+    """Keep the results that are awaited. Others are repeats, or from an old session."""
+    if len(results) > RESULTS_MAX:
+        return _forbidden(member, f"report more than {RESULTS_MAX} results at once")
+    if any(each.node != member.name for each in results):
+        return _forbidden(member, "report results of another node")
+    kept = tuple(
+        _rebuild_result(operation, each)
+        for each in results
+        if (operation := _dispatched_operation(state, member, each)) is not None
+    )
+    return Record(results=kept) if kept else Accepted(index=state.index)
+
+
+def _dispatched_operation(
+    state: Replicated, member: Member, result: OperationResult
+) -> Operation | None:
+    history = state.status.of(member.name, history_name(result.instance))
+    if history is None or result.outcome is Outcome.PENDING:
+        return None
+    for each in (*history.pending, *history.recurring.values()):
+        if (each.operation_id, each.session) == (result.operation_id, member.session):
+            return each
+    start = history.last_start
+    if start is None or result.operation_id != f"{start.operation_id}@{NOTICED}":
+        return None
+    # The monitor that the executor runs after an event was never dispatched.
+    is_promoted = result.expected is ExitCode.PROMOTED
+    return Operation(
+        operation_id=result.operation_id,
+        node=member.name,
+        session=member.session,
+        instance=start.instance,
+        operation="monitor",
+        expected=ExitCode.PROMOTED if is_promoted else ExitCode.SUCCESS,
+        digest=start.digest,
+    )
+
+
+def _rebuild_result(operation: Operation, claimed: OperationResult) -> OperationResult:
+    """Take only the outcome from the sender, and the rest from the operation."""
+    code, reason = claimed.code, claimed.reason
+    if code is ExitCode.NOT_CONFIGURED:
+        # This code would stop the resource on all nodes.
+        code = ExitCode.GENERIC_ERROR
+        reason = reason or "the agent reported a configuration error (exit 6)"
+    return OperationResult(
+        operation_id=operation.operation_id,
+        node=operation.node,
+        instance=operation.instance,
+        operation=operation.operation,
+        interval=operation.interval,
+        expected=exit_code(operation.expected),
+        digest=operation.digest,
+        peer=operation.peer,
+        outcome=claimed.outcome,
+        code=code,
+        reason=_printable(reason),
+        output=_printable(claimed.output),
+        finished_wall=_bounded_time(claimed.finished_wall),
+        duration=_bounded_time(claimed.duration),
+        evidence=claimed.evidence,
+        evidence_detail=_printable(claimed.evidence_detail),
+    )
+
+
+def _bounded_time(seconds: float) -> float:
+    return 0.0 if math.isnan(seconds) else min(max(seconds, 0.0), _WALL_MAX)
+
+
+def _authorize_attributes(
+    state: Replicated, member: Member, command: SetAttributes, wall: float
+) -> SetAttributes | Refused:
+    own = state.status.attributes_on(member.name)
+    keys = {(each.name, each.kind) for each in own if each.kind in _ATTRIBUTE_KINDS}
+    keys |= {(each.name, each.kind) for each in command.changes}
+    if max(len(keys), len(command.changes)) > ATTRIBUTES_MAX:
+        return _forbidden(member, f"have more than {ATTRIBUTES_MAX} attributes")
+    for change in command.changes:
+        if action := _forbidden_change(state, member, change):
+            return _forbidden(member, action)
+    return SetAttributes(
+        changes=command.changes,
+        agent=_printable(command.agent, NAME_MAX),
+        author=_author(member),
+        wall=wall,
+    )
+
+
+def _forbidden_change(
+    state: Replicated, member: Member, change: AttributeChange
+) -> str:
+    """Describe the change if it is not allowed; otherwise return ""."""
+    name, value = change.name, change.value or ""
+    if change.kind not in _ATTRIBUTE_KINDS:
+        return f"set {change.kind.value} attributes"
+    if change.node != member.name:
+        return "set attributes of another node"
+    if not 0 < len(name) <= NAME_MAX or not name.isprintable():
+        return f"use an attribute name that is not 1 to {NAME_MAX} printable characters"
+    if len(value) > TEXT_MAX or not value.isprintable():
+        return f"set {name} to anything but at most {TEXT_MAX} printable characters"
+    if change.kind is AttributeKind.PRIVATE:
+        return ""
+    why = attribute_refusal(state.configuration, state.status, name, change.value)
+    return f"set this attribute: {why}" if why else ""
+
+
+def _is_held_by_operator(state: Replicated, member: Member) -> bool:
+    return any(
+        (each.kind, each.node) == (HoldKind.STANDBY, member.name)
+        and each.author != _author(member)
+        for each in state.status.holds
+    )
+
+
+def _enter_standby(
+    state: Replicated, member: Member, wanted: Hold, wall: float
+) -> SetHold | Accepted:
+    if _is_held_by_operator(state, member):
+        return Accepted(index=state.index)  # Replacing it would let the node clear it.
+    hold = Hold(
+        kind=HoldKind.STANDBY,
+        node=member.name,
+        author=_author(member),
+        message=_printable(wanted.message),
+        since_wall=wall,
+        until_reboot=wanted.until_reboot,
+    )
+    return SetHold(hold=hold)
+
+
+def _leave_standby(
+    state: Replicated, member: Member, wall: float
+) -> ClearHold | Refused:
+    if _is_held_by_operator(state, member):
+        return _forbidden(member, "end a standby that was set on a full member")
+    return ClearHold(
+        kind=HoldKind.STANDBY, node=member.name, author=_author(member), wall=wall
+    )

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import assert_never
+from typing import TypeAlias
 
 from clusterd.daemon.fence_calls import FenceCalls
 from clusterd.daemon.member_addresses import MemberAddresses
@@ -11,10 +11,8 @@ from clusterd.daemon.planner_client import PlannerClient, PlannerError
 from clusterd.daemon.proxies import ProxyAdapter
 from clusterd.daemon.raft_storage import RaftStorage
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
-from clusterd.host.guard_client import GuardClient
-from clusterd.host.runner_client import RunnerClient
-from clusterd.model.note import Note
 from clusterd.net.peer_network import PeerNetwork
+from clusterd.net.remote_streams import RemoteStreams
 from clusterd.node.effects import (
     CallFenceAgent,
     CallGate,
@@ -38,6 +36,18 @@ from clusterd.node.effects import (
 )
 from clusterd.node.inputs import Input, PlanFailed, Planned
 
+LocalEffect: TypeAlias = (
+    HoldLease
+    | RunAgent
+    | KillAgent
+    | CollectedAgent
+    | Unwatch
+    | Respond
+    | LogNote
+    | Stop
+)
+"""The effects that full and remote members perform in the same way."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Adapters:
@@ -45,15 +55,12 @@ class Adapters:
 
     network: PeerNetwork
     disk: RaftStorage
-    runner: RunnerClient
-    guard: GuardClient
+    remotes: RemoteStreams
     member_addresses: MemberAddresses
     planner: PlannerClient
     fencing: FenceCalls
     proxies: ProxyAdapter
-    log: Callable[[Note], None]
-    respond: Callable[[Respond], None]
-    stop: Callable[[Stop], None]
+    perform_local: Callable[[LocalEffect], None]
 
 
 class EffectDispatcher:
@@ -75,11 +82,8 @@ class EffectDispatcher:
                 adapters.network.send_raft(to, message)
             case Persist():
                 adapters.disk.save(effect)
-            case HoldLease(until=until, session=session, exclusive=exclusive):
-                asked, stops = effect.asked, effect.stops
-                adapters.guard.send_lease(until, session, exclusive, asked, stops)
-            case RunAgent() | KillAgent() | CollectedAgent() | Unwatch():
-                adapters.runner.perform(effect)
+            case SendRemote():
+                adapters.remotes.send(effect.to, effect.message)
             case RequestPlan():
                 self._plan(effect)
             case CallFenceAgent() | KillFenceAgent() | DescribeFenceAgents():
@@ -89,16 +93,10 @@ class EffectDispatcher:
             case Connect(peers=peers):
                 adapters.network.set_peers(peers)
                 adapters.member_addresses.update(peers)
-            case Respond():
-                adapters.respond(effect)
-            case LogNote(note=note):
-                adapters.log(note)
-            case Stop():
-                adapters.stop(effect)
-            case SendRemote() | SendVoter() | StoreView():
-                raise NotImplementedError("the daemon has no transport for remotes")
+            case SendVoter() | StoreView():
+                raise AssertionError("only a remote member has this effect")
             case _:
-                assert_never(effect)
+                adapters.perform_local(effect)
 
     def close(self) -> None:
         """Cancel the pending planner requests."""

@@ -1,80 +1,58 @@
-"""Assemble a cluster member's components: Raft log, network and helper processes.
+"""Assemble a full member's components: Raft log, network and helper processes.
 
 `Engine` connects them to the node's I/O-free logic, `NodeMachine`.
 """
 
-import asyncio
-import itertools
-import math
-import os
-import secrets
 from collections.abc import Awaitable, Callable
-from pathlib import Path
 
-from clusterd import __version__
-from clusterd.agents.invocation import agent_input
-from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.daemon.agent_metadata import MetadataCache
+from clusterd.daemon.base_engine import BaseEngine
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.effect_dispatch import Adapters, EffectDispatcher
 from clusterd.daemon.fence_calls import FenceCalls
 from clusterd.daemon.identity import NodeIdentity
-from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.planner_client import PlannerClient
 from clusterd.daemon.proxies import ProxyAdapter
 from clusterd.daemon.raft_storage import RaftStorage, open_log
-from clusterd.daemon.runtime import Runtime
-from clusterd.executor.effects import KillAgent, RunAgent
-from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached, RunnerLost
-from clusterd.executor.inputs import Input as ExecutorInput
+from clusterd.executor.inputs import RunnerAttached
 from clusterd.host.clock import boot_time, wall_time
-from clusterd.host.guard_client import GuardClient
 from clusterd.host.process import machine_boot_id
 from clusterd.host.random_source import system_rng
-from clusterd.host.reserved_addresses import ReservedAddresses
-from clusterd.host.runner_client import RunnerClient, RunnerSettings
-from clusterd.host.tool_directory import write_tool_directory
-from clusterd.membership.heartbeat import LinkMessage
+from clusterd.host.secret_files import SecretUnavailableError, read_secret
+from clusterd.membership.heartbeat import LinkMessage, Renew
 from clusterd.membership.standing import Standing, standing_of
 from clusterd.model.membership import Member
-from clusterd.model.names import InstanceName, NodeName
-from clusterd.model.note import Level, Note
-from clusterd.model.status import Operation
+from clusterd.model.names import NodeName
+from clusterd.model.note import Note
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.peer_network import PeerNetwork
-from clusterd.node.effects import Respond, Stop
+from clusterd.net.remote_streams import RemoteHandlers
+from clusterd.net.statistics import LinkStatistics
+from clusterd.node.effects import Stop
 from clusterd.node.inputs import (
     Batch,
-    ClientRequest,
-    GuardAttached,
-    GuardReleased,
-    GuardStalled,
-    Input,
     LeadershipRequested,
     LinkReceived,
     Persisted,
     PersistFailed,
     RaftReceived,
     RecoveryRequested,
-    ReleaseRequested,
+    RemoteReceived,
 )
 from clusterd.node.machine import NodeMachine
-from clusterd.node.settings import NodeSettings
+from clusterd.node.remote.messages import ToVoter
 from clusterd.raft.message import Message
-from clusterd.safety.timing import Timing, parse_timing
-from clusterd.state.command import Command
-from clusterd.state.local_view import REMOVED_HINT, removed_text
-from clusterd.state.replicated import Replicated
+from clusterd.safety.timing import parse_timing
 from clusterd.state.reply import Accepted, Reply
-from clusterd.state.usage import Usage
 
 
-class Engine:
-    """All components that run while this node is a cluster member.
+class Engine(BaseEngine[NodeMachine]):
+    """All components that run while this node is a full member or a witness.
 
     `on_stop` is called once if the node cannot continue. `serve_peer` handles peer
-    requests other than Raft and heartbeat messages.
+    requests other than Raft and heartbeat messages, and `serve_remote` those of remote
+    members.
     """
 
     def __init__(
@@ -84,33 +62,18 @@ class Engine:
         log: Callable[[Note], None],
         on_stop: Callable[[Stop], None],
         serve_peer: Callable[[NodeName, bytes], Awaitable[bytes]],
+        serve_remote: Callable[[NodeName, bytes], Awaitable[bytes]],
     ) -> None:
         """Open the log and connect the components.
 
         Raises StorageError or CertificateError.
         """
-        self.identity = identity
-        self._log = log
-        self._removal_reporter: NodeName | None = None
-        self.is_leaving = False
-        """This node asked for its own removal, so that is not an error."""
-        self._correlation_ids = itertools.count(1)
-        self._waiting: dict[int, asyncio.Future[Reply]] = {}
-        instance = secrets.token_hex(4)
         store = open_log(paths.log)
         timing = parse_timing(identity.timing)
-        settings = NodeSettings(
-            name=identity.name,
-            raft_id=identity.raft_id,
-            instance=instance,
-            timing=timing,
-            version=__version__,
-            seeds={number: (name, at) for number, name, at in identity.seeds},
-            is_witness=identity.is_witness,
-            cores=os.cpu_count() or 1,
-        )
+        super().__init__(paths, identity, timing, log, on_stop)
+        instance = self._instance
         machine = NodeMachine(
-            settings, WireCodec(), store.restored, system_rng, boot_time()
+            self._settings(), WireCodec(), store.restored, system_rng, boot_time()
         )
         own = machine.state.member(identity.name)
         self.network = PeerNetwork(
@@ -127,32 +90,17 @@ class Engine:
             wall=wall_time,
             heartbeat=timing.heartbeat,
             instance=instance,
-        )
-        self._disk = RaftStorage(store, self._on_saved, self._on_disk_error)
-        self.planner = PlannerClient(paths.transitions)
-        runner_settings = RunnerSettings(
-            socket=paths.runner,
-            agent_directories=paths.agents,
-            guard=paths.guard,
-            tools=paths.tools,
-            cgroup=paths.cgroup,
-            secrets=paths.secrets,
-        )
-        write_tool_directory(paths.tools, paths.api_socket)
-        self._runner = RunnerClient(runner_settings, self._on_runner, log)
-        self._guard = GuardClient(
-            paths.guard,
-            on_attached=self._on_guard,
-            on_released=self._on_released,
-            on_stalled=lambda: self._feed(GuardStalled()),
-            on_note=log,
-            stall_timeout=timing.lease,
-            arguments=(
-                *_watchdog_arguments(paths.watchdog, timing),
-                *(("--cgroup", f"{paths.cgroup}") if paths.cgroup else ()),
+            remotes=RemoteHandlers(
+                standing=self._remote_standing,
+                on_message=self._on_remote,
+                on_request=serve_remote,
+                read_secret=self._read_secret,
             ),
         )
-        self._agent_calls = AgentCalls(instance, self._runner.perform)
+        assert self.network.remotes is not None, "it has handlers"
+        self.remotes = self.network.remotes
+        self._disk = RaftStorage(store, self._on_saved, self._on_disk_error)
+        self.planner = PlannerClient(paths.transitions)
         self.agents = MetadataCache(paths.agents, self._agent_calls)
         self.fencing = FenceCalls(
             identity.name,
@@ -161,30 +109,19 @@ class Engine:
             self.agents.read_usable,
             self._feed,
         )
-        self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
         self.proxies = ProxyAdapter(paths, self.call_agent, self._feed, log)
         adapters = Adapters(
             network=self.network,
             disk=self._disk,
-            runner=self._runner,
-            guard=self._guard,
+            remotes=self.remotes,
             member_addresses=self.member_addresses,
             planner=self.planner,
             fencing=self.fencing,
             proxies=self.proxies,
-            log=log,
-            respond=self._resolve_reply,
-            stop=on_stop,
+            perform_local=self._perform_local,
         )
         self._dispatcher = dispatcher = EffectDispatcher(adapters, self._feed)
-        self.runtime = Runtime(
-            machine, dispatcher.perform, log, lambda text: on_stop(Stop(reason=text))
-        )
-
-    @property
-    def machine(self) -> NodeMachine:
-        """The node machine, for read-only access."""
-        return self.runtime.machine
+        self._attach(machine, dispatcher.perform)
 
     async def start(self) -> None:
         """Start the helper processes, the network and the node machine.
@@ -204,26 +141,14 @@ class Engine:
 
     async def stop(self) -> None:
         """Stop the engine; resources, the runner and the guard keep running."""
-        self.runtime.stop()
+        self._stop_machine()
         self._dispatcher.close()
         self.fencing.close()
         self.proxies.close()
-        self.member_addresses.close()
-        for waiting in self._waiting.values():
-            waiting.cancel()
         await self.network.stop()
         await self.planner.stop()
-        await self._runner.close()
-        await self._guard.close()
+        await self._close_helpers()
         await self._disk.close()
-
-    async def propose(self, command: Command, request: str = "") -> Reply:
-        """Commit a command and return the result of applying it."""
-        return await self._submit(
-            lambda correlation_id: ClientRequest(
-                correlation_id=correlation_id, command=command, request=request
-            )
-        )
 
     async def force_single_member(self, author: str) -> Reply:
         """Remove all other members, which `author` has declared permanently lost."""
@@ -235,105 +160,24 @@ class Engine:
             await self.runtime.changed(reply.index)
         return reply
 
-    async def _submit(self, ask: Callable[[int], Input]) -> Reply:
-        """Feed the input that `ask` builds for a correlation ID; await its reply."""
-        correlation_id = next(self._correlation_ids)
-        future: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
-        self._waiting[correlation_id] = future
-        try:
-            self.runtime.feed_batched(ask(correlation_id))
-            return await future
-        finally:
-            self._waiting.pop(correlation_id, None)
-
-    def state(self) -> Replicated:
-        """Return the latest state that this node has applied."""
-        return self.machine.state
-
-    async def wait_until(self, condition: Callable[[Replicated], bool]) -> None:
-        """Return as soon as the applied state satisfies `condition`."""
-        while not condition(state := self.state()):
-            await self.runtime.changed(state.index)
-
-    def local_member(self) -> Member | None:
-        """Return this node's member record, or None if the log has none yet."""
-        return self.machine.state.member(self.identity.name)
-
     def peers(self) -> list[Member]:
-        """Return all members except this node."""
-        return [m for m in self.state().members if m.name != self.identity.name]
+        """Return the other full members and witnesses, but no remote members."""
+        return [m for m in self.state().full_members if m.name != self.identity.name]
 
-    def unreleased(self) -> tuple[str, ...]:
-        """Return the resources the guard failed to stop when the lease expired."""
-        return self._guard.unreleased
+    def links(self) -> list[LinkStatistics]:
+        """Return the state of each link to each other full member."""
+        return self.network.links()
 
-    def outdated_helpers(self) -> tuple[str, ...]:
-        """Return which of `guard` and `runner` an earlier version started."""
-        clients = {"guard": self._guard.is_outdated, "runner": self._runner.is_outdated}
-        return tuple(name for name, is_outdated in clients.items() if is_outdated)
-
-    def removal(self) -> str:
-        """Return how this node knows that it was removed; empty for a member."""
-        own = self._standing(self.identity.name, self.identity.raft_id)
-        if own in (Standing.LEAVING, Standing.REMOVED):
-            return "this node's own Raft log records its removal"
-        # A leader outranks the report: the peer may have split off by `recover`.
-        reporter = self._removal_reporter
-        if reporter is not None and self.machine.facts(boot_time()).leader is None:
-            return f"reported by {reporter}"
-        return ""
-
-    async def usage(self) -> tuple[Usage, ...]:
-        """Return the resource usage on this node."""
-        return tuple(
-            Usage(
-                node=self.identity.name,
-                instance=InstanceName(each.instance),
-                pids=each.pids,
-                cpu=each.cpu,
-                memory=each.memory,
-            )
-            for each in await self._runner.measure()
-        )
-
-    async def call_agent(self, operation: Operation) -> AgentExited:
-        """Run an agent action locally, without recording it in the log."""
-        invocation = agent_input(operation, self.identity.name)
-        request = RunAgent(
-            run="",
-            agent=operation.agent,
-            action=operation.operation,
-            instance=operation.instance,
-            environment=invocation.environment,
-            stdin=invocation.stdin,
-            timeout=operation.timeout,
-        )
-        return await self._agent_calls.run(request)
+    async def request(self, node: NodeName, body: bytes, seconds: float) -> bytes:
+        """Send a request to a member of any kind. Raises PeerUnreachableError."""
+        member = self.state().member(node)
+        if member is not None and member.is_remote:
+            return await self.remotes.request(node, body, seconds)
+        return await self.network.request(node, body, seconds)
 
     def request_leadership(self) -> None:
         """Ask the current leader to transfer leadership to this node."""
         self.runtime.feed(LeadershipRequested())
-
-    def kill_agent(self, operation: str) -> None:
-        """Kill the agent of an operation, which then counts as failed."""
-        self._runner.perform(KillAgent(run=operation))
-
-    def release_exclusive(self) -> None:
-        """Release all exclusive resources before this node leaves."""
-        self.runtime.feed(ReleaseRequested())
-
-    def stop_helpers(self) -> None:
-        """Stop the runner and the guard, when this node's membership ends."""
-        self._runner.shut_down_runner()
-        self._guard.shut_down_guard()
-
-    def _feed(self, event: Input) -> None:
-        self.runtime.feed(event)
-
-    def _resolve_reply(self, effect: Respond) -> None:
-        waiting = self._waiting.get(effect.correlation_id)
-        if waiting is not None and not waiting.done():
-            waiting.set_result(effect.reply)
 
     def _on_raft(self, sender: NodeName, messages: tuple[Message, ...]) -> None:
         inputs = tuple(RaftReceived(sender=sender, message=each) for each in messages)
@@ -344,29 +188,34 @@ class Engine:
 
     def _standing(self, name: NodeName, raft_id: int) -> Standing:
         state, raft_ids = self.state(), self.machine.raft_member_ids
-        return standing_of(name, raft_id, state.members, state.next_raft_id, raft_ids)
+        member = state.member(name)
+        found = (member,) if member is not None and not member.is_remote else ()
+        return standing_of(name, raft_id, found, state.next_raft_id, raft_ids)
 
-    def _on_removed(self, reporter: NodeName) -> None:
-        if self._removal_reporter is None and not self.is_leaving:
-            removed = removed_text(self.identity.name)
-            text = f"{reporter} reports that {removed}; {REMOVED_HINT}"
-            self._log(Note(name="removed", level=Level.ERROR, text=text))
-        self._removal_reporter = reporter
+    def _remote_standing(self, name: NodeName, member_id: int) -> Standing:
+        state = self.state()
+        member = state.member(name)
+        if member is not None and member.raft_id == member_id:
+            # A lagging log may not have its conversion yet.
+            return Standing.MEMBER if member.is_remote else Standing.UNKNOWN
+        return standing_of(name, member_id, (), state.next_raft_id, ())
 
-    def _on_runner(self, event: ExecutorInput) -> None:
-        if isinstance(event, AgentExited) and self._agent_calls.handle_exit(event):
-            return
-        if isinstance(event, AgentExited | Noticed | RunnerAttached | RunnerLost):
-            self.runtime.feed(event)
+    def _on_remote(
+        self, sender: NodeName, number: int, message: Renew | ToVoter
+    ) -> None:
+        event = RemoteReceived(sender=sender, member_id=number, message=message)
+        self.runtime.feed_batched(event)
 
-    def _on_guard(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
-        guard = GuardAttached(
-            has_filter=has_filter, forfeited=forfeited, watchdog=watchdog
-        )
-        self.runtime.feed(guard)
+    def _read_secret(self, name: str) -> str | None:
+        try:
+            return read_secret(self._paths.secrets, name)
+        except SecretUnavailableError:
+            return None
 
-    def _on_released(self, at: float, session: int, asked: float) -> None:
-        self.runtime.feed(GuardReleased(at=at, session=session, asked=asked))
+    def _recorded_removal(self) -> str:
+        own = self._standing(self.identity.name, self.identity.raft_id)
+        is_removed = own in (Standing.LEAVING, Standing.REMOVED)
+        return "this node's own Raft log records its removal" if is_removed else ""
 
     def _on_saved(self, correlation_id: int) -> None:
         if correlation_id:
@@ -374,10 +223,3 @@ class Engine:
 
     def _on_disk_error(self, reason: str) -> None:
         self.runtime.feed(PersistFailed(reason=reason))
-
-
-def _watchdog_arguments(device: Path | None, timing: Timing) -> tuple[str, ...]:
-    """Return the guard's watchdog options; the timeout is at least two leases."""
-    if device is None:
-        return ()
-    return ("--watchdog", f"{device}", "--timeout", f"{math.ceil(2 * timing.lease)}")

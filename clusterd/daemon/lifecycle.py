@@ -326,7 +326,12 @@ class Lifecycle:
         async def serve_peer(sender: NodeName, request: bytes) -> bytes:
             return await dispatcher.serve(sender, request)
 
-        engine = Engine(self._paths, identity, self._log, self._on_stop, serve_peer)
+        async def serve_remote(sender: NodeName, request: bytes) -> bytes:
+            return await dispatcher.serve_remote(sender, request)
+
+        engine = Engine(
+            self._paths, identity, self._log, self._on_stop, serve_peer, serve_remote
+        )
         self._destruction = destruction = DestroyProtocol(engine)
         dispatcher = PeerRpcDispatcher(
             engine, self._paths, certificates, destruction, self._log

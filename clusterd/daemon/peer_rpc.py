@@ -52,6 +52,7 @@ _PURPOSES = {
     certificates.PREFIX: "rotate the cluster CA",
 }
 """Log wording for the requests that need a leader."""
+FORBIDDEN = b"remote members may not make this request"
 _UNKNOWN_REQUEST = b"{}"
 _LEADER_WAIT = 0.4
 """Seconds; shorter than the timeout of any sender."""
@@ -88,6 +89,7 @@ class PeerRpcDispatcher:
             destroy.APPLIED: lambda sender, _: destroy_protocol.serve_applied(sender),
             certificates.PREFIX: certificate_manager.serve,
         }
+        self._remote_handlers: dict[bytes, Handler] = {}
 
     async def serve(self, sender: NodeName, request: bytes) -> bytes:
         """Serve a request; return `{}` for one that only newer versions know."""
@@ -103,6 +105,13 @@ class PeerRpcDispatcher:
             self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
             return b"it has no quorum"
         return await self._handlers[prefix](sender, request)
+
+    async def serve_remote(self, sender: NodeName, request: bytes) -> bytes:
+        """Serve a remote member's request, if it is one of the few that it may make."""
+        for prefix, handler in self._remote_handlers.items():
+            if request.startswith(prefix):
+                return await handler(sender, request)
+        return FORBIDDEN
 
     async def _has_leader(self) -> bool:
         """Return whether a leader is known; wait briefly for an election to end."""

@@ -15,18 +15,18 @@ from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.note import Level, Note
 from clusterd.node.effects import Effect
 from clusterd.node.inputs import Batch, Input, Tick
-from clusterd.node.machine import NodeMachine
+from clusterd.node.interface import Machine
 
 STALL = 0.5
 """Seconds by which the timer may be late before a warning is logged."""
 
 
 class Runtime:
-    """Runs one NodeMachine. `perform` must not block."""
+    """Runs one node's logic. `perform` must not block."""
 
     def __init__(
         self,
-        machine: NodeMachine,
+        machine: Machine,
         perform: Callable[[Effect], None],
         log: Callable[[Note], None],
         on_bug: Callable[[str], None],

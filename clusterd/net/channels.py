@@ -1,7 +1,7 @@
 """gRPC channel options, server options and TLS credentials."""
 
 import resource
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 import grpc
 
@@ -32,7 +32,10 @@ RAFT_ID_KEY = "clusterd-raft-id"
 
 
 def open_channel(
-    address: str, peer: NodeName, credentials: Credentials
+    address: str,
+    peer: NodeName,
+    credentials: Credentials,
+    overrides: Mapping[str, int] | None = None,
 ) -> grpc.aio.Channel:
     """Return a channel to `peer` that has its own TCP connection.
 
@@ -51,7 +54,8 @@ def open_channel(
         ("grpc.max_reconnect_backoff_ms", 1000),
         ("grpc.max_send_message_length", MESSAGE_MAX),
     ]
-    return grpc.aio.secure_channel(address, current, options=options)
+    merged = {**dict(options), **(overrides or {})}
+    return grpc.aio.secure_channel(address, current, options=[*merged.items()])
 
 
 def client_options(peer: NodeName) -> list[tuple[str, str | int]]:

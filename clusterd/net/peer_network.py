@@ -21,6 +21,7 @@ from clusterd.net.grpc_errors import describe_rpc_error
 from clusterd.net.inbound import InboundStreams
 from clusterd.net.local_node import LocalNode
 from clusterd.net.peer import Peer
+from clusterd.net.remote_streams import RemoteHandlers, RemoteStreams
 from clusterd.net.server import PeerHandlers, PeerServer
 from clusterd.net.statistics import LinkStatistics, PeerStatistics, TrafficCounters
 from clusterd.net.streams import StreamKind
@@ -63,6 +64,7 @@ class PeerNetwork:
         wall: Callable[[], float],
         heartbeat: float = 0.25,
         instance: str | None = None,
+        remotes: RemoteHandlers | None = None,
     ) -> None:
         self._local = LocalNode(
             node=name,
@@ -82,11 +84,14 @@ class PeerNetwork:
         self._peer_counters: dict[NodeName, TrafficCounters] = {}
         self._background_tasks: set[asyncio.Task[None]] = set()
         self._inbound = InboundStreams(self._local.silence_timeout)
+        self.remotes = RemoteStreams(self._local, remotes) if remotes else None
+        """The streams of the remote members, if this node serves them."""
         self._handlers = PeerHandlers(
             on_frame=self._handle_frame,
             on_request=on_request,
             on_connect=self._skip_backoff,
             counters=self._counters_of,
+            remotes=self.remotes,
         )
         self._servers: dict[str, PeerServer] = {}
         self.port = 0
@@ -138,6 +143,8 @@ class PeerNetwork:
         for stream in list(self._inbound.streams()):
             if not is_trusted(stream.certificate, credentials.trusted_cas):
                 stream.close()
+        if self.remotes is not None:
+            self.remotes.close_untrusted(credentials.trusted_cas)
 
     async def reconnect_all(self) -> None:
         """Connect to all peers with the current credentials, then close old links."""
@@ -158,6 +165,8 @@ class PeerNetwork:
         self.set_peers({})
         for stream in list(self._inbound.streams()):
             stream.close()  # Streams would not end within the grace period.
+        if self.remotes is not None:
+            self.remotes.close()
         await asyncio.gather(*(each.stop(_GRACE) for each in self._servers.values()))
         await asyncio.gather(*self._background_tasks, return_exceptions=True)
 

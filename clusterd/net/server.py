@@ -1,7 +1,7 @@
 """The gRPC server for traffic between members, with mutual TLS.
 
 A handler can get the caller's identity only from `_authorize`, so none can skip the
-check.
+check. It refuses remote members, which have a service of their own.
 """
 
 import asyncio
@@ -12,6 +12,7 @@ from typing import NoReturn
 import grpc
 
 from clusterd.membership.heartbeat import Renew, RenewAck
+from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.authorization import Authorizer, Caller
@@ -28,6 +29,8 @@ from clusterd.net.channels import (
 from clusterd.net.grpc_errors import sender_mismatch_message
 from clusterd.net.inbound import InboundStream, InboundStreams
 from clusterd.net.local_node import LocalNode
+from clusterd.net.remote_calls import ATTACH_METHOD, ATTACH_SERVICE
+from clusterd.net.remote_streams import RemoteStreams
 from clusterd.net.statistics import TrafficCounters
 from clusterd.net.streams import (
     SERVICE,
@@ -40,7 +43,7 @@ from clusterd.net.streams import (
     messages_in,
     silence_timeout_for,
 )
-from clusterd.net.tls import USER_PREFIX
+from clusterd.net.tls import USER_PREFIX, certified_member
 from clusterd.wire.bulk import RECEIPT, request_from_bytes, response_to_bytes
 from clusterd.wire.errors import WireError
 from clusterd.wire.frame import (
@@ -72,6 +75,7 @@ class PeerHandlers:
     on_request: Callable[[NodeName, bytes], Awaitable[bytes]]
     on_connect: Callable[[NodeName], None]
     counters: Callable[[NodeName], TrafficCounters]
+    remotes: RemoteStreams | None = None
 
 
 class PeerServer:
@@ -90,7 +94,9 @@ class PeerServer:
         self._handlers = handlers
         self._logged_at: dict[str, float] = {}
         self._server = grpc.aio.server(options=server_options())
-        self._server.add_generic_rpc_handlers((self._rpc_handlers(),))
+        attach = {ATTACH_METHOD: grpc.stream_stream_rpc_method_handler(self._attach)}
+        remotes = grpc.method_handlers_generic_handler(ATTACH_SERVICE, attach)
+        self._server.add_generic_rpc_handlers((self._rpc_handlers(), remotes))
 
     def listen(self, bind: str) -> int:
         """Bind the address and return the port. Raises NetworkError."""
@@ -116,6 +122,13 @@ class PeerServer:
             "Ask": grpc.stream_unary_rpc_method_handler(self._ask),
         }
         return grpc.method_handlers_generic_handler(SERVICE, methods)
+
+    async def _attach(self, _: object, context: ServerContext) -> None:
+        certificate = await self._authenticate(context)
+        member, remotes = certified_member(certificate), self._handlers.remotes
+        if member.kind is not MemberKind.REMOTE or remotes is None:
+            await self._refuse(context, "only remote members may call this method")
+        await remotes.serve(context, member.name, member.raft_id, certificate)
 
     async def _link(self, _: object, context: ServerContext) -> None:
         await self._serve(context, StreamKind.LINK)
@@ -238,7 +251,10 @@ class PeerServer:
 
         `is_replication`: the call carries only heartbeats or Raft messages.
         """
-        node = await self._authenticate(context)
+        member = certified_member(await self._authenticate(context))
+        if member.kind is MemberKind.REMOTE:
+            await self._refuse(context, "remote members may not call this method")
+        node = member.name
         if hello is not None and hello.node != node:
             await self._refuse(context, sender_mismatch_message(hello.node, node))
         metadata = dict(context.invocation_metadata() or ())
@@ -254,7 +270,8 @@ class PeerServer:
         await self._refuse_duplicate(context, node, instance)
         return caller
 
-    async def _authenticate(self, context: ServerContext) -> NodeName:
+    async def _authenticate(self, context: ServerContext) -> bytes:
+        """Return the certificate of the calling node, or abort the call."""
         # TLS verified the certificate at connect time, but the CA may have been rotated
         # since.
         certificate = _client_certificate(context)
@@ -271,7 +288,7 @@ class PeerServer:
                 f"the client certificate belongs to a user (`{name.decode()}`), but"
                 " only nodes may connect to this port",
             )
-        return NodeName(name.decode())
+        return certificate
 
     async def _refuse_duplicate(
         self, context: ServerContext, node: NodeName, instance: str

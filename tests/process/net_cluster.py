@@ -10,6 +10,7 @@ from clusterd.membership.standing import Standing
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.net.peer_network import PeerNetwork
+from clusterd.net.remote_streams import RemoteHandlers
 from clusterd.net.tls import (
     CertificateAuthority,
     Credentials,
@@ -49,6 +50,7 @@ class Endpoint:
         port: int = 0,
         clock: Callable[[], float] = wall,
         raft_id: int = 1,
+        remotes: RemoteHandlers | None = None,
     ) -> None:
         self.standings: dict[int, Standing] = {}
         """By Raft ID; a peer that is not listed is a member."""
@@ -70,6 +72,7 @@ class Endpoint:
             on_request=self.answer,
             log=self._log,
             wall=clock,
+            remotes=remotes,
         )
 
     @property

@@ -1,0 +1,328 @@
+"""The stream between a remote member and a voter: delivery, limits and refusals."""
+
+import asyncio
+import contextlib
+from dataclasses import replace
+
+import grpc
+import pytest
+
+from clusterd.membership.heartbeat import Renew, RenewAck
+from clusterd.membership.standing import Standing
+from clusterd.model.membership import MemberKind
+from clusterd.model.names import NodeName
+from clusterd.net import remote_client, remote_limits, remote_streams, tls
+from clusterd.net.channels import open_channel
+from clusterd.net.errors import PeerUnreachableError
+from clusterd.net.local_node import LocalNode
+from clusterd.net.remote_calls import ATTACH_METHOD, ATTACH_SERVICE, FRAME_MAX
+from clusterd.net.remote_client import RemoteClient, VoterHandlers
+from clusterd.net.remote_streams import RemoteHandlers
+from clusterd.node.remote.messages import Subscribe, Unsubscribe, View
+from clusterd.state.replicated import Replicated
+from clusterd.wire.frame import Hello
+from clusterd.wire.remote_frame import (
+    Request,
+    ViewDelivery,
+    remote_frame_to_bytes,
+    voter_frame_to_bytes,
+)
+from clusterd.wire.v1.remotes_pb2 import RemoteFrame
+from tests.process.net_cluster import (
+    CA,
+    N1,
+    NOW,
+    OTHER_CA,
+    CuttableProxy,
+    Endpoint,
+    credentials,
+    run,
+    running,
+    wall,
+)
+
+pytestmark = pytest.mark.process
+
+R1, R2, MEMBER_ID = NodeName("r1"), NodeName("r2"), 7
+RENEW = Renew(sender=R1, session=1, sequence=1, sent_at=0, boot="b", raft_id=MEMBER_ID)
+ACK = RenewAck(sender=N1, session=1, sequence=1, sent_at=0, granted=True)
+HELLO = remote_frame_to_bytes(Hello(node=R1, instance="first"))
+
+
+@pytest.fixture(autouse=True)
+def _redial_quickly(monkeypatch):
+    monkeypatch.setattr(remote_client, "BACK_OFF_MAX", 0.05)
+
+
+def remote_credentials(name):
+    key = tls.create_key()
+    member = tls.CertifiedMember(name=name, kind=MemberKind.REMOTE, raft_id=MEMBER_ID)
+    request = tls.signing_request(key, name)
+    certificate = tls.issue_restricted_certificate(CA, request, member, NOW)
+    return tls.Credentials(certificate=certificate, key=key, trusted_cas=CA.certificate)
+
+
+class Voter(Endpoint):
+    """An endpoint that serves remote members and records their messages."""
+
+    def __init__(self):
+        self.standing, self.messages, self.secrets = Standing.MEMBER, [], {}
+        handlers = RemoteHandlers(
+            standing=lambda *_: self.standing,
+            on_message=lambda *received: self.messages.append(received),
+            on_request=self.answer,
+            read_secret=self.secrets.get,
+        )
+        super().__init__(N1, remotes=handlers)
+        self.remotes = self.network.remotes
+
+
+class Remote:
+    """A client that records what it receives."""
+
+    def __init__(self, name=R1, instance="first", heartbeat=2.0):
+        self.messages, self.connections, self.notes, self.reporters = [], [], [], []
+        local = LocalNode(
+            node=name,
+            instance=instance,
+            credentials=remote_credentials(name),
+            heartbeat=heartbeat,
+            wall=wall,
+            log=self.notes.append,
+            raft_id=MEMBER_ID,
+            on_removed=self.reporters.append,
+        )
+        handlers = VoterHandlers(
+            on_message=lambda _, message: self.messages.append(message),
+            on_connection=lambda _, is_up: self.connections.append(is_up),
+            on_request=self.answer,
+        )
+        self.client = RemoteClient(local, handlers)
+
+    async def answer(self, _voter, body):
+        return body.upper()
+
+    @contextlib.asynccontextmanager
+    async def dialling(self, address):
+        self.client.set_voters({N1: address})
+        try:
+            yield
+        finally:
+            await self.client.stop()
+
+
+@contextlib.asynccontextmanager
+async def attached():
+    voter, remote = Voter(), Remote()
+    async with running(voter), remote.dialling(voter.address):
+        await voter.until(lambda: bool(remote.client.connected))
+        yield voter, remote
+
+
+async def refusal(voter, frames, shown=None):
+    """Send raw frames on a new stream, and return the error that ends it."""
+    shown = shown or remote_credentials(R1)
+    async with open_channel(voter.address, N1, shown) as channel:
+        call = channel.stream_stream(f"/{ATTACH_SERVICE}/{ATTACH_METHOD}")(None)
+        with contextlib.suppress(asyncio.InvalidStateError, grpc.aio.AioRpcError):
+            for each in frames:
+                await call.write(each)
+        with contextlib.suppress(grpc.aio.AioRpcError):
+            while await call.read() is not grpc.aio.EOF:
+                pass
+        return await call.details()
+
+
+def test_messages_and_requests_travel_both_ways():
+    async def scenario():
+        async with attached() as (voter, remote):
+            remote.client.send(N1, replace(RENEW, heard={N1: 99.0}))
+            remote.client.send(N1, Subscribe())
+            voter.remotes.send(R1, ACK)
+
+            assert await remote.client.request(N1, b"sign", 5) == b"sign for r1"
+            found = await voter.remotes.request_all([R1, R2], b"usage", 5)
+            assert found[R1] == b"USAGE"
+            assert "not connected" in found[R2].cause
+            assert remote.messages == [ACK]
+            assert voter.messages == [(R1, MEMBER_ID, e) for e in (RENEW, Subscribe())]
+            with pytest.raises(PeerUnreachableError, match="timed out"):
+                await remote.client.request(N1, b"never", 0.05)
+
+    run(scenario)
+
+
+def test_newer_view_replaces_a_queued_one_and_carries_only_its_secrets():
+    async def scenario():
+        async with attached() as (voter, remote):
+            voter.secrets |= {"db": "a", "other": "b"}
+            views = [
+                View(state=Replicated(index=index), secrets=("db", "missing"))
+                for index in range(1, 2 * remote_streams.QUEUE_MAX)
+            ]
+            for each in views:
+                voter.remotes.send(R1, each)
+            voter.remotes.send(R1, ACK)
+
+            await voter.until(lambda: ACK in remote.messages)
+            newest = ViewDelivery(view=views[-1], values={"db": "a"})
+            assert remote.messages == [newest, ACK]
+
+    run(scenario)
+
+
+def test_changed_secret_renews_the_subscription_of_its_users_only():
+    async def scenario():
+        async with attached() as (voter, remote):
+            view = View(state=Replicated(), secrets=("db",))
+            voter.remotes.send(R1, view)
+            await voter.until(lambda: bool(remote.messages))
+            voter.remotes.resend_secret("other", is_deleted=False)
+            voter.remotes.resend_secret("db", is_deleted=True)
+            voter.remotes.send(R1, view)
+            await voter.until(lambda: len(remote.messages) == 2)
+            remote.client.send(N1, Unsubscribe())
+            await voter.until(lambda: len(voter.messages) == 2)
+            voter.remotes.resend_secret("db", is_deleted=False)
+
+            assert [each.values for each in remote.messages] == [{}, {"db": None}]
+            assert [each[2] for each in voter.messages] == [Subscribe(), Unsubscribe()]
+
+    run(scenario)
+
+
+def test_full_queue_drops_messages():
+    async def scenario():
+        async with attached() as (voter, _):
+            for _ in range(remote_streams.QUEUE_MAX + 5):
+                voter.remotes.send(R1, ACK)
+
+            assert voter.remotes.statistics().dropped == 5
+
+    run(scenario)
+
+
+def renewal(**changes):
+    return remote_frame_to_bytes(replace(RENEW, **changes))
+
+
+def submit(command):
+    text = b'{"@":"Submit","request":"1","command":' + command + b"}"
+    return RemoteFrame(to_voter=text).SerializeToString()
+
+
+BAD_FRAMES = {
+    "garbage": (b"\xff\xff", "protocol error"),
+    "hello": (HELLO, "second handshake"),
+    "name": (renewal(sender=N1), "another sender"),
+    "id": (renewal(raft_id=1), "another sender"),
+    "escape": (renewal(version="\x1b[2J"), "invalid boot"),
+    "watchdog": (renewal(watchdog=float("nan")), "watchdog"),
+    "large": (remote_frame_to_bytes(Request(1, bytes(FRAME_MAX))), "larger than"),
+    "ack": (voter_frame_to_bytes(ACK), "unexpected frame"),
+    "view": (voter_frame_to_bytes(View(state=Replicated())), "unexpected frame"),
+    "nan": (submit(b'{"wall":NaN}'), "out of range"),
+    "huge": (submit(b'{"wall":1' + b"0" * 400 + b"}"), "out of range"),
+    "deep": (submit(b"[" * 100_000), "invalid JSON"),
+}
+
+
+@pytest.mark.parametrize(("frame", "reason"), BAD_FRAMES.values(), ids=list(BAD_FRAMES))
+def test_bad_frame_closes_the_stream_and_delays_the_next(frame, reason):
+    async def scenario():
+        voter = Voter()
+        async with running(voter):
+            assert reason in await refusal(voter, [HELLO, frame])
+            assert "try again later" in await refusal(voter, [HELLO])
+            assert voter.messages == []
+
+    run(scenario)
+
+
+def test_stream_needs_a_remote_certificate_for_the_name_in_the_handshake():
+    async def scenario():
+        voter = Voter()
+        async with running(voter):
+            full = await refusal(voter, [HELLO], credentials(R1))
+            other = await refusal(voter, [HELLO], remote_credentials(R2))
+
+            assert "only remote members" in full
+            assert "its certificate is for `r2`" in other
+
+    run(scenario)
+
+
+def test_flood_is_throttled(monkeypatch):
+    monkeypatch.setattr(remote_limits, "BURST", remote_limits.CONNECT_COST + 10)
+
+    async def scenario():
+        async with attached() as (voter, remote):
+            for _ in range(1000):
+                remote.client.send(N1, Subscribe())
+            await voter.until(lambda: voter.remotes.statistics().throttled > 1)
+
+            assert len(voter.messages) < 1000
+
+    run(scenario)
+
+
+def test_removed_members_are_told_and_do_not_flood_the_log():
+    async def scenario():
+        async with attached() as (voter, remote):
+            voter.standing = Standing.REMOVED
+            remote.client.send(N1, RENEW)
+            await voter.until(lambda: bool(remote.reporters))
+            for number in range(2 * remote_limits.NOTES_PER_INTERVAL):
+                await refusal(voter, [], remote_credentials(f"old{number}"))
+
+            assert voter.messages == []
+            assert len(voter.notes) == remote_limits.NOTES_PER_INTERVAL
+
+    run(scenario)
+
+
+def test_second_daemon_is_refused_until_the_first_has_gone():
+    async def scenario():
+        async with attached() as (voter, first):
+            second = Remote(instance="second")
+            async with second.dialling(voter.address):
+                await voter.until(lambda: bool(second.notes))
+                assert "another daemon named `r1`" in second.notes[0].text
+                assert first.connections == [True]
+
+                await first.client.stop()
+                await voter.until(lambda: bool(second.client.connected))
+
+    run(scenario)
+
+
+def test_both_ends_close_a_silent_stream_and_the_client_redials(monkeypatch):
+    monkeypatch.setattr(remote_streams, "SILENCE", 0.4)
+
+    async def scenario():
+        voter, remote = Voter(), Remote(heartbeat=0.1)
+        async with (
+            running(voter),
+            CuttableProxy(voter.network.port) as proxy,
+            remote.dialling(f"{proxy.address},{voter.address}"),
+        ):
+            await voter.until(lambda: bool(remote.client.connected))
+            proxy.cut()
+            await voter.until(lambda: remote.connections[:3] == [True, False, True])
+            assert remote.client.links()[0].address == voter.address
+
+            hello = remote_frame_to_bytes(Hello(node=R2, instance="silent"))
+            assert await refusal(voter, [hello], remote_credentials(R2)) == ""
+
+    run(scenario)
+
+
+def test_stream_is_closed_when_its_ca_is_no_longer_trusted():
+    async def scenario():
+        async with attached() as (voter, remote):
+            voter.network.set_credentials(credentials(N1, OTHER_CA))
+
+            await voter.until(lambda: remote.connections == [True, False])
+            assert not voter.remotes.is_connected(R1)
+
+    run(scenario)

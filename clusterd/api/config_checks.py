@@ -196,7 +196,9 @@ def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) ->
         f"`{name}` runs as an anonymous clone, with one instance per node: {why}"
         for name, why in postponed.items()
     ]
-    nodes = {*(each.name for each in state.hosts), *(each.name for each in new.nodes)}
+    nodes = {each.name for each in new.nodes if each.kind is NodeKind.MEMBER}
+    nodes |= {each.name for each in state.hosts}
+    nodes -= {each.name for each in state.remotes}
     expanded = expand_clones(new, max(1, len(nodes)), postponed)
     if kept := list(_postponed_on_doubt(expanded, state)):
         expanded = expand_clones(new, max(1, len(nodes)), postponed, kept)
@@ -286,7 +288,10 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
     yield from ignored_settings(configuration)
     for each in configuration.primitives():
         if each.agent.is_remote_node or each.meta.remote_node:
-            yield f"`{each.name}`: remote and guest nodes are not supported yet"
+            yield (
+                f"`{each.name}`: Pacemaker Remote connections are only simulated;"
+                " declare the node with `kind: remote` and join it as a remote member"
+            )
     for top in configuration.resources:
         if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):
             yield f"`{top.name}` can be simulated, but not run yet: {why}"

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
-from clusterd.model.configuration import Configuration, NodeKind, Properties
+from clusterd.model.configuration import Configuration, Properties
 from clusterd.model.constraint import Discovery, Location, RuledLocation
 from clusterd.model.exclusive import release_of
 from clusterd.model.inheritance import ancestry
@@ -19,11 +19,8 @@ _OWN_META = ("on-doubt", "release")
 def ignored_settings(configuration: Configuration) -> Iterator[str]:
     """Yield a warning for each; its quoted words lead to the place in the file."""
     yield from _properties(configuration.properties)
-    for node in configuration.nodes:
-        if node.kind is NodeKind.REMOTE:
-            yield f"`{node.name}`: `kind` has no effect; remote nodes are not supported"
     if configuration.resource_defaults.remote_node is not None:
-        yield "`defaults`: `remote-node` has no effect; guest nodes are not supported"
+        yield "`defaults`: `remote-node` has no effect; declare the node in `nodes`"
     yield from _probes(configuration)
     rules = configuration.resource_default_rules
     yield from _meta("defaults", configuration.resource_defaults, rules)
@@ -53,7 +50,7 @@ def _properties(properties: Properties) -> Iterator[str]:
             " and then lost"
         )
     if properties.fence_remote_without_quorum:
-        yield "`fence-remote-without-quorum` has no effect without remote nodes"
+        yield "`fence-remote-without-quorum` has no effect; fencing needs quorum"
     if properties.node_pending_timeout:
         yield "`node-pending-timeout` has no effect; a joining node is never fenced"
     for name in _UNSUPPORTED_OPTIONS:

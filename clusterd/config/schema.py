@@ -146,8 +146,9 @@ NODE = Shape(
         Field(
             "kind",
             Kind.WORD,
-            "The node type. `remote`: a Pacemaker Remote node, which does not run the"
-            " cluster software itself.",
+            "The node type. `remote`: a remote member, which has no vote and no copy of"
+            " the log, and runs only the resources that a location constraint selects"
+            " it for. It must join with a remote token.",
             choices=choices_of(NodeKind),
             default="member",
         ),

@@ -54,14 +54,13 @@ def next_attempt(
         return ""
     if not is_retryable(configuration, history, count):
         return ""
-    if not is_missing_software(history.last):
+    is_anonymous = isinstance(top, Clone) and not top.copies
+    wanted = top.maximum if isinstance(top, Clone) and is_anonymous else 1
+    if wanted is not None and not is_missing_software(history.last):
         others = (
             e for e in status.history.values() if history_name(e.instance) == name
         )
-        running = sum(e.started is not None and e.failure is None for e in others)
-        is_anonymous = isinstance(top, Clone) and not top.copies
-        wanted = top.maximum if isinstance(top, Clone) and is_anonymous else 1
-        if wanted is not None and running >= wanted:
+        if sum(e.started is not None and e.failure is None for e in others) >= wanted:
             return ""  # It has found another node.
     return f"next attempt in {max(1, ceil(remaining_pause(count, now_wall)))} s"
 

@@ -5,7 +5,7 @@ last one is kept. See docs/explanation/failure-recovery.md.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -14,6 +14,7 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.remote_placement import RemotePlacement
 from clusterd.model.resource import Clone, primitives_of
 from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
@@ -71,10 +72,15 @@ def is_clone_timeout(configuration: Configuration, result: OperationResult) -> b
     return is_slow and not on_fail_values(configuration, name, result)
 
 
-def deferred_restarts(state: ClusterState) -> list[DeferredRestart]:
-    """Return the timed-out clone instances that must not be restarted now."""
+def deferred_restarts(
+    state: ClusterState, counts: Iterable[FailCount] | None = None
+) -> list[DeferredRestart]:
+    """Return the timed-out clone instances that must not be restarted now.
+
+    `counts` limits the result to the clones that have a timeout among them.
+    """
     clones: dict[ResourceName, Clone] = {}
-    for count in state.status.fail_counts:
+    for count in state.status.fail_counts if counts is None else counts:
         name = history_name(count.instance)
         top = state.configuration.top_of(name)
         if isinstance(top, Clone) and _is_slow(
@@ -86,7 +92,12 @@ def deferred_restarts(state: ClusterState) -> list[DeferredRestart]:
 
 def without_deferred_timeouts(state: ClusterState) -> ClusterState:
     """Return the state as the scheduler sees it: deferred timeouts did not happen."""
-    deferred = {(each.node, each.name) for each in deferred_restarts(state)}
+    if state.scope is None:
+        deferred = {(each.node, each.name) for each in deferred_restarts(state)}
+    else:
+        deferred = {
+            e for e in state.scope.deferred if _is_slow(state, state.status.of(*e))
+        }
     if not deferred:
         return state
     history = dict(state.status.history)
@@ -124,9 +135,13 @@ def _deferred(state: ClusterState, clone: Clone) -> Iterator[DeferredRestart]:
     instances = [[each] for each in names] if clone.copies else [names]
     found: list[_Condition] = []
     slow: list[tuple[NodeName, list[ResourceName]]] = []
+    placement = RemotePlacement(state.configuration, state.status)
     for member in state.members:
         if member.state is not MemberState.ONLINE:
-            found.append(_Condition.DOWN)
+            if not member.is_remote or clone.name in placement.resources_on(
+                member.name
+            ):
+                found.append(_Condition.DOWN)
             continue
         for parts in instances:
             found.append(_condition(state, member.name, parts))

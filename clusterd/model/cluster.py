@@ -1,10 +1,31 @@
 """`ClusterState`: the scheduler's input, a snapshot of config, status and members."""
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.membership import Member
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Status
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Scope:
+    """How a state that omits remote members relates to the whole cluster.
+
+    See `policy.remotes`.
+    """
+
+    observed: frozenset[NodeName] = frozenset()
+    """The nodes that are only context: another plan has their actions."""
+    is_batch: bool = False
+    """The plan is for some remote members; all other nodes are observed."""
+    omitted_hosts: Mapping[ResourceName, int] = field(default_factory=dict)
+    """The number of omitted members that may run each clone."""
+    represented: Mapping[NodeName, int] = field(default_factory=dict)
+    """The number of omitted members in the same condition as this one."""
+    deferred: frozenset[tuple[NodeName, ResourceName]] = frozenset()
+    """The timed-out instances whose restart waits; see `clone_timeouts`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,3 +48,5 @@ class ClusterState:
     """The cluster keeps quorum if one more online member is lost."""
     log_format: int = 0
     """The log format version; 0 if the daemon is too old to say."""
+    scope: Scope | None = None
+    """None if the state has all members."""

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.remote_placement import placement_refusal
 from clusterd.model.resource import Clone
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.state.activity import is_active, is_promoted
@@ -89,6 +90,9 @@ def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
     if hold.resource is not None and not state.configuration.top_of(hold.resource):
         text = f'no resource "{hold.resource}"'
         return state, Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
+    is_pin = hold.kind is HoldKind.PIN
+    if is_pin and (refused := _refuse_placement(state, hold.resource, hold.node)):
+        return state, refused
     kept = tuple(h for h in state.status.holds if _target(h) != _target(hold))
     event = entry(
         hold.kind.value,
@@ -134,6 +138,8 @@ def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply
             why=Refusal.UNKNOWN_RESOURCE,
             text=f'no top-level resource "{move.resource}"',
         )
+    if refused := _refuse_placement(state, move.resource, move.node):
+        return state, refused
     kept = tuple(m for m in state.status.moves if m.resource != move.resource)
     event = entry(
         "move",
@@ -146,6 +152,17 @@ def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply
     )
     changed = replace(state, status=replace(state.status, moves=(*kept, move)))
     return accept(changed, event)
+
+
+def _refuse_placement(
+    state: Replicated, name: ResourceName | None, node: NodeName | None
+) -> Refused | None:
+    """Refuse to send a resource to a remote member that no constraint selects."""
+    member = None if node is None else state.member(node)
+    if name is None or member is None or not member.is_remote:
+        return None
+    found = placement_refusal(state.configuration, state.status, member.name, name)
+    return found and not_safe(f"cannot place {name}: {found[0]}", hint=found[1])
 
 
 def end_move(state: Replicated, command: EndMove) -> tuple[Replicated, Reply]:

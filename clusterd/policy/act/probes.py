@@ -23,6 +23,8 @@ from clusterd.policy.world.world import World
 
 ALWAYS_PROBE = "#always-probe"
 """A meta-attribute that only a live cluster sets, on its exclusive resources."""
+PROBED_ONLY = "#probed-only"
+"""A node attribute that only a live cluster sets: the primitives to probe there."""
 
 
 def create_probes(w: World) -> None:
@@ -47,7 +49,11 @@ def create_required_probes(w: World) -> None:
             for leaf in (_representative(top, node) if is_anonymous else top).leaves():
                 is_unknown = ALWAYS_PROBE in leaf.meta and node not in leaf.probed
                 key = op_key(leaf.id, "monitor")
-                if is_unknown and not leaf.removed and not find_first(leaf, key, node):
+                if (
+                    is_unknown
+                    and _is_wanted(leaf, node)
+                    and not find_first(leaf, key, node)
+                ):
                     _create_probe(w, leaf, node)
 
 
@@ -168,7 +174,7 @@ def _order_before_start(
 
 def _may_probe(resource: Resource, top: Resource, node: Node) -> bool:
     """Return whether the resource may be probed on the node (ACT-41)."""
-    if resource.removed:
+    if not _is_wanted(resource, node):
         return False
     if resource.launcher is not None and not resource.remote_connection:
         return False
@@ -181,6 +187,12 @@ def _may_probe(resource: Resource, top: Resource, node: Node) -> bool:
     if exclusive and not (known and mode is ProbeMode.EXCLUSIVE):
         return False
     return mode is not ProbeMode.NEVER
+
+
+def _is_wanted(resource: Resource, node: Node) -> bool:
+    """Return whether it is configured, and `PROBED_ONLY` does not exclude it."""
+    only = node.attributes.get(PROBED_ONLY)
+    return not resource.removed and (only is None or resource.base_id in only.split())
 
 
 def _fits_remote(resource: Resource, node: Node) -> bool:

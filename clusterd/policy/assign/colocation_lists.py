@@ -18,6 +18,9 @@ from clusterd.policy.world.resource import Resource
 Insert: TypeAlias = Callable[[list[Colocation], Colocation], None]
 """Inserts in the order of PLC-44a."""
 
+NO_INFLUENCE = "#no-influence"
+"""A meta-attribute that only a live cluster sets: dependents never move this clone."""
+
 
 def this_with(resource: Resource) -> list[Colocation]:
     """Return the colocations with `resource` as dependent. Do not modify the list."""
@@ -163,5 +166,7 @@ def has_influence(colocation: Colocation, resource: Resource | None = None) -> b
     dependent = colocation.dependent
     connection = dependent.remote_connection and dependent.bundle is not None
     if connection and not primary.failed and len(primary.active) == 1:
+        return False
+    if NO_INFLUENCE in primary.top.meta:
         return False
     return colocation.influence or not primary.active

@@ -139,7 +139,7 @@ def _waits_for(context: DecisionContext, action: Action, fencing: Action) -> boo
     if action.resource is None or fencing.node is None:
         return True
     if context.is_fenced_while_online(fencing.node):
-        return True
+        return context.may_be_on(action.resource, fencing.node)
     if action.task == "stop" and action.node not in (None, fencing.node):
         return False  # A stop on another node is always safe.
     return context.awaits_proof(action.resource, fencing.node)

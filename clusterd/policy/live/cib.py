@@ -18,12 +18,14 @@ from clusterd.model.cib import (
 )
 from clusterd.model.clone_timeouts import without_deferred_timeouts
 from clusterd.model.cluster import ClusterState
+from clusterd.model.configuration import NodeKind
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, Primitive
 from clusterd.model.result import OperationResult
 from clusterd.model.status import NodeHistory
+from clusterd.policy.act.probes import PROBED_ONLY
 from clusterd.policy.live.cib_configuration import (
     constraints,
     defaults,
@@ -45,6 +47,11 @@ from clusterd.policy.live.cib_rollouts import (
 from clusterd.policy.live.fencing import is_surely_stopped, may_fence
 from clusterd.policy.live.holds import maintenance, settings_of, standby
 from clusterd.policy.live.notation import Pair, block, blocks, boolean, score
+from clusterd.policy.live.remote_members import (
+    RemoteMembers,
+    is_trusted,
+    remote_members,
+)
 
 Histories = dict[NodeName, list[tuple[ResourceName, NodeHistory]]]
 
@@ -64,6 +71,7 @@ def to_cib(state: ClusterState) -> Cib:
     state = without_deferred_timeouts(state)
     state = without_waiting_changes(with_local_parameter_errors(state))
     names = [NodeName(each) for each in node_names(state)]
+    remotes = remote_members(state)
     return Cib(
         attributes={
             "have-quorum": boolean(state.has_quorum),
@@ -72,8 +80,8 @@ def to_cib(state: ClusterState) -> Cib:
             "execution-date": str(int(state.now_wall)),
         },
         options=options(state),
-        nodes=tuple(_node(state, name) for name in names),
-        resources=resources(state),
+        nodes=tuple(_node(state, name, remotes) for name in names),
+        resources=resources(state, remotes),
         constraints=constraints(state),
         rsc_defaults=defaults(state),
         op_defaults=operation_defaults(state.configuration, may_fence=may_fence(state)),
@@ -93,7 +101,7 @@ def _tickets(state: ClusterState) -> Iterator[TicketState]:
             )
 
 
-def _node(state: ClusterState, name: NodeName) -> CibNode:
+def _node(state: ClusterState, name: NodeName, remotes: RemoteMembers) -> CibNode:
     settings = settings_of(state, name)
     own = settings.attributes if settings is not None else {}
     switches: list[Pair] = []
@@ -101,6 +109,9 @@ def _node(state: ClusterState, name: NodeName) -> CibNode:
         switches.append(("standby", "true"))
     if maintenance(state, name) is not None:
         switches.append(("maintenance", "true"))
+    if name in remotes.selected:
+        switches.append(("#kind", NodeKind.REMOTE.value))
+        switches.append((PROBED_ONLY, " ".join(remotes.probed_on(state, name))))
     points = settings.score if settings is not None else None
     capacity = settings.utilization if settings is not None else {}
     set_own = _attributes(state, name, AttributeKind.PERMANENT)
@@ -135,7 +146,9 @@ def _node_states(state: ClusterState, names: list[NodeName]) -> Iterator[NodeSta
     for name in names:
         member = members.get(name)
         presence = _PRESENCE[member.state] if member else _DOWN
-        transient = sorted(_attributes(state, name, AttributeKind.TRANSIENT).items())
+        is_remote = member is not None and member.is_remote
+        kind = AttributeKind.TRANSIENT
+        transient = sorted(_attributes(state, name, kind, is_remote=is_remote).items())
         yield NodeState(
             attributes={"id": name, "uname": name, **presence},
             transient=(*_failures(state, name), *block(f"{name}-status", transient)),
@@ -201,8 +214,8 @@ def _outdated(result: OperationResult | None) -> OperationResult | None:
 def _failures(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
     """Return the fail count attributes, summed over all operations (HIS-85)."""
     pairs: list[Pair] = []
-    for count in state.status.fail_counts:
-        if count.node == node and count.count:
+    for count in state.status.fail_counts_on(node):
+        if count.count:
             name = f"{history_name(count.instance)}#all_0"
             pairs.append((f"fail-count-{name}", score(count.count)))
             pairs.append((f"last-failure-{name}", str(int(count.last_wall))))
@@ -210,12 +223,13 @@ def _failures(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
 
 
 def _attributes(
-    state: ClusterState, node: NodeName, kind: AttributeKind
+    state: ClusterState, node: NodeName, kind: AttributeKind, *, is_remote: bool = False
 ) -> dict[str, str]:
     known = {
         each.name: each.value
-        for each in state.status.attributes
-        if each.node == node and each.kind is kind and each.value is not None
+        for each in state.status.attributes_on(node)
+        if each.kind is kind and each.value is not None
+        if not is_remote or is_trusted(state, each)
     }
     return {**dict(_instance_promotion_scores(state, node, known)), **known}
 

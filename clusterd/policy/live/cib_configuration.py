@@ -34,6 +34,7 @@ from clusterd.model.resource import (
     Ruled,
 )
 from clusterd.policy.act.probes import ALWAYS_PROBE
+from clusterd.policy.assign.colocation_lists import NO_INFLUENCE
 from clusterd.policy.live.cib_constraints import constraint
 from clusterd.policy.live.cib_operations import configured_operations
 from clusterd.policy.live.cib_options import meta_pairs, property_pairs
@@ -53,6 +54,7 @@ from clusterd.policy.live.notation import (
     score,
 )
 from clusterd.policy.live.proxy_recovery import effective_constraints
+from clusterd.policy.live.remote_members import RemoteMembers
 
 SUPPORTED_OPTIONS = frozenset(
     spec.pacemaker_names[0] for spec in PROPERTY_TABLE if spec.forwarded
@@ -98,10 +100,11 @@ def options(state: ClusterState) -> tuple[Block, ...]:
     return blocks("cluster-options", pairs, choices)
 
 
-def resources(state: ClusterState) -> tuple[CibResource, ...]:
+def resources(state: ClusterState, remotes: RemoteMembers) -> tuple[CibResource, ...]:
     """Return every configured resource."""
     writer = _Writer(
         state=state,
+        remotes=remotes,
         held=frozenset(primitives_in_maintenance(state)),
         anti_colocated=frozenset(_anti_colocated_clones(state.configuration)),
         may_fence=may_fence(state),
@@ -122,6 +125,7 @@ def defaults(state: ClusterState) -> tuple[Block, ...]:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Writer:
     state: ClusterState
+    remotes: RemoteMembers
     held: frozenset[ResourceName]
     """Primitives in maintenance by an operator's hold."""
     anti_colocated: frozenset[ResourceName]
@@ -134,7 +138,7 @@ class _Writer:
     def resource(self, resource: Resource) -> CibResource | None:
         """Convert a resource; None if the live cluster does not support it.
 
-        In particular, resources placed on a remote node would never start.
+        A remote member needs no connection resource.
         """
         match resource:
             case Primitive(agent=agent) if agent.is_remote_node:
@@ -158,9 +162,11 @@ class _Writer:
         if clone.copies:
             own.append(("clone-max", str(len(clone.copies))))
             own.append(("clone-node-max", str(clone.maximum_per_node)))
-        elif clone.maximum is not None:
-            nodes = max(1, len(node_names(self.state)))
-            own.append(("clone-max", str(max(0, min(clone.maximum, nodes)))))
+        elif clone.maximum is not None or self.remotes.selected:
+            own.append(("clone-max", str(self._instances(clone))))
+        if clone.name in self.remotes.independent:
+            # Whether a dependent's bans apply would depend on all other nodes (PLC-56).
+            own.append((NO_INFLUENCE, "true"))
         if clone.notify:
             own.append(("notify", "true"))
         if clone.minimum is not None:
@@ -175,6 +181,12 @@ class _Writer:
             child=self.child(clone.copies[0] if clone.copies else clone.child),
             copies=tuple(map(self.primitive, clone.copies)),
         )
+
+    def _instances(self, clone: Clone) -> int:
+        """Return the instance count: at most one for each node that may run it."""
+        full = len(node_names(self.state)) - len(self.remotes.selected)
+        nodes = max(1, full + self.remotes.hosts.get(clone.name, 0))
+        return nodes if clone.maximum is None else max(0, min(clone.maximum, nodes))
 
     def child(self, resource: Primitive | Group) -> CibPrimitive | CibGroup:
         match resource:

@@ -12,8 +12,9 @@ from clusterd.model.rollout import Rollout, primitive_places
 from clusterd.model.status import NodeHistory
 from clusterd.policy.decide import Decision
 from clusterd.policy.digest import resolve_primitive
-from clusterd.policy.live.fencing import awaits_proof, may_fence, may_hold
+from clusterd.policy.live.fencing import awaits_proof, is_excluded, may_fence, may_hold
 from clusterd.policy.live.instance_names import instance_names
+from clusterd.policy.live.remote_members import RemoteMembers, remote_members
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
@@ -37,6 +38,7 @@ class DecisionContext:
     state: ClusterState
     decision: Decision
     names: dict[Resource, InstanceName] = field(init=False)
+    remotes: RemoteMembers = field(init=False)
     members: dict[NodeName, Member] = field(init=False)
     primitives: dict[ResourceName, Primitive] = field(init=False)
     clones: dict[ResourceName, Clone] = field(init=False)
@@ -48,7 +50,8 @@ class DecisionContext:
 
     def __post_init__(self) -> None:
         tops = self.state.configuration.resources
-        self.names = instance_names(self.state, self.world)
+        self.remotes = remote_members(self.state)
+        self.names = instance_names(self.state, self.world, self.remotes.independent)
         self.members = {each.name: each for each in self.state.members}
         self.primitives = {p.name: p for top in tops for p in primitives_of(top)}
         self.loss_policies = lease_loss_policies(self.state.configuration)
@@ -110,6 +113,18 @@ class DecisionContext:
             and any(
                 may_hold(self.state, base_name(e), member) for e in resource.leaves()
             )
+        )
+
+    def is_excluded(self, leaf: Resource, node: Node) -> bool:
+        """Tell whether `node` is a remote member on which `leaf` may not run."""
+        member = self.members.get(NodeName(node.name))
+        return member is not None and is_excluded(self.state, base_name(leaf), member)
+
+    def may_be_on(self, resource: Resource, node: Node) -> bool:
+        """Tell whether any part of `resource` may run on `node`, or has run there."""
+        return any(
+            not self.is_excluded(leaf, node) or self.history(leaf, node) is not None
+            for leaf in resource.leaves()
         )
 
     def history(self, resource: Resource, node: Node) -> NodeHistory | None:

@@ -9,6 +9,7 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.exclusive import release_in_force, release_of
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import ResourceName
+from clusterd.model.remote_placement import may_run_on
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import NodeHistory
 
@@ -60,7 +61,16 @@ def may_hold(state: ClusterState, name: ResourceName, member: Member) -> bool:
     history = state.status.of(member.name, name)
     if history is not None and is_surely_stopped(history):
         return False
+    if history is None and is_excluded(state, name, member):
+        return False
     return release_in_force(state.configuration, name, history) not in member.cleared
+
+
+def is_excluded(state: ClusterState, name: ResourceName, member: Member) -> bool:
+    """Tell whether `member` is a remote member on which `name` may not run."""
+    return member.is_remote and not may_run_on(
+        state.configuration, state.status, member.name, name
+    )
 
 
 def is_surely_stopped(history: NodeHistory) -> bool:

@@ -12,14 +12,19 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.reason import Reason
-from clusterd.model.resource import Clone, Group, Resource
+from clusterd.model.remote_placement import placement_refusal
+from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.policy.live.remote_members import remote_members
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HoldLocation:
-    """The location score that represents a ban, pin, shutdown lock or move."""
+    """The location score that represents a ban, pin, shutdown lock or move.
+
+    It also keeps a resource off a remote member that no constraint selects.
+    """
 
     id: str
     """The id of the generated location constraint."""
@@ -40,7 +45,7 @@ def active_holds(state: ClusterState) -> Iterator[Hold]:
 
 
 def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
-    """Yield the location scores of holds and then of moves, oldest first."""
+    """Yield the location scores of holds, then of moves, then of remote members."""
     for number, hold in enumerate(active_holds(state)):
         for location in _of_hold(number, hold, state):
             yield replace(
@@ -48,6 +53,36 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
             )
     found = [_of_move(number, each) for number, each in enumerate(state.status.moves)]
     yield from (each for each in found if each is not None)
+    yield from _remote_bans(state)
+
+
+def _remote_bans(state: ClusterState) -> Iterator[HoldLocation]:
+    """Ban each resource from the remote members that it has not opted in to."""
+    for node, selected in remote_members(state).selected.items():
+        for top in state.configuration.resources:
+            if top.name in selected or not _is_scheduled(top):
+                continue
+            refusal = placement_refusal(
+                state.configuration, state.status, node, top.name
+            )
+            assert refusal is not None, "it is not selected"
+            # A location of a colocated group reaches only its first member (PLC-18).
+            for each in (top, *(top.members if isinstance(top, Group) else ())):
+                yield HoldLocation(
+                    id=f"remote-{node}-{each.name}",
+                    what=refusal[0].removeprefix(f"{node} is "),
+                    author=refusal[1] and f"to allow it: {refusal[1]}",
+                    resource=each.name,
+                    node=node,
+                    score=-INFINITY,
+                )
+
+
+def _is_scheduled(top: Resource) -> bool:
+    """Tell whether the CIB has the resource; see `cib_configuration`."""
+    if isinstance(top, Primitive):
+        return not top.agent.is_remote_node
+    return not isinstance(top, Bundle)
 
 
 def runtime_constraints(state: ClusterState) -> Iterator[CibConstraint]:

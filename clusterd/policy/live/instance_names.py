@@ -3,14 +3,19 @@
 The scheduler renumbers instances in node order on every run (HIS-20). Here a running
 instance keeps the number it was started with, so that its name does not change in the
 status and logs.
+
+An instance of an independent clone on a remote member gets the id of that member. Plans
+for different members then agree without knowing of each other.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
+from itertools import chain, count
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import (
     InstanceName,
     NodeName,
+    ResourceName,
     history_name,
     instance_name,
 )
@@ -19,19 +24,24 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 
-def instance_names(state: ClusterState, w: World) -> dict[Resource, InstanceName]:
+def instance_names(
+    state: ClusterState, w: World, independent: Set[ResourceName]
+) -> dict[Resource, InstanceName]:
     """Return the names of anonymous clone instances and their group members."""
     names: dict[Resource, InstanceName] = {}
     for top in w.resources:
         if top.is_clone and not top.unique:
-            for instance, number in _numbers(state, w, top).items():
+            numbers = _numbers(state, w, top, is_independent=top.id in independent)
+            for instance, number in numbers.items():
                 for each in instance.subtree():
                     base = history_name(InstanceName(each.id))
                     names[each] = instance_name(base, number)
     return names
 
 
-def _numbers(state: ClusterState, w: World, clone: Resource) -> dict[Resource, int]:
+def _numbers(
+    state: ClusterState, w: World, clone: Resource, *, is_independent: bool
+) -> dict[Resource, int]:
     """Give every instance its existing number, or else the lowest free one.
 
     Instances on online nodes have priority (HIS-21), and surplus instances come last.
@@ -46,7 +56,17 @@ def _numbers(state: ClusterState, w: World, clone: Resource) -> dict[Resource, i
                     if instance not in taken.values():
                         taken.setdefault(number, instance)
     numbers = {instance: number for number, instance in taken.items()}
-    free = (each for each in range(len(clone.children)) if each not in taken)
+    candidates: Iterator[int] = count()
+    if is_independent:
+        ids = {each.name: each.raft_id for each in state.members if each.is_remote}
+        for instance in clone.children:
+            nodes = (each.assigned_node for each in instance.leaves())
+            own = ids.get(next((NodeName(e.name) for e in nodes if e), NodeName("")))
+            if instance not in numbers and own is not None and own not in taken:
+                numbers[instance], taken[own] = own, instance
+        full = sorted(each.raft_id for each in state.members if not each.is_remote)
+        candidates = chain((0, *full), count(max(full, default=0) + 1))
+    free = (each for each in candidates if each not in taken)
     for instance in sorted(
         clone.children, key=lambda each: (each.removed, each.number)
     ):

@@ -92,12 +92,15 @@ class _OperationBuilder:
         """Return the agent and parameters to use; None if the resource was removed.
 
         An instance in a rollout keeps its old ones until it is started or reloaded.
+        So does one on a remote member that may no longer run it, nor learn new ones.
         """
         context, history = self.context, self.history
         resolved = context.resolved(self.resource, self.node)
         started = history.started if history is not None else None
         is_outdated = context.rollout(self.resource, self.node) is not None
-        if not (resolved and started and is_outdated) or self._follows_update():
+        keeps = is_outdated and not self._follows_update()
+        keeps |= context.is_excluded(self.resource, self.node)
+        if not (resolved and started and keeps):
             return resolved
         own = resolve_operation(
             context.world, self.resource, self.node, started.operation, 0
@@ -162,7 +165,9 @@ class _OperationBuilder:
         yield "clone", str(self.resource.number) if clone.copies else number
         yield "clone_name", clone.name
         # The scheduler's value is capped at the number of nodes.
-        yield "clone_max", str(max(top.clone_max, clone.maximum or 0))
+        scope = self.context.state.scope
+        omitted = scope.omitted_hosts.get(clone.name, 0) if scope else 0
+        yield "clone_max", str(max(top.clone_max + omitted, clone.maximum or 0))
         yield "clone_node_max", str(top.clone_node_max)
         yield "globally_unique", boolean(_is_unique(clone))
         yield "notify", boolean(top.notify)

@@ -388,7 +388,7 @@ def test_unsupported_features_warn_and_do_not_affect_placement(
     )
 
     assert [each.code for each in (remote, bundle, many)] == [0, 0, 0]
-    assert "`r`: remote and guest nodes are not supported yet" in remote.stderr
+    assert "`r`: Pacemaker Remote connections are only simulated" in remote.stderr
     assert "`b` can be simulated, but not run yet" in bundle.stderr
     assert "`max-per-node` is ignored" in many.stderr
     assert [each for each in server.backend.running if each[1] == "vip"] == home

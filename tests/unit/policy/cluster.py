@@ -147,6 +147,8 @@ class Cluster:
     fault: Fault = no_fault
     shared: set[str] = field(default_factory=set)
     """Primitives in clones, which may run on several nodes."""
+    remotes: set[str] = field(default_factory=set)
+    """The members that are remote."""
     executed: list[str] = field(default_factory=list)
 
     def __repr__(self) -> str:
@@ -166,7 +168,13 @@ class Cluster:
         """Return the scheduler's input."""
         members = tuple(
             Member(
-                name=NodeName(name), raft_id=number, address="", session=1, state=state
+                name=NodeName(name),
+                raft_id=number,
+                address="",
+                session=1,
+                state=state,
+                is_remote=name in self.remotes,
+                has_vote=name not in self.remotes,
             )
             for number, (name, state) in enumerate(self.members.items(), start=1)
         )

@@ -104,6 +104,9 @@ class Backend(Protocol):
     def live(self) -> LocalView:
         """Return this node's non-replicated state: quorum, lease and links."""
 
+    def remote_name(self) -> NodeName | None:
+        """Return this node's name if it is a remote member."""
+
     def now_wall(self) -> float:
         """Return the wall clock in seconds since 1970."""
 

@@ -124,6 +124,15 @@ def _describe_votes(live: LocalView) -> str:
     return f"{text} {', '.join(unreachable)} unreachable{duration}."
 
 
+def needs_full_member(node: str, action: str) -> RequestRefusedError:
+    """Return the error for something that the remote member `node` cannot do."""
+    return request_error(
+        "E-REMOTE",
+        f"{node} is a remote member and cannot {action}",
+        "run the command on a full member; `clusterctl node list` shows them",
+    )
+
+
 def timed_out(what: str, seconds: float) -> RequestRefusedError:
     """Return the error for a request that exceeded its timeout."""
     return request_error(

@@ -43,6 +43,7 @@ from clusterd.api.protocol import (
     decode_request,
     encode_response,
 )
+from clusterd.api.remote_member import restrict_to_remote
 from clusterd.model.note import Note
 from clusterd.model.user import Role
 
@@ -166,6 +167,8 @@ class ApiServer(ABC):
         method = METHODS.get(request.verb)
         if method is None:
             raise unknown_method(request.verb, METHODS)
+        if (remote := self._backend.remote_name()) is not None:
+            request = restrict_to_remote(request, remote)
         deadline = asyncio.get_running_loop().time() + request.timeout
         context = RequestContext(
             request=request, caller=caller, backend=self._backend, deadline=deadline

@@ -16,10 +16,12 @@ from clusterd.api.backend import (
     TokenOptions,
     UserCredentials,
 )
+from clusterd.api.errors import needs_full_member
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
 from clusterd.daemon import peer_commands
 from clusterd.daemon.balancers import Wanted, query_balancers
+from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.health import enabled_unit_warnings
 from clusterd.daemon.lifecycle import Lifecycle
@@ -75,24 +77,31 @@ class DaemonBackend:
 
     def __init__(self, lifecycle: Lifecycle) -> None:
         self._lifecycle = lifecycle
-        self._metrics = Metrics(self.status, lambda: lifecycle.engine)
+        self._metrics = Metrics(self.status, lambda: lifecycle.any_engine)
 
     @property
     def _engine(self) -> Engine | None:
         return self._lifecycle.engine
 
+    @property
+    def _any_engine(self) -> AnyEngine | None:
+        return self._lifecycle.any_engine
+
     def state(self) -> Replicated:
         """Return the latest applied state; empty outside a cluster."""
-        return self._engine.state() if self._engine is not None else Replicated()
+        engine = self._any_engine
+        return Replicated() if engine is None else engine.state()
 
     def live(self) -> LocalView:
         """Return this node's non-replicated state: quorum, lease and links."""
-        engine = self._engine
+        engine = self._any_engine
         if engine is None:
             node = NodeName("")
             return LocalView(node=node, has_quorum=False, version=__version__)
         facts = engine.machine.facts(boot_time())
         view = local_view(facts, engine.state(), engine.machine.settings)
+        if engine.identity.is_remote:  # Its own timing is derived from this profile.
+            view = replace(view, timing=engine.identity.timing, is_remote=True)
         removal = engine.removal()
         return replace(
             view,
@@ -101,9 +110,14 @@ class DaemonBackend:
             unreleased=() if facts.lease_valid else engine.unreleased(),
             enforcement=_enforcement(facts, engine.local_member()),
             version=__version__,
-            links=tuple(map(_link, engine.network.links())),
+            links=tuple(map(_link, engine.links())),
             dampened=engine.machine.dampened,
         )
+
+    def remote_name(self) -> NodeName | None:
+        """Return this node's name if it is a remote member."""
+        engine = self._any_engine
+        return engine.identity.name if engine and engine.identity.is_remote else None
 
     def now_wall(self) -> float:
         """Return the wall clock in seconds since 1970."""
@@ -111,7 +125,7 @@ class DaemonBackend:
 
     async def changed(self, since: int) -> None:
         """Return as soon as `state().index` is greater than `since`."""
-        engine = self._engine
+        engine = self._any_engine
         if engine is None:
             await asyncio.Event().wait()  # Until the request times out.
             return
@@ -119,7 +133,7 @@ class DaemonBackend:
 
     async def propose(self, command: Command, request: str = "") -> Reply:
         """Commit a command and return the result of applying it."""
-        engine = self._engine
+        engine = self._any_engine
         if engine is None:
             return Refused(
                 why=Refusal.NO_QUORUM, text="this node is not a member of any cluster"
@@ -128,6 +142,8 @@ class DaemonBackend:
 
     async def plan(self, state: ClusterState) -> Transition:
         """Compute the transition for a state without executing it."""
+        if (remote := self.remote_name()) is not None:
+            raise needs_full_member(remote, "run the scheduler")
         return await self._lifecycle.member_engine.planner.plan(state)
 
     async def load_configuration(
@@ -172,7 +188,7 @@ class DaemonBackend:
 
     async def metrics(self, proxy_timeout: float = SCRAPE_PROXY_TIMEOUT) -> bytes:
         """Return the metrics in the Prometheus text format."""
-        if (engine := self._engine) is None:
+        if (engine := self._any_engine) is None:
             return self._metrics.text()
         node, read = engine.identity.name, self.proxy_statistics
         usage, proxies = await asyncio.gather(
@@ -193,11 +209,14 @@ class DaemonBackend:
 
     async def usage(self) -> tuple[Usage, ...]:
         """Return the resource usage on every reachable node."""
-        return () if self._engine is None else await collect_usage(self._engine)
+        if self._engine is not None:
+            return await collect_usage(self._engine)
+        return () if self._any_engine is None else await self._any_engine.usage()
 
     async def facts(self) -> dict[str, dict[str, str]]:
         """Return system information as text, by node and file name."""
-        return {} if self._engine is None else await collect_facts(self._engine)
+        engine = self._any_engine
+        return {} if engine is None else await collect_facts(engine)
 
     async def balancers(
         self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from clusterd.agents.ocf import exit_reason
+from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.agent import AgentName
@@ -19,6 +20,7 @@ from clusterd.state.activity import is_active
 from clusterd.state.balancers import Balancer, Server
 from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError
+from clusterd.wire.untrusted import decode_for_display
 
 PREFIX = b"balancer "
 """Prefix of the peer request."""
@@ -45,12 +47,17 @@ _SERVERS = Codec[tuple[Server, ...]](tuple[Server, ...])
 
 async def query_balancers(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
     """Send the request to the balancers on all online nodes; return their results."""
-    nodes = [m.name for m in engine.state().members if m.state is MemberState.ONLINE]
+    nodes = [
+        each.name
+        for each in engine.state().members
+        if each.state is MemberState.ONLINE
+        and any(_running_balancers(engine, each.name, query.resources))
+    ]
     found = await asyncio.gather(*(_query_node(engine, each, query) for each in nodes))
     return tuple(each for balancers in found for each in balancers)
 
 
-async def serve(engine: Engine, request: bytes) -> bytes:
+async def serve(engine: AnyEngine, request: bytes) -> bytes:
     """Serve a peer's balancer request."""
     query = _REQUEST.decode(request.removeprefix(PREFIX))
     return _BALANCERS.encode(await _query_local(engine, query))
@@ -62,12 +69,11 @@ async def _query_node(
     if node == engine.identity.name:
         return await _query_local(engine, query)
     known = list(_running_balancers(engine, node, query.resources))
-    if not known:
-        return ()
     request = PREFIX + _REQUEST.encode(query)
     try:
-        response = await engine.network.request(node, request, AGENT_TIMEOUT + GRACE)
-        return _BALANCERS.decode(response)
+        response = await engine.request(node, request, AGENT_TIMEOUT + GRACE)
+        found = decode_for_display(_BALANCERS, response)
+        return tuple(replace(each, node=node) for each in found)
     except PeerUnreachableError as error:
         problem = error.cause
     except DecodingError:
@@ -78,7 +84,7 @@ async def _query_node(
     return tuple(Balancer(node=node, resource=n, trouble=problem) for n in names)
 
 
-async def _query_local(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
+async def _query_local(engine: AnyEngine, query: Wanted) -> tuple[Balancer, ...]:
     node = engine.identity.name
     running = _running_balancers(engine, node, query.resources)
     return tuple(
@@ -87,14 +93,13 @@ async def _query_local(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
 
 
 def _running_balancers(
-    engine: Engine, node: NodeName, resources: tuple[ResourceName, ...]
+    engine: AnyEngine, node: NodeName, resources: tuple[ResourceName, ...]
 ) -> Iterator[Operation]:
     """Yield the start operation of each balancer that is active on `node`."""
-    for history in engine.state().status.history.values():
+    for history in engine.state().status.histories_on(node):
         started = history.started
         if (
             started is not None
-            and history.node == node
             and history_name(history.instance) in resources
             and AgentName.parse(started.agent).type == AGENT
             and is_active(history)
@@ -102,7 +107,7 @@ def _running_balancers(
             yield started
 
 
-async def _call_agent(engine: Engine, started: Operation, query: Wanted) -> Balancer:
+async def _call_agent(engine: AnyEngine, started: Operation, query: Wanted) -> Balancer:
     meta = {"server": query.server, "state": query.state}
     exited = await engine.call_agent(
         replace(

@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
-from clusterd.daemon.engine import Engine
+from clusterd.daemon.base_engine import AnyEngine
 from clusterd.host.unit_boot import boot_blocks, save_boot_blocks
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.model.configuration import Configuration
@@ -19,7 +19,7 @@ _MIN_INTERVAL = 1.0
 
 
 async def keep_boot_blocks(
-    engine: Engine, directory: Path, log: Callable[[Note], None]
+    engine: AnyEngine, directory: Path, log: Callable[[Note], None]
 ) -> None:
     """Update `directory` after each state change, until cancelled.
 
@@ -30,7 +30,8 @@ async def keep_boot_blocks(
     while is_systemd_running():
         state = engine.state()
         try:
-            if state.versions:  # Otherwise the log may not have been replayed yet.
+            # Without a version the log may not have been replayed yet.
+            if state.members if engine.identity.is_remote else state.versions:
                 await asyncio.to_thread(_update, directory, state.configuration)
             last_error = ""
         except OSError as error:

@@ -66,10 +66,13 @@ class DestroyProtocol:
         if self._legacy_result.done():
             return self._legacy_result.result()
         logged.result()  # A failed wait must not be taken for a committed `Destroy`.
-        silent = await peer_commands.broadcast(self._engine, APPLIED, APPLY_TIMEOUT)
+        silent, remotes = await asyncio.gather(
+            peer_commands.broadcast(self._engine, APPLIED, APPLY_TIMEOUT),
+            peer_commands.broadcast_to_remotes(self._engine, APPLIED, APPLY_TIMEOUT),
+        )
         # A member that sent its own confirmation may have shut down since.
         missed = tuple(each for each in silent if each not in self._confirmed)
-        return self._engine.state().destroyed_by, missed
+        return self._engine.state().destroyed_by, missed + remotes
 
     async def serve_applied(self, sender: NodeName) -> bytes:
         """Serve `APPLIED`. A node deletes data only on the basis of its own log."""

@@ -19,7 +19,7 @@ from clusterd.executor.inputs import RunnerAttached
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.host.process import machine_boot_id
 from clusterd.host.random_source import system_rng
-from clusterd.host.secret_files import SecretUnavailableError, read_secret
+from clusterd.host.secret_files import SecretUnavailableError, read_secret, write_secret
 from clusterd.membership.heartbeat import LinkMessage, Renew
 from clusterd.membership.standing import Standing, standing_of
 from clusterd.model.membership import Member
@@ -174,6 +174,11 @@ class Engine(BaseEngine[NodeMachine]):
         if member is not None and member.is_remote:
             return await self.remotes.request(node, body, seconds)
         return await self.network.request(node, body, seconds)
+
+    def store_secret(self, name: str, value: str | None) -> None:
+        """Store or delete a secret, and pass it on to the remote members concerned."""
+        write_secret(self._paths.secrets, name, value)
+        self.remotes.resend_secret(name, is_deleted=value is None)
 
     def request_leadership(self) -> None:
         """Ask the current leader to transfer leadership to this node."""

@@ -11,6 +11,7 @@ from dataclasses import replace
 from clusterd import __version__
 from clusterd.api.config_checks import locate_diagnostic
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
+from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
@@ -21,44 +22,54 @@ from clusterd.host.secret_files import missing_secrets
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params
-from clusterd.model.membership import MemberState
+from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of, split_address
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.errors import PeerUnreachableError
-from clusterd.net.statistics import PeerStatistics
+from clusterd.net.statistics import LinkStatistics
 from clusterd.net.tls import load_certificate
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.vitals import Vitals, VitalsResponse
-from clusterd.wire.codec import decode, encode
+from clusterd.wire.codec import Codec, encode
 from clusterd.wire.errors import DecodingError
+from clusterd.wire.untrusted import decode_for_display
 
 PREFIX = b"vitals"
 PEER_TIMEOUT = 1.0
 """Seconds allowed for a peer's response, including its own pings."""
 ECHO_TIMEOUT = 0.3
 
+_VITALS = Codec[Vitals](Vitals)
+
 
 async def collect_vitals(
-    engine: Engine | None, paths: Paths
+    engine: AnyEngine | None, paths: Paths
 ) -> tuple[VitalsResponse, ...]:
     """Return the health data of all members, this node's first.
 
-    Outside a cluster (`engine` is None), return that of this machine only.
+    On a remote member or outside a cluster (`engine` is None), return
+    that of this machine only.
     """
     if engine is None:
         node = NodeName(socket.gethostname().partition(".")[0])
         return (VitalsResponse(node=node, vitals=_machine_vitals(node, paths)),)
-    queries = (_query_peer(engine, each.name) for each in engine.peers())
-    return tuple(await asyncio.gather(_query_local(engine, paths), *queries))
+    if not isinstance(engine, Engine):
+        return (await _query_local(engine, paths),)
+    async with asyncio.TaskGroup() as group:
+        tasks = [group.create_task(_query_local(engine, paths))]
+        for member in (*engine.peers(), *engine.state().remotes):
+            tasks.append(group.create_task(_query_member(engine, member)))
+            await asyncio.sleep(0)  # There may be a thousand.
+    return tuple(each.result() for each in tasks)
 
 
-async def _query_local(engine: Engine, paths: Paths) -> VitalsResponse:
+async def _query_local(engine: AnyEngine, paths: Paths) -> VitalsResponse:
     vitals = await _member_vitals(engine, paths)
     return VitalsResponse(node=engine.identity.name, vitals=vitals)
 
 
-async def serve(engine: Engine, paths: Paths, request: bytes) -> bytes:
+async def serve(engine: AnyEngine, paths: Paths, request: bytes) -> bytes:
     """Serve a peer's health request; `{}` for a variant of a newer version."""
     if request != PREFIX:
         return b"{}"
@@ -104,11 +115,13 @@ def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:
     )
 
 
-async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
+async def _member_vitals(engine: AnyEngine, paths: Paths) -> Vitals:
     certificate = load_certificate(load_credentials(paths.keys).certificate)
     state = engine.state()
-    peers = {m.name: m.address for m in engine.peers()}
-    known = engine.network.statistics()
+    peers = {
+        m.name: m.address for m in state.full_members if m.name != engine.identity.name
+    }
+    links = engine.links()
     sizes = await asyncio.gather(*map(_lost_size, peers.values()))
     missing = {
         str(each.agent)
@@ -119,7 +132,9 @@ async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
         _machine_vitals(engine.identity.name, paths),
         certificate_ends_wall=certificate.not_valid_after_utc.timestamp(),
         has_filter=engine.machine.facts(boot_time()).has_filter,
-        links={name: _link_error(known.get(name)) for name in peers},
+        links={
+            name: _link_error([e for e in links if e.peer == name]) for name in peers
+        },
         lost_sizes={
             name: size for name, size in zip(peers, sizes, strict=True) if size
         },
@@ -140,10 +155,12 @@ def possible_secret_references(configuration: Configuration) -> Iterator[str]:
         yield from (SECRET_PREFIX + name for name in balancer.secrets)
 
 
-def _link_error(known: PeerStatistics | None) -> str:
-    if known is None:
+def _link_error(links: list[LinkStatistics]) -> str:
+    if not links:
         return "no connection was attempted"
-    return "" if known.connected else known.last_error or "not connected yet"
+    if any(each.is_connected for each in links):
+        return ""
+    return links[0].last_error or "not connected yet"
 
 
 async def _lost_size(address: str) -> int | None:
@@ -157,21 +174,21 @@ async def _lost_size(address: str) -> int | None:
     return None
 
 
-async def _query_peer(engine: Engine, node: NodeName) -> VitalsResponse:
-    member = engine.state().member(node)
-    if member is not None and member.state is not MemberState.ONLINE:
+async def _query_member(engine: Engine, member: Member) -> VitalsResponse:
+    node = member.name
+    if member.state is not MemberState.ONLINE:
         return VitalsResponse(node=node, error=f"it is {member.state.value}")
     sent_at = wall_time()
     try:
-        response = await engine.network.request(node, PREFIX, PEER_TIMEOUT)
-        vitals = decode(Vitals, response)
+        response = await engine.request(node, PREFIX, PEER_TIMEOUT)
+        now = wall_time()
+        vitals = replace(decode_for_display(_VITALS, response), node=node)
     except PeerUnreachableError as error:
         return VitalsResponse(node=node, error=error.cause)
     except DecodingError:
         return VitalsResponse(
             node=node, error="its clusterd version does not support health checks"
         )
-    now = wall_time()
     return VitalsResponse(
         node=node,
         vitals=vitals,

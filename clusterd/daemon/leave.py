@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 
 from clusterd.daemon import peer_commands
+from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.membership import MemberState
@@ -32,6 +33,22 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
     refused = check_remaining_voters(f"without {name}", left) if left else None
     if refused is not None:
         return refused
+    if (refused := await drain(engine, author)) is not None:
+        return refused
+    reply = await engine.propose(
+        RemoveMember(node=name, author=author, wall=wall_time())
+    )
+    if not isinstance(reply, Refused):
+        grace = parse_timing(engine.identity.timing).removal_grace
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(grace):
+                await _wait_until_removed(engine)
+    return reply
+
+
+async def drain(engine: AnyEngine, author: str) -> Refused | None:
+    """Enter standby, wait until nothing runs here, and release the lease."""
+    name = engine.identity.name
     hold = Hold(
         kind=HoldKind.STANDBY,
         node=name,
@@ -44,15 +61,7 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
         return reply
     await engine.wait_until(lambda state: _is_drained(state, name))
     engine.release_exclusive()
-    reply = await engine.propose(
-        RemoveMember(node=name, author=author, wall=wall_time())
-    )
-    if not isinstance(reply, Refused):
-        grace = parse_timing(engine.identity.timing).removal_grace
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(grace):
-                await _wait_until_removed(engine)
-    return reply
+    return None
 
 
 async def step_down(engine: Engine) -> None:
@@ -74,7 +83,7 @@ async def step_down(engine: Engine) -> None:
             await engine.wait_until(lambda state: state.coordinator != own)
 
 
-async def release_lease(engine: Engine) -> None:
+async def release_lease(engine: AnyEngine) -> None:
     """Release all exclusive resources and wait until the lease has ended.
 
     For a node without quorum, which cannot drain through the log.

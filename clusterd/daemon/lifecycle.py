@@ -23,6 +23,7 @@ from clusterd.daemon.advertised_address import (
     advertised_address,
     reject_loopback_names,
 )
+from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.boot_blocks import keep_boot_blocks
 from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.codec import WireCodec
@@ -36,9 +37,9 @@ from clusterd.daemon.paths import Paths
 from clusterd.daemon.peer_rpc import PeerRpcDispatcher
 from clusterd.daemon.proxy_calls import ProxyCalls
 from clusterd.daemon.raft_storage import FIRST_RAFT_ID, create_log
+from clusterd.daemon.remote_membership import RemoteMembership
 from clusterd.daemon.retry_trigger import trigger_retries
 from clusterd.host.clock import wall_time
-from clusterd.host.secret_files import write_secret
 from clusterd.host.storage_errors import CorruptedLogError, MissingLogError
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -100,7 +101,7 @@ class LogLostError(Exception):
 
 
 class Lifecycle:
-    """Starts and stops the engine; `engine` is None outside a cluster."""
+    """Starts and stops the engine; `engine` is None except on a full member."""
 
     def __init__(
         self,
@@ -124,12 +125,19 @@ class Lifecycle:
         self._retries: asyncio.Task[None] | None = None
         self._destruction: DestroyProtocol | None = None
         self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
+        self._remote_membership: RemoteMembership | None = None
         self.engine: Engine | None = None
         self.proxy_calls: ProxyCalls | None = None
 
     @property
+    def any_engine(self) -> AnyEngine | None:
+        """The engine of a full or remote member; None outside a cluster."""
+        remote = self._remote_membership
+        return self.engine if remote is None else remote.engine
+
+    @property
     def member_engine(self) -> Engine:
-        """The engine, for operations that are only called inside a cluster."""
+        """The engine, for operations that are only called on a full member."""
         assert self.engine is not None, "only called inside a cluster"
         return self.engine
 
@@ -158,6 +166,8 @@ class Lifecycle:
         watcher = self._destroyed
         if watcher is not None and watcher is not asyncio.current_task():
             watcher.cancel()
+        if self._remote_membership is not None:
+            await self._remote_membership.stop()
         if self.engine is not None and not self.engine.state().destroyed_by:
             await step_down(self.engine)
         if self._renewal is not None:
@@ -206,7 +216,7 @@ class Lifecycle:
                 timing=timing,
             )
             save_identity(self._paths.identity, identity)
-            engine = await self._start_membership(identity)
+            engine = await self._start_full_membership(identity)
             await _wait_until_online(engine)
             return self._membership(identity, (name,))
 
@@ -235,14 +245,18 @@ class Lifecycle:
         With `is_alone` there is no quorum, so the removal is not committed.
         """
         async with self._busy:
-            engine = self.member_engine
+            engine, remote = self.any_engine, self._remote_membership
+            assert engine is not None, "only called inside a cluster"
             reply: Reply = Accepted(index=engine.state().index)
             if is_alone:
                 await release_lease(engine)
             else:
                 engine.is_leaving = True
                 try:
-                    reply = await leave_cluster(engine, author)
+                    if remote is None:
+                        reply = await leave_cluster(self.member_engine, author)
+                    else:
+                        reply = await remote.leave(author)
                 finally:
                     engine.is_leaving = engine.local_member() is None
             if not isinstance(reply, Refused):
@@ -266,6 +280,16 @@ class Lifecycle:
         self, engine: Engine, destruction: DestroyProtocol
     ) -> tuple[NodeName, ...]:
         origin, missed = await destruction.wait()
+        await self._delete_destroyed(engine, origin)
+        return missed
+
+    async def _delete_remote_when_destroyed(
+        self, remote: RemoteMembership
+    ) -> tuple[NodeName, ...]:
+        await self._delete_destroyed(remote.engine, await remote.wait_until_destroyed())
+        return ()
+
+    async def _delete_destroyed(self, engine: AnyEngine, origin: str) -> None:
         text = (
             f"cluster {engine.identity.cluster} destroyed by {origin}; deleting this"
             " node's identity, keys, Raft log, secrets and saved scheduler inputs"
@@ -276,18 +300,19 @@ class Lifecycle:
             # Delete secrets before the log: after a crash, replay resumes the deletion.
             self._delete(_all_files(self._paths.secrets))
             await self._end_membership(engine)
-        return missed
 
-    async def _end_membership(self, engine: Engine) -> None:
+    async def _end_membership(self, engine: AnyEngine) -> None:
         """Stop the engine and helpers, and delete the identity, keys and log."""
         engine.stop_helpers()
         await self._stop_membership()
-        self.engine = self.proxy_calls = None
+        self.engine = self.proxy_calls = self._remote_membership = None
         paths = self._paths
+        if engine.identity.is_remote:
+            self._delete(_all_files(paths.secrets))
         self._delete(_all_files(paths.transitions))
         paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
         log_files = paths.log.parent.glob(paths.log.name + "*")
-        self._delete([*_all_files(paths.keys), *log_files])
+        self._delete([*_all_files(paths.keys), *log_files, paths.view])
         shutil.rmtree(paths.boot_blocks, ignore_errors=True)
         shutil.rmtree(paths.balancers, ignore_errors=True)
 
@@ -317,7 +342,19 @@ class Lifecycle:
             ),
         )
 
-    async def _start_membership(self, identity: NodeIdentity) -> Engine:
+    async def _start_membership(self, identity: NodeIdentity) -> None:
+        self.engine = self.proxy_calls = self._remote_membership = None
+        if not identity.is_remote:
+            await self._start_full_membership(identity)
+            return
+        remote = RemoteMembership(self._paths, identity, self._log, self._on_stop)
+        remote.start()
+        self._remote_membership = remote
+        self._destroyed = asyncio.create_task(
+            self._delete_remote_when_destroyed(remote)
+        )
+
+    async def _start_full_membership(self, identity: NodeIdentity) -> Engine:
         self._certificates = certificates = CertificateManager(
             self._paths.keys, links_of(identity.address), self._log
         )
@@ -380,7 +417,7 @@ class Lifecycle:
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Store a secret on every member; return those that missed it."""
         engine = self.member_engine
-        write_secret(self._paths.secrets, name, value)
+        engine.store_secret(name, value)
         secret = peer_commands.Secret(name=name, value=value)
         request = peer_commands.SECRET + encode(secret, peer_commands.Secret)
         return await peer_commands.broadcast(
@@ -395,11 +432,11 @@ class Lifecycle:
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from all members, or only this node if it has none."""
-        return await collect_vitals(self.engine, self._paths)
+        return await collect_vitals(self.any_engine, self._paths)
 
     def _require_no_cluster(self) -> None:
-        if self.engine is not None:
-            cluster = self.engine.identity.cluster
+        if self.any_engine is not None:
+            cluster = self.any_engine.identity.cluster
             raise request_error(
                 "E-IN-CLUSTER", f"this node is already a member of {cluster}"
             )

@@ -1,4 +1,4 @@
-"""Collect system information from every member for `clusterctl report`."""
+"""Collect system information from the full members for `clusterctl report`."""
 
 import asyncio
 import json
@@ -6,6 +6,7 @@ import subprocess
 import sys
 import zlib
 
+from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -22,9 +23,14 @@ Facts = dict[str, str]
 """File contents by file name."""
 
 
-async def collect_facts(engine: Engine) -> dict[str, Facts]:
-    """Return each node's system information, or an `error.txt` if it has none."""
+async def collect_facts(engine: AnyEngine) -> dict[str, Facts]:
+    """Return each node's system information, or an `error.txt` if it has none.
+
+    Remote members are left out, because there may be a thousand; each reports itself.
+    """
     own = engine.identity.name
+    if not isinstance(engine, Engine):
+        return {own: json.loads(zlib.decompress(await serve()))}
     others = [m.name for m in engine.peers() if m.state is not MemberState.OFFLINE]
     found = await asyncio.gather(
         serve(), *(_query_peer(engine, name) for name in others)

@@ -129,7 +129,7 @@ async def _serve(
 
 async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> None:
     """Join as a witness on the first start. Raises NotAWitnessError."""
-    engine = lifecycle.engine
+    engine = lifecycle.any_engine
     if engine is None and options.token:
         await lifecycle.join(
             JoinOptions(
@@ -167,13 +167,15 @@ def _cgroup(given: str | None) -> Path | None:
 
 
 def _startup_message(lifecycle: Lifecycle) -> str:
-    engine = lifecycle.engine
+    engine = lifecycle.any_engine
     if engine is None:
         return (
             "this node is not in a cluster yet; run `clusterctl cluster init` or"
             " `clusterctl cluster join TOKEN`"
         )
     identity = engine.identity
+    if identity.is_remote:
+        return f"{identity.name}, a remote member of cluster {identity.cluster}"
     return f"{identity.name} of cluster {identity.cluster} at {identity.address}"
 
 

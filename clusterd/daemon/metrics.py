@@ -13,6 +13,7 @@ from prometheus_client.exposition import generate_latest
 from prometheus_client.registry import Collector
 
 from clusterd import __version__
+from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.host.clock import boot_time
 from clusterd.state.documents import (
@@ -31,7 +32,7 @@ class Metrics(Collector):
     """Computes metrics at scrape time; outside a cluster, both getters return None."""
 
     def __init__(
-        self, get_status: StatusSource, engine: Callable[[], Engine | None]
+        self, get_status: StatusSource, engine: Callable[[], AnyEngine | None]
     ) -> None:
         self._get_status = get_status
         self._engine = engine
@@ -61,6 +62,8 @@ class Metrics(Collector):
         engine = self._engine()
         if engine is not None:
             yield from _node_metrics(engine)
+            if isinstance(engine, Engine):
+                yield from _peer_metrics(engine)
             yield from _usage_metrics(self._usage)
 
 
@@ -134,7 +137,7 @@ def _resource_metrics(status: StatusDocument) -> Iterable[Metric]:
     )
 
 
-def _node_metrics(engine: Engine) -> Iterable[Metric]:
+def _node_metrics(engine: AnyEngine) -> Iterable[Metric]:
     facts, state = engine.machine.facts(boot_time()), engine.state()
     yield _gauge(
         "coordinator",
@@ -152,6 +155,9 @@ def _node_metrics(engine: Engine) -> Iterable[Metric]:
     yield _gauge(
         "raft_applied_index", "Index of the last applied Raft log entry.", state.index
     )
+
+
+def _peer_metrics(engine: Engine) -> Iterable[Metric]:
     peers = [({"peer": name}, e) for name, e in engine.network.statistics().items()]
     connected = [(labels, each.connected) for labels, each in peers]
     yield metric_family(

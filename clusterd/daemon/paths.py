@@ -38,6 +38,11 @@ class Paths:
         return self.data / "log.db"
 
     @property
+    def view(self) -> Path:
+        """A remote member's part of the cluster state; it has no log."""
+        return self.data / "view.json"
+
+    @property
     def transitions(self) -> Path:
         """The saved scheduler inputs of recent transitions."""
         return self.data / "transitions"

@@ -42,13 +42,13 @@ async def send(engine: Engine, node: NodeName, request: bytes) -> None:
         await serve(engine, request)
         return
     with contextlib.suppress(PeerUnreachableError):
-        await engine.network.request(node, request, PEER_TIMEOUT)
+        await engine.request(node, request, PEER_TIMEOUT)
 
 
 async def broadcast(
     engine: Engine, request: bytes, peer_timeout: float = PEER_TIMEOUT
 ) -> tuple[NodeName, ...]:
-    """Send a command to all other members; return those that did not confirm."""
+    """Send a command to the other full members; return those that did not confirm."""
     others = [each.name for each in engine.peers()]
 
     async def is_missed(node: NodeName) -> bool:
@@ -59,6 +59,15 @@ async def broadcast(
 
     missed = await asyncio.gather(*map(is_missed, others))
     return tuple(node for node, is_so in zip(others, missed, strict=True) if is_so)
+
+
+async def broadcast_to_remotes(
+    engine: Engine, request: bytes, peer_timeout: float
+) -> tuple[NodeName, ...]:
+    """Send a command to all remote members; return those that did not confirm."""
+    names = [each.name for each in engine.state().remotes]
+    found = await engine.remotes.request_all(names, request, peer_timeout)
+    return tuple(node for node, response in found.items() if response != DONE)
 
 
 async def serve(engine: Engine, request: bytes) -> bytes:

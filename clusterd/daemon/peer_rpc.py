@@ -26,7 +26,6 @@ from clusterd.daemon.destroy import DestroyProtocol
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.host.clock import boot_time
-from clusterd.host.secret_files import write_secret
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.wire.codec import decode
@@ -53,7 +52,7 @@ _PURPOSES = {
 }
 """Log wording for the requests that need a leader."""
 FORBIDDEN = b"remote members may not make this request"
-_UNKNOWN_REQUEST = b"{}"
+UNKNOWN_REQUEST = b"{}"
 _LEADER_WAIT = 0.4
 """Seconds; shorter than the timeout of any sender."""
 _POLL_INTERVAL = 0.02
@@ -95,7 +94,7 @@ class PeerRpcDispatcher:
         """Serve a request; return `{}` for one that only newer versions know."""
         prefix = next((e for e in self._handlers if request.startswith(e)), None)
         if prefix is None:
-            return _UNKNOWN_REQUEST
+            return UNKNOWN_REQUEST
         if prefix not in _SERVED_WITHOUT_LEADER and not await self._has_leader():
             purpose = _PURPOSES.get(prefix, f"run `{prefix.decode().strip(' :')}`")
             text = (
@@ -126,7 +125,7 @@ class PeerRpcDispatcher:
         secret = decode(
             peer_commands.Secret, request.removeprefix(peer_commands.SECRET)
         )
-        write_secret(self._paths.secrets, secret.name, secret.value)
+        self._engine.store_secret(secret.name, secret.value)
         done = "deleted" if secret.value is None else "set"
         text = f"secret {secret.name} {done} at the request of {sender}"
         self._log(Note(name="audit", level=Level.NOTICE, text=text))

@@ -76,6 +76,8 @@ class LocalView:
     """Attribute changes that this node is delaying until their values are stable."""
     removal: str = ""
     """How this node knows that it was removed from the cluster; empty for a member."""
+    is_remote: bool = False
+    """This node is a remote member, and its state is only its own part."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""
@@ -94,4 +96,6 @@ class LocalView:
         """Tell whether a majority is reachable, even if no leader is elected yet."""
         if self.removal:
             return False
+        if self.is_remote:  # The voters that it reaches may not reach each other.
+            return self.has_quorum
         return self.has_quorum or 2 * len(self.reachable_voters()) > len(self.voters)

@@ -275,6 +275,10 @@ class FakeBackend:
             version="0.1.0",
         )
 
+    def remote_name(self) -> NodeName | None:
+        live = self.live()
+        return live.node if live.is_remote else None
+
     def now_wall(self) -> float:
         return self.wall
 

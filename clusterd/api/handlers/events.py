@@ -17,10 +17,13 @@ from clusterd.api.errors import (
 from clusterd.api.protocol import Json
 from clusterd.api.registry import Emit, MethodGroup
 from clusterd.model.history import HistoryEntry
+from clusterd.model.names import NodeName, history_name
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.user import Role
+from clusterd.state.activity import may_be_active
 from clusterd.state.documents import NodeStateName, ResourceStateName, StatusDocument
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import in_maintenance, in_standby, is_managed
 from clusterd.state.views.load_balancers import are_proxies_synced, proxy_errors
 from clusterd.state.views.status import history_document, status_document
 
@@ -94,7 +97,7 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
     proxy cannot, the wait fails with `E-BALANCER`.
 
     With `balancer` and `server`, it waits until the members that `lb-drain` has drained
-    have no connections.
+    have no connections. A remote member waits only for its own resources.
     """
     state = context.state()
     reached = _parse_condition(context, state)
@@ -139,7 +142,24 @@ def _parse_condition(context: RequestContext, state: Replicated) -> Condition:
         return _node_in_state(node, arguments.text("state"))
     if arguments.optional_text("balancer") is not None:
         return _drained(arguments)
-    return _converged(context)
+    remote = context.backend.remote_name()
+    return _converged(context) if remote is None else _settled_on(remote)
+
+
+def _settled_on(node: NodeName) -> Condition:
+    """Return what a remote member can know: it is idle and, in standby, drained."""
+
+    async def reached(state: Replicated, document: StatusDocument) -> bool:
+        histories = state.status.histories_on(node)
+        if not document["quorum"]["has"] or any(each.pending for each in histories):
+            return False
+        if not in_standby(node, state) or in_maintenance(node, state):
+            return True
+        active = [history_name(e.instance) for e in histories if may_be_active(e)]
+        tops = ((state.configuration.top_of(name), name) for name in active)
+        return not any(top and is_managed(top, name, state) for top, name in tops)
+
+    return reached
 
 
 def _drained(arguments: Arguments) -> Condition:

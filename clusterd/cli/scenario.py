@@ -36,7 +36,7 @@ from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.retries import due_retries, without_bans
 from clusterd.policy.live.rollouts import advance_rollouts
 from clusterd.safety.lease import takeover_wait
-from clusterd.safety.timing import parse_timing
+from clusterd.safety.timing import parse_timing, remote_timing
 from clusterd.state.held_resources import leased_resources, release_bound
 from clusterd.state.replicated import Replicated
 from clusterd.state.views.failover import failover_conditions
@@ -180,9 +180,10 @@ def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float |
     """
     if not timing:
         return {}
-    profile = parse_timing(timing)
+    cluster = parse_timing(timing)
     waits: dict[tuple[str, str], float | None] = {}
     for member in state.members:
+        profile = remote_timing(cluster) if member.is_remote else cluster
         fenced = _last_fencing_duration(state, member.name)
         by_fencing = [] if fenced is None else [profile.loss + fenced]
         for name, release in leased_resources(state, member.name).items():

@@ -1,9 +1,11 @@
 """Export the cluster status and daemon statistics as Prometheus metrics.
 
 A state metric has one 0-or-1 series per possible state, so that no series disappears
-during a failure. Outside a cluster, `clusterd_quorum` is 0.
+during a failure. Outside a cluster, `clusterd_quorum` is 0. Remote members are only
+counted, so the number of series does not grow with them.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import get_args
 
@@ -83,9 +85,11 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
         "Unix time of the last configuration change.",
         config["wall"] or 0.0,
     )
-    nodes = [({"node": each["name"]}, each["state"]) for each in status["nodes"]]
+    remotes = {each["name"] for each in status["nodes"] if each["remote"]}
+    members = [each for each in status["nodes"] if not each["remote"]]
+    nodes = [({"node": each["name"]}, each["state"]) for each in members]
     yield _states("node_state", "State of a node", NodeStateName, nodes)
-    heard = [({"node": e["name"]}, e["reachable"]) for e in status["nodes"]]
+    heard = [({"node": e["name"]}, e["reachable"]) for e in members]
     yield metric_family(
         "node_reachable",
         "1 if this node receives heartbeats from the node named in the label.",
@@ -96,9 +100,12 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
         "1 if node and resource states may be stale because this node has no quorum.",
         status["last_known"],
     )
-    yield from _resource_metrics(status)
+    yield from _resource_metrics(status, remotes)
+    yield from _remote_metrics(status, remotes)
     labels = dict.fromkeys(  # Several drains or constraints can share these labels.
-        (e["kind"], e["node"] or "", e["resource"] or "") for e in status["holds"]
+        (e["kind"], e["node"] or "", e["resource"] or "")
+        for e in status["holds"]
+        if e["node"] not in remotes
     )
     holds = [({"kind": k, "node": n, "resource": r}, 1) for k, n, r in labels]
     yield metric_family(
@@ -114,7 +121,34 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     )
 
 
-def _resource_metrics(status: StatusDocument) -> Iterable[Metric]:
+def _remote_metrics(status: StatusDocument, remotes: set[str]) -> Iterable[Metric]:
+    nodes = [each for each in status["nodes"] if each["remote"]]
+    states = Counter(each["state"] for each in nodes)
+    yield metric_family(
+        "remote_members",
+        "Number of remote members in each state.",
+        [({"state": e}, states[e]) for e in get_args(NodeStateName) if e != "witness"],
+    )
+    yield _gauge(
+        "remote_members_reachable",
+        "Number of remote members from which this node receives heartbeats.",
+        sum(each["reachable"] for each in nodes),
+    )
+    failed = Counter(e["resource"] for e in status["failures"] if e["node"] in remotes)
+    yield metric_family(
+        "remote_resource_failures",
+        "Number of remote members on which the resource has a fail count.",
+        [({"resource": name}, count) for name, count in failed.items()],
+    )
+    holds = Counter(e["kind"] for e in status["holds"] if e["node"] in remotes)
+    yield metric_family(
+        "remote_holds",
+        "Number of operator overrides, such as standby or ban, on remote members.",
+        [({"kind": kind}, count) for kind, count in holds.items()],
+    )
+
+
+def _resource_metrics(status: StatusDocument, remotes: set[str]) -> Iterable[Metric]:
     resources = [({"resource": each["name"]}, each) for each in status["resources"]]
     states = [(labels, each["state"]) for labels, each in resources]
     yield _states("resource_state", "State of a resource", ResourceStateName, states)
@@ -131,6 +165,7 @@ def _resource_metrics(status: StatusDocument) -> Iterable[Metric]:
     failures = [
         ({"resource": each["resource"], "node": each["node"]}, each["count"])
         for each in status["failures"]
+        if each["node"] not in remotes
     ]
     yield metric_family(
         "resource_failures", "Fail count of a resource on a node.", failures

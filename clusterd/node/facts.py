@@ -44,6 +44,7 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         freshness=facts.leader_age,
         heartbeat_ages=facts.heard_ages,
         voters=frozenset(each.name for each in state.members if each.has_vote),
+        remotes=frozenset(each.name for each in state.remotes),
         lease_valid=facts.lease_valid,
         is_releasing=facts.is_releasing,
         transition="recovering" if is_recovering else "",

@@ -86,6 +86,7 @@ class NodeDocument(TypedDict):
     version: str
     lease: LeaseDocument | None
     reachable: NotRequired[bool]
+    remote: NotRequired[bool]
 
 
 class HoldDocument(TypedDict):
@@ -192,7 +193,10 @@ class BalancerDocument(TypedDict):
 
 
 class ProblemDocument(TypedDict):
-    """An error or warning; `next` is the suggested command."""
+    """An error or warning; `next` is the suggested command.
+
+    `nodes` is present if the entry stands for the same problem of several nodes.
+    """
 
     severity: Severity
     what: str
@@ -200,6 +204,7 @@ class ProblemDocument(TypedDict):
     cause: str
     since_wall: float | None
     next: str
+    nodes: NotRequired[list[str]]
 
 
 class OperationDocument(TypedDict):

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from clusterd.model.attribute import AttributeChange
 from clusterd.model.names import NodeName
+from clusterd.safety.timing import REMOTE
 
 REACHABLE_WITHIN = 1.0
 """Seconds since a member's last renewal within which its vote counts as reachable."""
@@ -78,14 +79,13 @@ class LocalView:
     """How this node knows that it was removed from the cluster; empty for a member."""
     is_remote: bool = False
     """This node is a remote member, and its state is only its own part."""
+    remotes: frozenset[NodeName] = frozenset()
+    """The remote members, which send their heartbeats less often."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""
-        return (
-            node == self.node
-            or self.heartbeat_ages.get(node, self.reachable_within)
-            < self.reachable_within
-        )
+        limit = REMOTE.loss if node in self.remotes else self.reachable_within
+        return node == self.node or self.heartbeat_ages.get(node, limit) < limit
 
     def reachable_voters(self) -> tuple[NodeName, ...]:
         """Return the voters that this node can reach, sorted."""

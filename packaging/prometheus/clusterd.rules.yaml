@@ -21,6 +21,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} is offline"
+      - alert: ClusterRemoteMembersDown
+        expr: max by (state) (clusterd_remote_members{state=~"lost|offline"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} remote members are {{ $labels.state }}: clusterctl node list --state {{ $labels.state }}"
       - alert: ClusterResourceNotRunning
         expr: max by (resource) (clusterd_resource_running) < max by (resource) (clusterd_resource_expected)
         for: 1m

@@ -21,17 +21,25 @@ from clusterd.model.names import NodeName, history_name
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.user import Role
 from clusterd.state.activity import may_be_active
-from clusterd.state.documents import NodeStateName, ResourceStateName, StatusDocument
+from clusterd.state.documents import NodeStateName, ResourceStateName
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby, is_managed
 from clusterd.state.views.load_balancers import are_proxies_synced, proxy_errors
-from clusterd.state.views.status import history_document, status_document
+from clusterd.state.views.status import (
+    history_document,
+    is_recovering,
+    node_state_name,
+    resource_documents,
+    status_document,
+)
 
 methods = MethodGroup("Events")
 
 POLL_INTERVAL = 0.5
 """Seconds between checks: quorum and heartbeats change without a log entry."""
-Condition: TypeAlias = Callable[[Replicated, StatusDocument], Awaitable[bool]]
+PAUSE_PER_REMOTE = 0.0003
+"""Seconds between checks for each remote member, which all make a check costlier."""
+Condition: TypeAlias = Callable[[Replicated], Awaitable[bool]]
 
 
 @methods.stream(
@@ -109,15 +117,17 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
             if entry.index > since:
                 await emit(cast("Json", history_document(entry)))
         since = max(since, state.index)
-        backend = context.backend
-        document = status_document(state, backend.live(), backend.now_wall())
-        if await reached(state, document):
+        if await reached(state):
+            backend = context.backend
+            document = status_document(state, backend.live(), backend.now_wall())
             return {
                 "reached": True,
                 "index": state.index,
                 "health": document["health"],
                 "problems": cast("Json", document["problems"]),
             }
+        if state.remotes:
+            await asyncio.sleep(PAUSE_PER_REMOTE * len(state.remotes))
         await _wait_for_change(context, since)
 
 
@@ -137,21 +147,23 @@ def _parse_condition(context: RequestContext, state: Replicated) -> Condition:
     resource = arguments.resource("resource", state)
     node = arguments.node("node", state)
     if resource is not None:
-        return _resource_in_state(resource, arguments.text("state"))
+        return _resource_in_state(context, resource, arguments.text("state"))
     if node is not None:
         return _node_in_state(node, arguments.text("state"))
     if arguments.optional_text("balancer") is not None:
         return _drained(arguments)
     remote = context.backend.remote_name()
-    return _converged(context) if remote is None else _settled_on(remote)
+    return _converged(context) if remote is None else _settled_on(context, remote)
 
 
-def _settled_on(node: NodeName) -> Condition:
+def _settled_on(context: RequestContext, node: NodeName) -> Condition:
     """Return what a remote member can know: it is idle and, in standby, drained."""
 
-    async def reached(state: Replicated, document: StatusDocument) -> bool:
+    async def reached(state: Replicated) -> bool:
         histories = state.status.histories_on(node)
-        if not document["quorum"]["has"] or any(each.pending for each in histories):
+        if not context.backend.live().has_majority or any(
+            each.pending for each in histories
+        ):
             return False
         if not in_standby(node, state) or in_maintenance(node, state):
             return True
@@ -163,7 +175,7 @@ def _settled_on(node: NodeName) -> Condition:
 
 
 def _drained(arguments: Arguments) -> Condition:
-    async def reached(state: Replicated, _: StatusDocument) -> bool:
+    async def reached(state: Replicated) -> bool:
         return is_drained(drain_target(arguments, state), state)
 
     return reached
@@ -172,8 +184,9 @@ def _drained(arguments: Arguments) -> Condition:
 def _converged(context: RequestContext) -> Condition:
     """Return the condition that nothing is in progress and nothing is planned."""
 
-    async def reached(state: Replicated, document: StatusDocument) -> bool:
-        if document["activity"] != "stable" or not document["quorum"]["has"]:
+    async def reached(state: Replicated) -> bool:
+        live = context.backend.live()
+        if is_recovering(state, live) or not live.has_majority:
             return False
         if not are_proxies_synced(state):
             return False
@@ -203,14 +216,14 @@ def _phases(rollouts: tuple[Rollout, ...]) -> list[tuple[str, RolloutPhase]]:
     return [(each.clone, each.phase) for each in rollouts]
 
 
-def _resource_in_state(name: str, wanted: str) -> Condition:
+def _resource_in_state(context: RequestContext, name: str, wanted: str) -> Condition:
     states = get_args(ResourceStateName)
     if wanted not in states:
         hint = f"use one of: {', '.join(states)}"
         raise usage_error(f'invalid resource state "{wanted}"', hint)
 
-    async def reached(_: Replicated, document: StatusDocument) -> bool:
-        queue = list(document["resources"])
+    async def reached(state: Replicated) -> bool:
+        queue = list(resource_documents(state, context.backend.live()))
         while queue:
             each = queue.pop()
             if each["name"] == name and each["state"] == wanted:
@@ -221,16 +234,14 @@ def _resource_in_state(name: str, wanted: str) -> Condition:
     return reached
 
 
-def _node_in_state(name: str, wanted: str) -> Condition:
+def _node_in_state(name: NodeName, wanted: str) -> Condition:
     states = get_args(NodeStateName)
     if wanted not in states:
         hint = f"use one of: {', '.join(states)}"
         raise usage_error(f'invalid node state "{wanted}"', hint)
 
-    async def reached(_: Replicated, document: StatusDocument) -> bool:
-        return any(
-            each["name"] == name and each["state"] == wanted
-            for each in document["nodes"]
-        )
+    async def reached(state: Replicated) -> bool:
+        member = state.member(name)
+        return member is not None and node_state_name(member, state) == wanted
 
     return reached

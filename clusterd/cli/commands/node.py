@@ -1,7 +1,7 @@
 """`clusterctl node` and its `list`, `show`, `confirm-off`, `fence` and `remove`."""
 
 import time
-from typing import Unpack
+from typing import Unpack, get_args
 
 import click
 
@@ -24,7 +24,7 @@ from clusterd.cli.options import (
 from clusterd.cli.render.history import render_history
 from clusterd.cli.render.inventory import leaf_resources, render_nodes, render_resources
 from clusterd.cli.session import Session
-from clusterd.state.documents import NodeDocument
+from clusterd.state.documents import NodeDocument, NodeStateName
 
 
 @click.group(cls=Group)
@@ -46,19 +46,26 @@ node.add_command(online)
 
 
 @node.command("list")
+@click.option(
+    "--state", "states", type=click.Choice(get_args(NodeStateName)), multiple=True,
+    help="List only the nodes in this state (repeatable).",
+)  # fmt: skip
 @session_options(*FORMATS)
-def list_nodes(session: Session) -> None:
+def list_nodes(session: Session, states: tuple[str, ...]) -> None:
     """List the nodes and their states.
 
     Examples:
       clusterctl node list
-      clusterctl node list -o name
+      clusterctl node list --state offline -o name
     """
     document = session.status()
+    nodes = [e for e in document["nodes"] if not states or e["state"] in states]
     if session.is_data_output:
-        session.print_list(NodeDocument, document["nodes"])
+        session.print_list(NodeDocument, nodes)
+    elif nodes:
+        session.print_lines(render_nodes(nodes, document, session.width))
     else:
-        session.print_lines(render_nodes(document["nodes"], document, session.width))
+        session.write(f"no node is in state {' or '.join(states)}")
 
 
 @node.command()

@@ -59,6 +59,8 @@ def status(
 ) -> int:
     """Show the status of the cluster, or of the named nodes and resources.
 
+    Remote members are counted by state; name them, or use -o wide, to see each one.
+
     Examples:
       clusterctl status
       clusterctl status vip 'api-*'        only these; quote patterns
@@ -75,6 +77,7 @@ def status(
         by=by,
         is_wide=session.output == "wide",
         only_problems=problems,
+        counts_remotes=not names and session.output != "wide",
     )
     if watch_every is not None:
         return _watch(session, names, watch_every, layout)
@@ -156,6 +159,7 @@ def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocum
             each
             for each in document["problems"]
             if each["what"].removeprefix("node ") in kept
+            or not kept.isdisjoint(each.get("nodes", ()))
             or each["what"] in _ABOUT_THE_VIEW
         ],
         "failures": [f for f in document["failures"] if f["resource"] in kept],

@@ -2,6 +2,7 @@
 
 from clusterd.cli.layout import Line, Lines, Span, Style, count_noun, line, wrap_text
 from clusterd.state.documents import HealthDocument
+from clusterd.state.name_lists import abbreviate
 
 _SIGNS = {
     "ok": Span("✔", Style.GOOD),
@@ -34,5 +35,5 @@ def _summary(document: HealthDocument) -> Line:
         for word in ("error", "warning")
         if (number := verdicts.count(word))
     ]
-    nodes = ", ".join(document["examined"])
+    nodes = abbreviate(document["examined"])
     return line(f"{nodes}: {' and '.join(counts) or 'ready'}")

@@ -1,6 +1,6 @@
 """Render tables of nodes, resources and resource usage."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Literal
 
 from clusterd.cli.durations import format_seconds, format_span
@@ -14,6 +14,8 @@ from clusterd.state.documents import (
 
 Grouping = Literal["resource", "group", "node"]
 GROUPINGS: tuple[Grouping, ...] = ("resource", "group", "node")
+REMOTES_NAMED = 3
+"""The status names up to this many remote members in one place, and counts more."""
 
 _STYLES = {
     "started": Style.GOOD,
@@ -23,6 +25,7 @@ _STYLES = {
     "stopped": Style.WARN,
     "lost": Style.BAD,
     "offline": Style.BAD,
+    "unreachable": Style.BAD,
 }
 
 
@@ -45,7 +48,7 @@ def is_last_known(document: StatusDocument) -> bool:
 def node_state_span(node: NodeDocument, document: StatusDocument) -> Span:
     """Return the state of a node in its style."""
     if is_silent(node, document):
-        return Span("unreachable", Style.BAD)
+        return state_span("unreachable")
     return state_span(node["state"])
 
 
@@ -67,7 +70,9 @@ def _node_row(
     node: NodeDocument, document: StatusDocument, *, is_mixed: bool
 ) -> tuple[Cell, ...]:
     roles = ["coordinator"] if node["coordinator"] else []
-    if not node["voter"]:
+    if node.get("remote"):  # Absent from older daemons.
+        roles.append("remote")
+    elif not node["voter"]:
         roles.append("no vote")
     age = node["heard_age"]
     return (
@@ -97,18 +102,23 @@ def render_resources(
     *,
     by: Grouping = "resource",
     is_wide: bool = False,
+    counts_remotes: bool = False,
 ) -> Lines:
     """Render the resources as a table; `is_wide` adds members and agents.
 
     By `group`, each member of a group or clone gets a row. By `node`, resources are
-    listed under their nodes, followed by those that are not running.
+    listed under their nodes, followed by those that are not running. With
+    `counts_remotes`, a resource on many remote members shows their number.
     """
     if by == "node":
         return _by_node(document, width)
     now = document["now_wall"]
     rows: list[tuple[Cell, ...]] = []
+    remotes = {
+        e["name"] for e in document["nodes"] if counts_remotes and e.get("remote")
+    }
     for resource in document["resources"]:
-        rows.append(_resource_row(resource, now, "", is_wide=is_wide))
+        rows.append(_resource_row(resource, now, "", is_wide=is_wide, remotes=remotes))
         if is_wide or by == "group" or _is_partial_group(resource):
             rows += _member_rows(resource, now, "  ", is_wide=is_wide)
     state = _state_title(document)
@@ -123,12 +133,15 @@ def _state_title(document: StatusDocument) -> str:
 def _by_node(document: StatusDocument, width: int) -> Lines:
     now = document["now_wall"]
     parts = list(leaf_resources(document["resources"]))
+    by_node: dict[str, list[ResourceDocument]] = {}
+    for part in parts:
+        for name in part["nodes"]:
+            by_node.setdefault(name, []).append(part)
     rows: list[tuple[Cell, ...]] = []
     for node in document["nodes"]:
         since = format_span(now - node["since_wall"])
         rows.append((node["name"], "", node_state_span(node, document), since, ""))
-        here = [each for each in parts if node["name"] in each["nodes"]]
-        rows += [_leaf_row(each, now) for each in here]
+        rows += [_leaf_row(each, now) for each in by_node.get(node["name"], ())]
     nowhere = [each for each in parts if not each["nodes"]]
     if nowhere:
         rows.append((Span("not running", Style.WARN), "", "", "", ""))
@@ -166,14 +179,19 @@ def _member_rows(
 
 
 def _resource_row(
-    resource: ResourceDocument, now: float, indent: str, *, is_wide: bool
+    resource: ResourceDocument,
+    now: float,
+    indent: str,
+    *,
+    is_wide: bool,
+    remotes: Collection[str] = (),
 ) -> tuple[Cell, ...]:
     since = resource["since_wall"]
     return (
         f"{indent}{resource['name']}",
         _detail(resource),
         state_span(resource["state"], resource.get("role", "")),
-        _format_nodes(resource),
+        _format_nodes(resource, remotes),
         "" if since is None else format_span(now - since),
         resource["note"],
         resource["agent"] if is_wide else "",
@@ -181,14 +199,22 @@ def _resource_row(
     )
 
 
-def _format_nodes(resource: ResourceDocument) -> str:
+def _format_nodes(resource: ResourceDocument, remotes: Collection[str]) -> str:
     """Return the nodes it runs on, by role for a promotable clone."""
     words = []
     for role in ("promoted", "unpromoted"):
         instances = [each for each in resource["members"] if each.get("role") == role]
         nodes = [node for each in instances for node in each["nodes"]]
-        words += [f"{role.capitalize()} {' '.join(nodes)}"] if nodes else []
-    return "; ".join(words) or " ".join(resource["nodes"])
+        words += [f"{role.capitalize()} {_join(nodes, remotes)}"] if nodes else []
+    return "; ".join(words) or _join(resource["nodes"], remotes)
+
+
+def _join(nodes: list[str], remotes: Collection[str]) -> str:
+    """Return the names, with a number instead of those of many remote members."""
+    named = [each for each in nodes if each not in remotes]
+    if (count := len(nodes) - len(named)) <= REMOTES_NAMED:
+        return " ".join(nodes)
+    return f"{' '.join(named)}{' and ' if named else ''}{count} remote members"
 
 
 def _detail(resource: ResourceDocument) -> str:

@@ -15,6 +15,7 @@ from clusterd.cli.layout import (
     wrap_text,
 )
 from clusterd.cli.render.inventory import (
+    REMOTES_NAMED,
     Grouping,
     is_last_known,
     is_silent,
@@ -28,6 +29,7 @@ from clusterd.state.documents import (
     ProblemDocument,
     StatusDocument,
 )
+from clusterd.state.name_lists import abbreviate
 
 FRESH_WITHIN = 2.0
 """Seconds without leader contact before the status is marked as stale."""
@@ -38,6 +40,7 @@ _HEALTH_STYLES = {
     "FAILED": Style.BAD,
     "UNKNOWN": Style.WARN,
 }
+_TITLE_WIDTH = 10
 _HOLD_PHRASES = {"ban": "banned from", "pin": "pinned to", "wait": "waits for"}
 
 
@@ -50,6 +53,8 @@ class StatusLayout:
     by: Grouping = "resource"
     is_wide: bool = False
     only_problems: bool = False
+    counts_remotes: bool = True
+    """Summarize the remote members instead of listing each one."""
 
 
 def render_status(document: StatusDocument, layout: StatusLayout) -> Lines:
@@ -59,15 +64,18 @@ def render_status(document: StatusDocument, layout: StatusLayout) -> Lines:
         notes = [_problem(each, document["now_wall"]) for each in document["problems"]]
         parts.append(_notes("PROBLEMS", notes, layout.width))
     if document["holds"]:
-        held = [_hold(each, document["now_wall"], layout) for each in document["holds"]]
-        parts.append(_notes("HOLDS", held, layout.width))
+        parts.append(_notes("HOLDS", _holds(document, layout), layout.width))
     if not layout.only_problems:
         if layout.by != "node" and document["nodes"]:
             parts.append(_nodes(document, layout))
         if document["resources"] or layout.by == "node":
             parts.append(
                 render_resources(
-                    document, layout.width, by=layout.by, is_wide=layout.is_wide
+                    document,
+                    layout.width,
+                    by=layout.by,
+                    is_wide=layout.is_wide,
+                    counts_remotes=layout.counts_remotes,
                 )
             )
         if layout.is_wide and (protection := document.get("protection")):
@@ -202,6 +210,29 @@ def _problem(problem: ProblemDocument, now: float) -> _Note:
     return _Note(sign, f"{problem['text']}{cause}{ago}", problem["next"])
 
 
+def _holds(document: StatusDocument, layout: StatusLayout) -> list[_Note]:
+    """Return one note for each hold, or for many alike ones on remote members."""
+    remotes = {each["name"] for each in _counted_remotes(document, layout)}
+    alike: dict[object, list[HoldDocument]] = {}
+    for each in document["holds"]:
+        is_remote = each["node"] in remotes
+        key = (each["kind"], each["resource"]) if is_remote else id(each)
+        alike.setdefault(key, []).append(each)
+    notes = []
+    for group in alike.values():
+        if len(group) <= REMOTES_NAMED:
+            notes += [_hold(each, document["now_wall"], layout) for each in group]
+            continue
+        kind, resource = group[0]["kind"], group[0]["resource"]
+        what = f"{len(group)} remote members in {kind}"
+        if resource:
+            phrase = _HOLD_PHRASES.get(kind, kind)
+            what = f"{resource} {phrase} {len(group)} remote members"
+        names = abbreviate(each["node"] or "" for each in group)
+        notes.append(_Note(Span("•"), f"{what}: {names}", "clusterctl status NODE"))
+    return notes
+
+
 def _hold(hold: HoldDocument, now: float, layout: StatusLayout) -> _Note:
     kind = hold["kind"]
     if "server" in hold:
@@ -228,15 +259,47 @@ def _hold(hold: HoldDocument, now: float, layout: StatusLayout) -> _Note:
     return _Note(Span("•"), " ".join(words), hold["undo"])
 
 
+def _counted_remotes(
+    document: StatusDocument, layout: StatusLayout
+) -> list[NodeDocument]:
+    nodes = document["nodes"] if layout.counts_remotes else []
+    return [each for each in nodes if each.get("remote")]  # Absent from older daemons.
+
+
 def _nodes(document: StatusDocument, layout: StatusLayout) -> Lines:
-    if layout.is_wide or len(document["nodes"]) > 6:
-        return render_nodes(document["nodes"], document, layout.width)
-    title = Span("NODES     ", Style.BOLD)
-    first, *others = [_node(each, document) for each in document["nodes"]]
-    lines = flow_parts([(title, *first), *others], layout.width, len(title.text))
+    remotes = _counted_remotes(document, layout)
+    listed = [e for e in document["nodes"] if not (remotes and e.get("remote"))]
+    summary = _remotes(remotes, document, layout.width) if remotes else ()
+    if layout.is_wide or len(listed) > 6:
+        return (*render_nodes(listed, document, layout.width), *summary)
+    nodes = [_node(each, document) for each in listed]
+    lines = (*_titled("NODES", nodes, layout.width), *summary)
     if document["holds"]:
         return lines
     return (*lines, line(Span("HOLDS", Style.BOLD), "     none"))
+
+
+def _titled(title: str, parts: list[Line], width: int) -> Lines:
+    head = Span(title.ljust(_TITLE_WIDTH), Style.BOLD)
+    return flow_parts([(head, *parts[0]), *parts[1:]], width, _TITLE_WIDTH)
+
+
+def _remotes(nodes: list[NodeDocument], document: StatusDocument, width: int) -> Lines:
+    """Render a few remote members by name, and more by their number in each state."""
+    if len(nodes) <= REMOTES_NAMED:
+        return _titled("REMOTES", [_node(each, document) for each in nodes], width)
+    by_state: dict[str, list[str]] = {"online": []}
+    for each in nodes:
+        state = "unreachable" if is_silent(each, document) else each["state"]
+        by_state.setdefault(state, []).append(each["name"])
+    parts = [line(f"{len(by_state.pop('online'))} online")]
+    for word, names in sorted(by_state.items()):
+        rest = " …" if len(names) > REMOTES_NAMED else ""
+        shown = word.upper() if word in ("lost", "offline", "unreachable") else word
+        named = f" ({' '.join(names[:REMOTES_NAMED])}{rest})"
+        parts.append(line(f"{len(names)} ", state_span(word, shown), named))
+    hint = line(Span("→ clusterctl node list", Style.DIM))
+    return _titled("REMOTES", [*parts, hint], width)
 
 
 def _node(node: NodeDocument, document: StatusDocument) -> Line:

@@ -20,6 +20,8 @@ from clusterd.model.score import INFINITY
 from clusterd.model.status import HoldKind
 from clusterd.state.documents import ProtectionDocument, ResourceDocument
 from clusterd.state.held_resources import held_resources, release_bound
+from clusterd.state.hosts import hosts_of
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.state.views.bans import is_banned
@@ -157,7 +159,7 @@ def _targets(
         return []
     return [
         member.name
-        for member in state.hosts
+        for member in hosts_of(state, together[0].name)
         if member.name not in current
         and member.state is MemberState.ONLINE
         and not in_standby(member.name, state)
@@ -177,7 +179,7 @@ def _errors_everywhere(
         if not error:
             return ""
         nodes.setdefault(error, []).append(node)
-    return "; ".join(f"{text} on {', '.join(where)}" for text, where in nodes.items())
+    return "; ".join(f"{text} on {abbreviate(where)}" for text, where in nodes.items())
 
 
 def _hard_error(primitive: Primitive, node: NodeName, state: Replicated) -> str:

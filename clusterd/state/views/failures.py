@@ -10,6 +10,7 @@ from clusterd.model.resource import Clone, Resource, Role, primitives_of
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.score import INFINITY
 from clusterd.state.documents import FailureDocument, ProblemDocument
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import why_stopped
 
@@ -60,16 +61,25 @@ def failed_starts(state: Replicated) -> set[ResourceName]:
 
 
 def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:
-    """Yield a warning for each resource that keeps failing after it has started."""
+    """Yield a warning for each resource that keeps failing after it has started.
+
+    The remote members share one warning for each resource.
+    """
+    alike: dict[tuple[ResourceName, str], list[FailCount]] = {}
     for count in filter(is_restart_loop, state.status.fail_counts):
-        name = history_name(count.instance)
+        member = state.member(count.node)
+        place = "" if member is not None and member.is_remote else count.node
+        alike.setdefault((history_name(count.instance), place), []).append(count)
+    for (name, _), counts in alike.items():
         if _is_disabled(name, state):
             continue
+        count = max(counts, key=lambda each: each.last_wall)
+        nodes = abbreviate(sorted(each.node for each in counts))
         paused = f"restarts wait {count.pause:g} s, because " if count.pause else ""
         yield {
             "severity": "warning",
             "what": name,
-            "text": f"{name} is in a restart loop on {count.node}",
+            "text": f"{name} is in a restart loop on {nodes}",
             "cause": f"{paused}it failed {count.restarts} times soon after starting",
             "since_wall": count.last_wall,
             "next": f"clusterctl history {name}",

@@ -7,6 +7,7 @@ from clusterd.model.names import NodeName
 from clusterd.state.documents import HealthCheckDocument, HealthDocument, Verdict
 from clusterd.state.formats import FORMAT
 from clusterd.state.local_view import REMOVED_HINT, removed_text
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.views.failures import restart_loops
 from clusterd.state.views.protection import protection_documents
@@ -17,6 +18,8 @@ CLOCK_SKEW_MAX = 1.0
 """Seconds. Safety does not depend on wall clocks, but comparing logs does."""
 CERTIFICATE_DAYS = 30
 DISK_LOW, DISK_FULL = 500 * 2**20, 50 * 2**20
+FINDINGS_LISTED = 5
+"""Findings shown for each check in a cluster with remote members."""
 _DAY = 86_400.0
 
 Finding: TypeAlias = tuple[Verdict, str, str]
@@ -29,18 +32,25 @@ def health_document(
 ) -> HealthDocument:
     """Evaluate the nodes' reports; `found` starts with the responding node."""
     vitals = [each.vitals for each in found if each.vitals is not None]
+    remotes = {each.name for each in state.remotes}
+    peers = [each for each in vitals if each.node not in remotes]
     checks: list[HealthCheckDocument] = []
     for name, ok_text, check in _CHECKS:
-        findings = [*check(state, vitals)]
+        is_about_peers = name in ("links", "packets")
+        findings = [*check(state, peers if is_about_peers else vitals)]
         if name == "clocks":
             findings += _clock_skew(found)
         if name == "links":
-            findings += _unreachable(found)
+            findings += _unreachable([e for e in found if e.node not in remotes])
         if name == "votes":
             findings += _missing_votes(state, found)
+        if remotes:
+            findings = _limited(findings)
         checks += [_document(name, *each) for each in findings] or [
             _document(name, "ok", ok_text, "")
         ]
+    if asked := [each for each in found if each.node in remotes]:
+        checks.append(_document("remotes", *_remote_responses(asked)))
     checks += [
         _document("restarts", "warning", f"{e['text']}: {e['cause']}", e["next"])
         for e in restart_loops(state)
@@ -74,6 +84,27 @@ def _document(
     check: str, verdict: Verdict, text: str, hint: str
 ) -> HealthCheckDocument:
     return {"check": check, "verdict": verdict, "text": text, "next": hint}
+
+
+def _limited(findings: list[Finding]) -> list[Finding]:
+    """Keep the first findings of a check, errors first, and count the others."""
+    if len(findings) <= FINDINGS_LISTED + 1:
+        return findings
+    ordered = sorted(findings, key=lambda each: each[0] != "error")
+    rest = ordered[FINDINGS_LISTED:]
+    more: Finding = (rest[0][0], f"and {len(rest)} more findings of this check", "")
+    return [*ordered[:FINDINGS_LISTED], more]
+
+
+def _remote_responses(asked: Sequence[VitalsResponse]) -> Finding:
+    silent = [each for each in asked if each.vitals is None]
+    if not silent:
+        return "ok", "every remote member responds", ""
+    text = (
+        f"{len(silent)} of {len(asked)} remote members could not be checked:"
+        f" {abbreviate(each.node for each in silent)} ({silent[0].error})"
+    )
+    return "warning", text, f"clusterctl node show {silent[0].node}"
 
 
 def _clock_skew(found: Sequence[VitalsResponse]) -> Iterator[Finding]:

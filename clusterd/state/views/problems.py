@@ -3,12 +3,10 @@
 from collections.abc import Iterator, Mapping, Sequence
 
 from clusterd.model.configuration import NoQuorumPolicy
-from clusterd.model.fencing import FencingState
-from clusterd.model.membership import Member, MemberState, Proof
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, Group, Resource, primitives_of
 from clusterd.model.result import ExitCode, OperationResult
-from clusterd.model.status import is_drained_for_reboot
 from clusterd.state.documents import (
     ProblemDocument,
     ProtectionDocument,
@@ -16,10 +14,12 @@ from clusterd.state.documents import (
     Severity,
 )
 from clusterd.state.held_resources import leased_resources, unleased_resources
+from clusterd.state.hosts import hosts_of
 from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
-from clusterd.state.views.bans import is_banned
+from clusterd.state.views.bans import Bans
 from clusterd.state.views.failover import failover_condition, failover_obstacles
 from clusterd.state.views.failures import (
     Failure,
@@ -30,12 +30,11 @@ from clusterd.state.views.failures import (
     restart_loops,
 )
 from clusterd.state.views.load_balancers import balancer_problems
+from clusterd.state.views.nodes import node_problems
 from clusterd.state.views.resources import lacks_promoted, presence_by_node
 from clusterd.state.views.rollouts import rollout_problems
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
-LOSSY = 0.1
-"""The fraction of lost heartbeats at which a link is reported."""
 STALE_AFTER = 5.0
 """Seconds without contact with a leader after which the status is stale."""
 
@@ -63,9 +62,7 @@ def problems(
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)
     found = [
-        *(each for member in state.members for each in _member(member, state)),
-        *(each for member in state.members for each in _fencing(member, state)),
-        *(each for member in state.members for each in _links(member, local)),
+        *node_problems(state, local),
         *restart_loops(state),
         *_resources(state, resources, failed),
         *_refused_reloads(state),
@@ -175,78 +172,11 @@ def _quorum_hint(state: Replicated, local: LocalView, unseen: list[NodeName]) ->
     missing = len(local.voters) // 2 + 1 - len(local.reachable_voters())
     some = "" if missing == len(unseen) else f"{missing} of "
     back = f"start or reconnect {some}{', '.join(unseen)}"
-    if len(state.members) == len(state.hosts) == len(local.voters) == 2:
+    peers = state.full_members
+    if len(peers) == len(local.voters) == 2 and not any(e.is_witness for e in peers):
         command = f"clusterctl node confirm-off {unseen[0]}"
         return f"{back}; if you are certain that {unseen[0]} is off: {command}"
     return f"{back}; if permanently lost: clusterctl cluster recover"
-
-
-def _member(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
-    name, since = f"node {member.name}", member.since_wall
-    text, hint = (
-        f"{name} is {member.state.value}",
-        f"clusterctl node show {member.name}",
-    )
-    if member.state is MemberState.PENDING:
-        yield _problem(
-            "warning",
-            name,
-            f"{name} was added to the cluster, but has not come online yet",
-        )
-    elif member.state is MemberState.OFFLINE and member.proof is Proof.RELEASED:
-        yield _problem("warning", name, text, "it shut down cleanly", hint, since)
-    elif member.state is MemberState.OFFLINE and is_drained_for_reboot(
-        state.status, member.name
-    ):
-        yield _problem(
-            "warning", name, text, "it was put in standby for a reboot", hint, since
-        )
-    elif member.state is not MemberState.ONLINE:
-        yield _problem("error", name, text, member.reason, hint, since)
-
-
-def _fencing(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
-    """Report a failed fencing or unfencing of a node that is not online."""
-    ended = [
-        each
-        for each in state.fencings
-        if (each.target, each.session) == (member.name, member.session)
-        and not each.is_pending
-    ]
-    if member.state is MemberState.ONLINE or not ended:
-        return
-    last = ended[-1]
-    if last.state is FencingState.FAILED:
-        what = "fenced" if last.stops_resources else "unfenced"
-        name, text = f"node {member.name}", f"{member.name} could not be {what}"
-        hint = "clusterctl fencing status"
-        yield _problem("error", name, text, last.detail, hint, last.ended_wall)
-
-
-def _links(member: Member, local: LocalView) -> Iterator[ProblemDocument]:
-    """Report link problems to an online node."""
-    name = member.name
-    if member.state is not MemberState.ONLINE or name == local.node:
-        return
-    if not local.has_quorum:
-        return  # This node is the one that is cut off.
-    hint = "clusterctl node link list"
-    if not local.reaches(name):
-        text = f"{local.node} receives no heartbeats from {name}, but other nodes do"
-        yield _problem(
-            "warning",
-            f"node {name}",
-            text,
-            f"check the network between {local.node} and {name}",
-            hint,
-        )
-        return
-    for link in local.links:
-        if link.peer != name or (link.state == "up" and link.loss < LOSSY):
-            continue
-        how = f"has {link.loss:.0%} loss" if link.state == "up" else f"is {link.state}"
-        text = f"link {link.address} to {name} {how}"
-        yield _problem("warning", f"link {link.address}", text, link.trouble, hint)
 
 
 def _resources(
@@ -274,7 +204,7 @@ def _resources(
             else:
                 yield problem
         elif document["state"] == "blocked":
-            name, nodes = resource.name, ", ".join(document["nodes"])
+            name, nodes = resource.name, abbreviate(document["nodes"])
             text = f"{name} is blocked on {nodes or 'a node'}"
             cause = _cause(resource, state, failed)
             yield _problem("error", name, text, cause, _failure_hint(resource, failed))
@@ -289,7 +219,7 @@ def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
         if (result := history.refused_reload) is not None:
             refused.setdefault(history_name(history.instance), []).append(result)
     for name, results in sorted(refused.items()):
-        nodes = ", ".join(sorted(each.node for each in results))
+        nodes = abbreviate(sorted(each.node for each in results))
         last = max(results, key=lambda each: each.finished_wall)
         text = f"the last reload of {name} failed on {nodes}; a restart may fail too"
         cause = last.reason or f"exit {last.code.value}"
@@ -306,7 +236,7 @@ def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
             if result.is_degraded and history.node in online:
                 degraded.setdefault(history_name(history.instance), []).append(result)
     for name, results in sorted(degraded.items()):
-        nodes = ", ".join(sorted({each.node for each in results}))
+        nodes = abbreviate(sorted({each.node for each in results}))
         last = max(results, key=lambda each: each.finished_wall)
         text, hint = f"{name} is degraded on {nodes}", f"clusterctl explain {name}"
         cause = last.reason or f"its {last.operation} returned {last.code.value}"
@@ -385,7 +315,7 @@ def _multiply_active(
         seen = presence_by_node(part, state)
         nodes = [each.node for each in seen if each.presence is Presence.ACTIVE]
         if len(nodes) > 1:
-            text = f"{part.name} is active on {len(nodes)} nodes: {', '.join(nodes)}"
+            text = f"{part.name} is active on {len(nodes)} nodes: {abbreviate(nodes)}"
             hint = f"clusterctl explain {resource.name}"
             yield _problem("error", part.name, text, hint=hint)
 
@@ -394,11 +324,13 @@ def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
     """Return the first reason in the replicated state why `resource` is not running."""
     failed_on = ""
     for part in primitives_of(resource):
-        for each in presence_by_node(part, state):
-            if each.presence is Presence.UNKNOWN:
-                text = f"it may still be running on lost node {each.node}"
-                condition = failover_condition(state, part.name, each.node)
-                return f"{text}; {condition}" if condition else text
+        seen = presence_by_node(part, state)
+        if lost := [each.node for each in seen if each.presence is Presence.UNKNOWN]:
+            nodes = "node" if len(lost) == 1 else "nodes"
+            text = f"it may still be running on lost {nodes} {abbreviate(lost)}"
+            condition = failover_condition(state, part.name, lost[0])
+            return f"{text}; {condition}" if condition else text
+        for each in seen:
             if each.presence in (Presence.BLOCKED, Presence.FAILED):
                 failed_on = failed_on or f"it failed on {each.node}"
     absent = _offline_hosts(resource, state) if isinstance(resource, Clone) else ""
@@ -424,7 +356,7 @@ def _describe_failures(found: Sequence[Failure]) -> str:
         alike.setdefault((before, after), []).append(each)
     sentences, previous = [], ""
     for (before, after), group in [*alike.items()][:3]:
-        nodes = ", ".join(sorted({each.count.node for each in group}))
+        nodes = abbreviate(sorted({each.count.node for each in group}))
         reason = failure_document(group[0])["reason"]
         is_repeated = reason and reason == previous
         rest = after.replace(reason, "same reason", 1) if is_repeated else after
@@ -434,10 +366,11 @@ def _describe_failures(found: Sequence[Failure]) -> str:
 
 
 def _offline_hosts(clone: Resource, state: Replicated) -> str:
-    away = [m for m in state.members if m.state is MemberState.OFFLINE]
-    names = [m.name for m in away if not is_banned(clone, m.name, state)]
+    away = [m for m in hosts_of(state, clone.name) if m.state is MemberState.OFFLINE]
+    bans = Bans(clone, state)
+    names = [m.name for m in away if not bans.covers(m.name)]
     return (
-        f"{', '.join(names)} {'is' if len(names) == 1 else 'are'} offline"
+        f"{abbreviate(names)} {'is' if len(names) == 1 else 'are'} offline"
         if names
         else ""
     )
@@ -459,7 +392,7 @@ def _other_failures(
             continue
         parts = (e for e in (primitives_of(top) if top else ()) if e.name == name)
         seen = (each for part in parts for each in presence_by_node(part, state))
-        nodes = ", ".join(e.node for e in seen if e.presence is Presence.ACTIVE)
+        nodes = abbreviate(e.node for e in seen if e.presence is Presence.ACTIVE)
         text = f"{name} is running on {nodes}, but" if nodes else name
         yield _problem(
             "warning",

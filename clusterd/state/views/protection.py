@@ -16,11 +16,12 @@ from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release
 from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import takeover_wait
-from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing
+from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing, remote_timing
 from clusterd.state.activity import is_active
 from clusterd.state.documents import ProtectionBasis, ProtectionDocument
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.held_resources import held_resources, release_bound
+from clusterd.state.hosts import hosts_of
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
@@ -45,8 +46,11 @@ def protection_documents(state: Replicated, timing: str) -> list[ProtectionDocum
         if loss_policy is not None and loss_policy.proof is not None and state.hosts
         for document in view.documents(name, loss_policy)
     ]
-    for node in {each["node"] for each in documents}:
-        _add_ordering(state, [each for each in documents if each["node"] == node])
+    by_node: dict[str | None, list[ProtectionDocument]] = {}
+    for each in documents:
+        by_node.setdefault(each["node"], []).append(each)
+    for alike in by_node.values():
+        _add_ordering(state, alike)
     return documents
 
 
@@ -77,7 +81,7 @@ class _View:
         state = self._state
         hosts = [
             each
-            for each in state.hosts
+            for each in hosts_of(state, name)
             if is_active(state.status.of(each.name, name))
             and self._holdings(each).get(name) not in each.cleared
         ]
@@ -137,7 +141,14 @@ class _View:
         release = Release.STOP if basis == "pending" else loss_policy.proof
         assert release is not None, "only exclusive resources are described"
         member = max(
-            state.hosts, key=lambda m: (not m.watchdog, m.watchdog, not m.has_filter)
+            hosts_of(state, name) or state.hosts,
+            key=lambda m: (
+                release is Release.FENCE and not m.watchdog,
+                m.is_remote,
+                not m.watchdog,
+                m.watchdog,
+                not m.has_filter,
+            ),
         )
         bound = BOUNDS.of(
             release,
@@ -179,6 +190,7 @@ class _View:
         bound: float | None,
         member: Member,
     ) -> ProtectionDocument:
+        timing = remote_timing(self._timing) if member.is_remote else self._timing
         return {
             "resource": name,
             "node": None,
@@ -186,7 +198,7 @@ class _View:
             "basis": basis,
             "mechanism": _mechanism(release, basis),
             "evidence": "",
-            "wait": None if bound is None else takeover_wait(self._timing, bound),
+            "wait": None if bound is None else takeover_wait(timing, bound),
             "waits_for": "",
             "has_fencing": self._has_fencing,
             "advice": self._advice(release, basis, member),

@@ -20,6 +20,8 @@ from clusterd.model.resource import (
 from clusterd.model.status import HoldKind
 from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.documents import ReleaseName, ResourceDocument, ResourceStateName
+from clusterd.state.hosts import hosts_of
+from clusterd.state.name_lists import LISTED_IN_FULL
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import (
     Presence,
@@ -31,7 +33,7 @@ from clusterd.state.resource_state import (
     why_stopped,
     why_unmanaged,
 )
-from clusterd.state.views.bans import is_banned
+from clusterd.state.views.bans import Bans
 
 _ADDRESS_PARAMETERS = ("ip", "address")
 _STATE_NAMES: tuple[tuple[Presence, ResourceStateName], ...] = (
@@ -61,8 +63,9 @@ class NodePresence:
 def presence_by_node(
     primitive: Primitive, state: Replicated
 ) -> tuple[NodePresence, ...]:
-    """Return the state of the primitive on each member, in member order."""
-    return tuple(_node_presence(primitive, member, state) for member in state.members)
+    """Return the state of the primitive on each of its hosts, in member order."""
+    hosts = hosts_of(state, primitive.name)
+    return tuple(_node_presence(primitive, member, state) for member in hosts)
 
 
 def _node_presence(
@@ -96,7 +99,7 @@ def _observed(resource: Resource, state: Replicated) -> ResourceDocument:
         case Primitive():
             return _primitive(resource, presence_by_node(resource, state), state)
         case Group():
-            return _group(resource, resource.name, None, state)
+            return _group(resource, [_observed(e, state) for e in resource.members])
         case Clone():
             return _clone(resource, state)
         case Bundle():
@@ -106,37 +109,60 @@ def _observed(resource: Resource, state: Replicated) -> ResourceDocument:
 def _primitive(
     primitive: Primitive, seen: Sequence[NodePresence], state: Replicated
 ) -> ResourceDocument:
-    active = [each for each in seen if each.presence is Presence.ACTIVE]
-    since = [each.since_wall for each in active if each.since_wall is not None]
-    return {
-        "name": primitive.name,
-        "kind": "primitive",
-        "agent": str(primitive.agent),
-        "state": _primitive_state([each.presence for each in seen]),
-        "role": "",
-        "nodes": [each.node for each in active],
-        "expected": 1,
-        "running": min(1, len(active)),
-        "address": _address(primitive, [each.node for each in active], state),
-        "since_wall": max(since, default=None),
-        "note": "",
-        "release": _release(primitive, state),
-        "members": [],
-    }
+    return _Describer(primitive, state).document(seen)
 
 
-def _group(
-    group: Group, name: str, node: NodeName | None, state: Replicated
-) -> ResourceDocument:
-    """Describe a group; with `node`, only that node's instance of a cloned group."""
-    members = [
-        _primitive(each, _on(node, presence_by_node(each, state)), state)
-        for each in group.members
-    ]
+class _Describer:
+    """Describes a primitive; what its clone instances share is computed once."""
+
+    def __init__(self, primitive: Primitive, state: Replicated) -> None:
+        self._primitive = primitive
+        self._state = state
+        self._agent = str(primitive.agent)
+        self._release = _release(primitive, state)
+        possible = possible_params(state.configuration, primitive)
+        self._addresses = [*map(_address_in, possible)]
+
+    def on(self, member: Member) -> ResourceDocument:
+        """Describe only the instance on `member`."""
+        return self.document([_node_presence(self._primitive, member, self._state)])
+
+    def document(self, seen: Sequence[NodePresence]) -> ResourceDocument:
+        """Describe the primitive from its state on these nodes."""
+        active = [each for each in seen if each.presence is Presence.ACTIVE]
+        since = [each.since_wall for each in active if each.since_wall is not None]
+        return {
+            "name": self._primitive.name,
+            "kind": "primitive",
+            "agent": self._agent,
+            "state": _primitive_state([each.presence for each in seen]),
+            "role": "",
+            "nodes": [each.node for each in active],
+            "expected": 1,
+            "running": min(1, len(active)),
+            "address": self._address(active),
+            "since_wall": max(since) if since else None,
+            "note": "",
+            "release": self._release,
+            "members": [],
+        }
+
+    def _address(self, active: Sequence[NodePresence]) -> str | None:
+        """Return the configured address; if a rule decides, the one that is in use."""
+        possible, status = self._addresses, self._state.status
+        if len(possible) == 1:
+            return possible[0]
+        histories = (status.of(each.node, self._primitive.name) for each in active)
+        used = (_address_in(e.started.params) for e in histories if e and e.started)
+        return next((each for each in used if each in possible), possible[0])
+
+
+def _group(group: Group, members: list[ResourceDocument]) -> ResourceDocument:
+    """Describe a group, or one instance of a cloned group."""
     complete = all(each["state"] == "started" for each in members)
     nodes = [n for each in members for n in each["nodes"]]
     return {
-        "name": name,
+        "name": group.name,
         "kind": "group",
         "agent": "",
         "state": _group_state([each["state"] for each in members]),
@@ -173,20 +199,15 @@ def _bundle(bundle: Bundle, state: Replicated) -> ResourceDocument:
     }
 
 
-def _on(
-    node: NodeName | None, seen: tuple[NodePresence, ...]
-) -> tuple[NodePresence, ...]:
-    return tuple(each for each in seen if node in (None, each.node))
-
-
 def _clone(clone: Clone, state: Replicated) -> ResourceDocument:
+    allowed = _allowed_nodes(clone, state)
     copies = (
         _named_instances(clone, state)
         if clone.copies
-        else _anonymous_instances(clone, state)
+        else _anonymous_instances(clone, allowed, state)
     )
     started = [each for each in copies if each["state"] == "started"]
-    expected = expected_instances(clone, state)
+    expected = _expected_instances(clone, len(allowed))
     first = next(primitives_of(clone))
     return {
         "name": clone.name,
@@ -205,17 +226,21 @@ def _clone(clone: Clone, state: Replicated) -> ResourceDocument:
     }
 
 
-def _anonymous_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
+def _anonymous_instances(
+    clone: Clone, allowed: set[NodeName], state: Replicated
+) -> list[ResourceDocument]:
     """Describe the instances of an anonymous clone, one per node."""
     child, documents = clone.child, []
-    for node, name in _instance_names(clone, state).items():
-        if isinstance(child, Group):
-            document = _group(child, name, node, state)
-        else:
-            document = _primitive(
-                child, _on(node, presence_by_node(child, state)), state
-            )
-            document["name"] = name
+    describers = [_Describer(each, state) for each in primitives_of(clone)]
+    hosts = [
+        each
+        for each in hosts_of(state, clone.name)
+        if each.name in allowed or _is_present(clone, each, state)
+    ]
+    for member, name in zip(hosts, _instance_names(clone, hosts, state), strict=True):
+        parts = [each.on(member) for each in describers]
+        document = _group(child, parts) if isinstance(child, Group) else parts[0]
+        document["name"], node = name, member.name
         if clone.promotable and document["state"] == "started":
             histories = (state.status.of(node, e.name) for e in primitives_of(clone))
             promoted = all(map(is_promoted, histories))
@@ -239,41 +264,42 @@ def _named_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
     return [described(each) for each in clone.copies]
 
 
-def _instance_names(clone: Clone, state: Replicated) -> dict[NodeName, str]:
-    """Return each node's instance name; a node without history gets a free one."""
-    hosts, child = _hosts(clone, state), clone.child.name
-    histories = {node: state.status.of(node, child) for node in hosts}
-    known = {node: each.instance for node, each in histories.items() if each}
-    taken = {*known.values()}
+def _instance_names(clone: Clone, hosts: list[Member], state: Replicated) -> list[str]:
+    """Return each host's instance name; a host without history gets a free one."""
+    child = clone.child.name
+    histories = [state.status.of(each.name, child) for each in hosts]
+    taken = {each.instance for each in histories if each}
     names = (f"{child}:{number}" for number in range(len(hosts)))
     free = (name for name in names if name not in taken)
-    return {node: known.get(node) or next(free) for node in hosts}
+    return [each.instance if each else next(free) for each in histories]
 
 
-def _hosts(clone: Clone, state: Replicated) -> list[NodeName]:
-    """Return the members that may run or do run an instance, in member order."""
-    parts = list(primitives_of(clone))
-
-    def known(node: NodeName) -> bool:
-        return any(
-            each.node == node and each.presence is not Presence.INACTIVE
-            for part in parts
-            for each in presence_by_node(part, state)
-        )
-
-    return [
-        m.name for m in state.members if _may_host(clone, m, state) or known(m.name)
-    ]
+def _is_present(clone: Clone, member: Member, state: Replicated) -> bool:
+    return any(
+        presence(state.status.of(member.name, part.name), member)
+        is not Presence.INACTIVE
+        for part in primitives_of(clone)
+    )
 
 
-def expected_instances(clone: Clone, state: Replicated) -> int:
-    """Return how many instances should run; lost and offline nodes still count.
+def _allowed_nodes(clone: Clone, state: Replicated) -> set[NodeName]:
+    """Return the nodes that should run an instance; lost and offline ones count.
 
-    Standby and banned nodes do not count, because that is intentional. If no node is
-    left, one instance is still expected, as for a primitive: the service is down.
+    Standby and banned nodes do not count, because that is intentional.
     """
-    hosts = sum(_may_host(clone, member, state) for member in state.members)
-    room = max(1, hosts * clone.maximum_per_node)
+    bans = Bans(clone, state)
+    return {
+        each.name
+        for each in hosts_of(state, clone.name)
+        if each.state is not MemberState.PENDING
+        and not in_standby(each.name, state)
+        and not bans.covers(each.name)
+    }
+
+
+def _expected_instances(clone: Clone, nodes: int) -> int:
+    """With no node left, one instance is still expected: the service is down."""
+    room = max(1, nodes * clone.maximum_per_node)
     return room if clone.maximum is None else min(room, clone.maximum)
 
 
@@ -288,12 +314,6 @@ def lacks_promoted(
     if any(each["role"] == "promoted" for each in document["members"]):
         return False
     return wants_promotion(resource, state)
-
-
-def _may_host(resource: Resource, member: Member, state: Replicated) -> bool:
-    if member.state is MemberState.PENDING or in_standby(member.name, state):
-        return False
-    return not is_banned(resource, member.name, state)
 
 
 def _primitive_state(seen: Sequence[Presence]) -> ResourceStateName:
@@ -330,16 +350,6 @@ def _latest(documents: Sequence[ResourceDocument]) -> float | None:
     return max((wall for wall in known if wall is not None), default=None)
 
 
-def _address(
-    primitive: Primitive, nodes: Sequence[NodeName], state: Replicated
-) -> str | None:
-    """Return the configured address; if a rule decides, the one that is in use."""
-    possible = [*map(_address_in, possible_params(state.configuration, primitive))]
-    histories = (state.status.of(node, primitive.name) for node in nodes)
-    used = (_address_in(e.started.params) for e in histories if e and e.started)
-    return next((each for each in used if each in possible), possible[0])
-
-
 def _address_in(params: Mapping[str, str]) -> str | None:
     return next(filter(None, map(params.get, _ADDRESS_PARAMETERS)), None)
 
@@ -347,7 +357,8 @@ def _address_in(params: Mapping[str, str]) -> str | None:
 def _release(primitive: Primitive, state: Replicated) -> ReleaseName:
     """Return the release class; `node` instead of `fence` if watchdogs cover it."""
     configuration, name = state.configuration, primitive.name
-    histories = (state.status.of(each.name, name) for each in state.hosts)
+    hosts = hosts_of(state, name)
+    histories = (state.status.of(each.name, name) for each in hosts)
     active = (e for e in histories if e and (e.protection or is_active(e)))
     history = next(active, None)
     release = release_of(configuration, name)
@@ -355,7 +366,7 @@ def _release(primitive: Primitive, state: Replicated) -> ReleaseName:
         release = release_in_force(configuration, name, history)
     if (
         release is Release.FENCE
-        and all(each.watchdog for each in state.hosts)
+        and all(each.watchdog for each in hosts)
         and not is_unleased(configuration, name, history)
     ):
         return "node"
@@ -386,6 +397,8 @@ def _note(
         for hold in state.status.holds
         if hold.resource in names_within(resource) and hold.kind in _HOLD_TEXT
     ]
+    if len(held) > LISTED_IN_FULL:
+        return f"{len(held)} bans or pins"
     return "; ".join(held) or _moved_note(resource, document, state)
 
 

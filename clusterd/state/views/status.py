@@ -4,10 +4,12 @@ The status is built from this node's replica, even without quorum, and reports h
 it is.
 """
 
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.model.history import HistoryEntry
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import Release, Resource, names_within
@@ -59,9 +61,8 @@ def status_document(
 ) -> StatusDocument:
     """Return the status document of `api/README.md`."""
     present = _without_ended(replicated, local)
-    resources = [
-        resource_document(each, present) for each in replicated.configuration.resources
-    ]
+    resources = _cached_resources(present)
+    counts = Counter(_instance_nodes(resources))
     failed = failures(replicated, now_wall)
     protection = protection_documents(present, local.timing)
     found = problems(replicated, local, resources, failed, protection)
@@ -79,7 +80,7 @@ def status_document(
         "activity": "recovering" if is_recovering(replicated, local) else "stable",
         "stable_since_wall": _stable_since(replicated, local),
         "config": _config(replicated),
-        "nodes": [_node(m, replicated, local, resources) for m in replicated.members],
+        "nodes": [_node(m, replicated, local, counts) for m in replicated.members],
         "holds": [
             *map(hold_document, replicated.status.holds),
             *drain_documents(replicated),
@@ -91,6 +92,19 @@ def status_document(
         "protection": protection,
         "last_known": not local.has_majority,
     }
+
+
+def resource_documents(state: Replicated, local: LocalView) -> list[ResourceDocument]:
+    """Return the `resources` of the status document; do not modify them."""
+    return _cached_resources(_without_ended(state, local))
+
+
+def _describe_resources(state: Replicated) -> list[ResourceDocument]:
+    return [resource_document(each, state) for each in state.configuration.resources]
+
+
+_cached_resources = IdentityCache(_describe_resources, kept=1)
+"""Health checks and scrapes ask again and again while the state does not change."""
 
 
 def _without_ended(replicated: Replicated, local: LocalView) -> Replicated:
@@ -200,7 +214,7 @@ def _node(
     member: Member,
     replicated: Replicated,
     local: LocalView,
-    resources: list[ResourceDocument],
+    counts: Counter[str],
 ) -> NodeDocument:
     name = member.name
     is_here = name == local.node
@@ -211,7 +225,7 @@ def _node(
         "address": member.address,
         "reason": member.reason,
         "since_wall": member.since_wall,
-        "resources": sum(each == name for each in _instance_nodes(resources)),
+        "resources": counts[name],
         "heard_age": 0.0 if is_here else local.heartbeat_ages.get(name),
         "coordinator": name == _coordinator(replicated, local),
         "voter": name in local.voters,
@@ -222,6 +236,7 @@ def _node(
             else None
         ),
         "reachable": local.reaches(name),
+        "remote": member.is_remote,
     }
 
 

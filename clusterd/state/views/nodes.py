@@ -1,0 +1,168 @@
+"""The problems of nodes in `clusterctl status`: membership, fencing and links.
+
+Remote members with the same problem share one entry, so that the failure of a rack
+does not hide everything else.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from clusterd.model.fencing import Fencing, FencingState
+from clusterd.model.membership import Member, MemberState, Proof
+from clusterd.model.names import NodeName
+from clusterd.model.status import is_drained_for_reboot
+from clusterd.state.documents import ProblemDocument, Severity
+from clusterd.state.local_view import LocalView
+from clusterd.state.name_lists import abbreviate
+from clusterd.state.replicated import Replicated
+
+LOSSY = 0.1
+"""The fraction of lost heartbeats at which a link is reported."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _NodeProblem:
+    """A problem of one member. `plural` is its text for `{}` remote members."""
+
+    member: Member
+    severity: Severity
+    text: str
+    plural: str
+    cause: str = ""
+    hint: str = ""
+    plural_hint: str = ""
+    since_wall: float | None = None
+
+
+def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocument]:
+    """Yield the problems of all members."""
+    away = [each for each in state.members if each.state is not MemberState.ONLINE]
+    ended = {(e.target, e.session): e for e in state.fencings if not e.is_pending}
+    found = [_absence(each, state) for each in away]
+    found += [
+        _failed_fencing(each, last)
+        for each in away
+        if (last := ended.get((each.name, each.session)))
+        and last.state is FencingState.FAILED
+    ]
+    # Without quorum, this node is the one that is cut off.
+    others = state.members if local.has_quorum else ()
+    online = [e for e in others if e.state is MemberState.ONLINE]
+    found += [_unheard(e, local) for e in online if not local.reaches(e.name)]
+    alike: dict[object, list[_NodeProblem]] = {}
+    for each in found:
+        key = (each.severity, each.plural) if each.member.is_remote else id(each)
+        alike.setdefault(key, []).append(each)
+    for group in alike.values():
+        yield _document(group[0]) if len(group) == 1 else _merged(group)
+    peers = {e.name for e in online if not e.is_remote and local.reaches(e.name)}
+    yield from _bad_links(local, peers)
+
+
+def _document(problem: _NodeProblem) -> ProblemDocument:
+    return {
+        "severity": problem.severity,
+        "what": f"node {problem.member.name}",
+        "text": problem.text,
+        "cause": problem.cause,
+        "since_wall": problem.since_wall,
+        "next": problem.hint,
+    }
+
+
+def _merged(group: list[_NodeProblem]) -> ProblemDocument:
+    """Return one entry, with the time and the cause of the latest problem."""
+    latest = max(group, key=lambda each: each.since_wall or 0.0)
+    names: list[str] = [each.member.name for each in group]
+    cause = abbreviate(names)
+    if latest.cause and all(each.cause == latest.cause for each in group):
+        cause += f" ({latest.cause})"
+    elif latest.cause:
+        cause += f" ({latest.member.name}: {latest.cause})"
+    return {
+        "severity": latest.severity,
+        "what": "remote members",
+        "text": latest.plural.format(f"{len(group)} remote members"),
+        "cause": cause,
+        "since_wall": latest.since_wall,
+        "next": latest.plural_hint or latest.hint,
+        "nodes": names,
+    }
+
+
+def _absence(member: Member, state: Replicated) -> _NodeProblem:
+    name, word = member.name, member.state.value
+    listing = f"clusterctl node list --state {word}"
+    if member.state is MemberState.PENDING:
+        return _NodeProblem(
+            member=member,
+            severity="warning",
+            text=f"node {name} was added to the cluster, but has not come online yet",
+            plural="{} were added to the cluster, but have not come online yet",
+            plural_hint=listing,
+        )
+    planned = ""
+    if member.state is MemberState.OFFLINE and member.proof is Proof.RELEASED:
+        planned = "it shut down cleanly"
+    elif member.state is MemberState.OFFLINE and is_drained_for_reboot(
+        state.status, name
+    ):
+        planned = "it was put in standby for a reboot"
+    return _NodeProblem(
+        member=member,
+        severity="warning" if planned else "error",
+        text=f"node {name} is {word}",
+        plural=f"{{}} are {word}",
+        cause=planned or member.reason,
+        hint=f"clusterctl node show {name}",
+        plural_hint=listing,
+        since_wall=member.since_wall,
+    )
+
+
+def _failed_fencing(member: Member, fencing: Fencing) -> _NodeProblem:
+    what = "fenced" if fencing.stops_resources else "unfenced"
+    return _NodeProblem(
+        member=member,
+        severity="error",
+        text=f"{member.name} could not be {what}",
+        plural=f"{{}} could not be {what}",
+        cause=fencing.detail,
+        hint="clusterctl fencing status",
+        since_wall=fencing.ended_wall,
+    )
+
+
+def _unheard(member: Member, local: LocalView) -> _NodeProblem:
+    here, name = local.node, member.name
+    if member.is_remote:  # It dials the voters, so it has no entry in the link list.
+        return _NodeProblem(
+            member=member,
+            severity="warning",
+            text=f"{here} receives no heartbeats from remote member {name}",
+            plural=f"{here} receives no heartbeats from {{}}",
+            hint=f"check that the remote members can connect to {here}",
+        )
+    return _NodeProblem(
+        member=member,
+        severity="warning",
+        text=f"{here} receives no heartbeats from {name}, but other nodes do",
+        plural="",
+        cause=f"check the network between {here} and {name}",
+        hint="clusterctl node link list",
+    )
+
+
+def _bad_links(local: LocalView, peers: set[NodeName]) -> Iterator[ProblemDocument]:
+    for link in local.links:
+        if link.peer not in peers or (link.state == "up" and link.loss < LOSSY):
+            continue
+        how = f"has {link.loss:.0%} loss" if link.state == "up" else f"is {link.state}"
+        yield {
+            "severity": "warning",
+            "what": f"link {link.address}",
+            "text": f"link {link.address} to {link.peer} {how}",
+            "cause": link.trouble,
+            "since_wall": None,
+            "next": "clusterctl node link list",
+        }

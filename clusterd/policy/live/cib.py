@@ -81,7 +81,7 @@ def to_cib(state: ClusterState) -> Cib:
         },
         options=options(state),
         nodes=tuple(_node(state, name, remotes) for name in names),
-        resources=resources(state, remotes),
+        resources=resources(state),
         constraints=constraints(state),
         rsc_defaults=defaults(state),
         op_defaults=operation_defaults(state.configuration, may_fence=may_fence(state)),

@@ -54,7 +54,7 @@ from clusterd.policy.live.notation import (
     score,
 )
 from clusterd.policy.live.proxy_recovery import effective_constraints
-from clusterd.policy.live.remote_members import RemoteMembers
+from clusterd.policy.live.remote_members import RemoteMembers, remote_members
 
 SUPPORTED_OPTIONS = frozenset(
     spec.pacemaker_names[0] for spec in PROPERTY_TABLE if spec.forwarded
@@ -100,11 +100,11 @@ def options(state: ClusterState) -> tuple[Block, ...]:
     return blocks("cluster-options", pairs, choices)
 
 
-def resources(state: ClusterState, remotes: RemoteMembers) -> tuple[CibResource, ...]:
+def resources(state: ClusterState) -> tuple[CibResource, ...]:
     """Return every configured resource."""
     writer = _Writer(
         state=state,
-        remotes=remotes,
+        remotes=remote_members(state),
         held=frozenset(primitives_in_maintenance(state)),
         anti_colocated=frozenset(_anti_colocated_clones(state.configuration)),
         may_fence=may_fence(state),

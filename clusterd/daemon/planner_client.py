@@ -20,6 +20,7 @@ from clusterd.host.planner_frames import (
     frame,
     layout_trailer,
 )
+from clusterd.host.realtime import demote_child
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
@@ -126,6 +127,7 @@ class PlannerClient:
                 pass_fds=(theirs.fileno(),),
                 stdin=subprocess.DEVNULL,
             )
+        demote_child(self._process.pid)
         ours.setblocking(False)  # noqa: FBT003
         reader, self._writer = await asyncio.open_connection(sock=ours)
         self._ready.set()

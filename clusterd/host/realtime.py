@@ -7,6 +7,7 @@ process logs what is missing and runs anyway. System calls that Python lacks go 
 ctypes. Sources: sched(7), mlockall(2), proc(5), timerfd_create(2).
 """
 
+import contextlib
 import ctypes
 import gc
 import os
@@ -50,6 +51,22 @@ def has_realtime_priority() -> bool:
     """Return whether this process has the priority that `enable_realtime` sets."""
     is_round_robin = os.sched_getscheduler(0) == os.SCHED_RR
     return is_round_robin and os.sched_getparam(0).sched_priority == PRIORITY
+
+
+def demote_child(pid: int, *, stays_realtime: bool = False) -> None:
+    """Lower the priority of a child that has just been spawned.
+
+    A Python program needs 0.1 to 0.5 s of CPU to start, and at the inherited priority
+    would take turns of 0.1 s with the heartbeats. Spawning it with normal priority is
+    no remedy: the parent waits for the `exec`, for seconds on an overloaded host. With
+    `stays_realtime` it still precedes all normal processes.
+    """
+    policy, priority = (
+        (os.SCHED_RR, PRIORITY - 1) if stays_realtime else (os.SCHED_OTHER, 0)
+    )
+    if has_realtime_priority():
+        with contextlib.suppress(OSError):  # It has exited.
+            os.sched_setscheduler(pid, policy, os.sched_param(priority))
 
 
 class BootTimer:

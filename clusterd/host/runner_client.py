@@ -32,6 +32,7 @@ from clusterd.host.agent_files import (
     not_found_message,
 )
 from clusterd.host.clock import wall_time
+from clusterd.host.realtime import demote_child
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName
 from clusterd.model.note import Level, Note
@@ -346,7 +347,7 @@ def _start_runner(settings: RunnerSettings) -> int:
     if settings.stderr is not None:
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
         actions.append((os.POSIX_SPAWN_OPEN, 2, str(settings.stderr), flags, 0o640))
-    return os.posix_spawn(
+    pid = os.posix_spawn(
         argv[0],
         argv,
         os.environ,
@@ -355,3 +356,5 @@ def _start_runner(settings: RunnerSettings) -> int:
         setsigmask=(),
         setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),
     )
+    demote_child(pid)
+    return pid

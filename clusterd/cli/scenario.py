@@ -36,9 +36,10 @@ from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.retries import due_retries, without_bans
 from clusterd.policy.live.rollouts import advance_rollouts
 from clusterd.safety.lease import takeover_wait
-from clusterd.safety.timing import parse_timing, remote_timing
+from clusterd.safety.timing import parse_timing
 from clusterd.state.held_resources import leased_resources, release_bound
 from clusterd.state.replicated import Replicated
+from clusterd.state.timing import cluster_timing, takeover_timing
 from clusterd.state.views.failover import failover_conditions
 from clusterd.wire.codec import from_data
 
@@ -180,10 +181,10 @@ def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float |
     """
     if not timing:
         return {}
-    cluster = parse_timing(timing)
+    in_force = cluster_timing(state, parse_timing(timing)).in_force
     waits: dict[tuple[str, str], float | None] = {}
     for member in state.members:
-        profile = remote_timing(cluster) if member.is_remote else cluster
+        profile = takeover_timing(state, member, in_force)
         fenced = _last_fencing_duration(state, member.name)
         by_fencing = [] if fenced is None else [profile.loss + fenced]
         for name, release in leased_resources(state, member.name).items():

@@ -27,12 +27,12 @@ from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition
-from clusterd.safety.timing import Timing
 from clusterd.state.command import (
     AddMember,
     Backoff,
     ClearHold,
     Command,
+    ConfirmTiming,
     EndFencing,
     EndMove,
     Forget,
@@ -44,6 +44,7 @@ from clusterd.state.command import (
     SetAttributes,
     SetDrain,
     SetRollouts,
+    SetTiming,
     StartFencing,
     TakeOver,
 )
@@ -66,9 +67,8 @@ class CoordinatorMachine:
     The inputs are `lead`, `follow`, `applied`, `planned`, `plan_failed` and `tick`.
     """
 
-    def __init__(self, node: NodeName, timing: Timing) -> None:
+    def __init__(self, node: NodeName) -> None:
         self._node = node
-        self._timing = timing
         self._term: int | None = None
         self._in_charge = False
         self._dirty = False
@@ -136,6 +136,7 @@ class CoordinatorMachine:
         """Handle a committed command and the resulting state."""
         if isinstance(command, TakeOver) and command.term == self._term:
             self._in_charge = True
+            self._wake = context.now  # Its predecessor may be due for eviction.
             self._backoff.take_over(context.state.status, context.now, context.wall)
             self._dirty = True
         if not self._in_charge:
@@ -247,7 +248,7 @@ class CoordinatorMachine:
 
     def _next_wake(self, context: Context) -> float:
         """Return the next heartbeat, or earlier when a lost node's lease ends."""
-        wake = context.now + self._timing.heartbeat
+        wake = context.now + context.timing.heartbeat
         for member in context.state.full_members:
             if member.state is MemberState.LOST:
                 over = next_release_time(context, member)
@@ -273,7 +274,7 @@ class CoordinatorMachine:
                 return self._attributes.needs_plan(context.state, agent, context.now)
             case Forget() | IssueToken() | TakeOver() | AddMember() | StartFencing():
                 return False
-            case ReportProxy() | SetDrain():
+            case ReportProxy() | SetDrain() | SetTiming() | ConfirmTiming():
                 return False
             case _:
                 return True

@@ -23,6 +23,7 @@ from clusterd.state.held_resources import (
     release_bound,
 )
 from clusterd.state.replicated import Replicated
+from clusterd.state.timing import takeover_timing
 
 _remote_timing = cache(remote_timing)
 
@@ -201,7 +202,7 @@ def release_times(
     ids = {each.name: each.raft_id for each in context.state.full_members}
     acks = context.membership.last_acks(member, context.now)
     known = {ids[name]: instant for name, instant in acks.items() if name in ids}
-    timing = context.timing_of(member)
+    timing = takeover_timing(context.state, member, context.timing)
     if released_at(context.voters, known, timing, 0.0) is None:
         return None
     held = set(held_resources(context.state, member.name).values())

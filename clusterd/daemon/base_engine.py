@@ -2,12 +2,10 @@
 
 import asyncio
 import itertools
-import math
 import os
 import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from pathlib import Path
 from typing import Generic, TypeAlias, TypeVar, assert_never, cast
 
 from clusterd import __version__
@@ -31,7 +29,7 @@ from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.status import Operation
 from clusterd.net.statistics import LinkStatistics
-from clusterd.node.effects import Effect, HoldLease, LogNote, Respond, Stop
+from clusterd.node.effects import Effect, HoldLease, LogNote, Respond, SetTimeouts, Stop
 from clusterd.node.inputs import (
     ClientRequest,
     GuardAttached,
@@ -94,10 +92,7 @@ class BaseEngine(ABC, Generic[M_co]):
             on_stalled=lambda: self._feed(GuardStalled()),
             on_note=log,
             stall_timeout=timing.lease,
-            arguments=(
-                *_watchdog_arguments(paths.watchdog, timing),
-                *(("--cgroup", f"{paths.cgroup}") if paths.cgroup else ()),
-            ),
+            arguments=guard_arguments(paths, timing),
         )
         self._agent_calls = AgentCalls(instance, self._runner.perform)
         self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
@@ -250,6 +245,8 @@ class BaseEngine(ABC, Generic[M_co]):
                 self._guard.send_lease(until, session, exclusive, asked, stops)
             case RunAgent() | KillAgent() | CollectedAgent() | Unwatch():
                 self._runner.perform(effect)
+            case SetTimeouts(lease=lease):
+                self._guard.stall_timeout = lease
             case Respond():
                 self._resolve_reply(effect)
             case LogNote(note=note):
@@ -285,8 +282,10 @@ class BaseEngine(ABC, Generic[M_co]):
 AnyEngine: TypeAlias = BaseEngine[Machine]
 
 
-def _watchdog_arguments(device: Path | None, timing: Timing) -> tuple[str, ...]:
-    """Return the guard's watchdog options; the timeout is at least two leases."""
-    if device is None:
-        return ()
-    return ("--watchdog", f"{device}", "--timeout", f"{math.ceil(2 * timing.lease)}")
+def guard_arguments(paths: Paths, timing: Timing) -> tuple[str, ...]:
+    """Return the options with which a new guard is started."""
+    watchdog = ("--watchdog", f"{paths.watchdog}", "--timeout", f"{timing.watchdog}")
+    return (
+        *(watchdog if paths.watchdog else ()),
+        *(("--cgroup", f"{paths.cgroup}") if paths.cgroup else ()),
+    )

@@ -30,6 +30,7 @@ from clusterd.node.effects import (
     SendRaft,
     SendRemote,
     SendVoter,
+    SetTimeouts,
     Stop,
     StoreView,
     SyncProxy,
@@ -42,6 +43,7 @@ LocalEffect: TypeAlias = (
     | KillAgent
     | CollectedAgent
     | Unwatch
+    | SetTimeouts
     | Respond
     | LogNote
     | Stop
@@ -90,6 +92,11 @@ class EffectDispatcher:
                 adapters.fencing.perform(effect)
             case SyncProxy() | CallGate() | RemoveProxySpec():
                 adapters.proxies.perform(effect)
+            case SetTimeouts():
+                adapters.network.set_heartbeat(
+                    effect.heartbeat, effect.slowest_heartbeat
+                )
+                adapters.perform_local(effect)
             case Connect(peers=peers):
                 adapters.network.set_peers(peers)
                 adapters.member_addresses.update(peers)

@@ -6,7 +6,7 @@
 from collections.abc import Awaitable, Callable
 
 from clusterd.daemon.agent_metadata import MetadataCache
-from clusterd.daemon.base_engine import BaseEngine
+from clusterd.daemon.base_engine import BaseEngine, guard_arguments
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.effect_dispatch import Adapters, EffectDispatcher
 from clusterd.daemon.fence_calls import FenceCalls
@@ -75,6 +75,7 @@ class Engine(BaseEngine[NodeMachine]):
         machine = NodeMachine(
             self._settings(), WireCodec(), store.restored, system_rng, boot_time()
         )
+        self._guard.arguments = guard_arguments(paths, machine.timing.profile)
         own = machine.state.member(identity.name)
         self.network = PeerNetwork(
             identity.name,

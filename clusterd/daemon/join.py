@@ -107,7 +107,7 @@ class JoinHandler:
             key, signed = b"", sign_for(member, request.request, authority)
         return JoinReply(
             cluster=engine.identity.cluster,
-            timing=engine.identity.timing,
+            timing=engine.machine.settings.timing.name,
             raft_id=member.raft_id,
             certificate=signed,
             authority_certificate=load_credentials(self._keys).trusted_cas,

@@ -10,7 +10,6 @@ from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
-from clusterd.safety.timing import parse_timing
 from clusterd.state.activity import may_be_active
 from clusterd.state.command import RemoveMember, SetHold
 from clusterd.state.membership import check_remaining_voters
@@ -39,7 +38,7 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
         RemoveMember(node=name, author=author, wall=wall_time())
     )
     if not isinstance(reply, Refused):
-        grace = parse_timing(engine.identity.timing).removal_grace
+        grace = engine.machine.settings.timing.removal_grace
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(grace):
                 await _wait_until_removed(engine)

@@ -15,7 +15,7 @@ from clusterd.api.backend import (
     TokenOptions,
     UserCredentials,
 )
-from clusterd.api.errors import from_refusal, request_error
+from clusterd.api.errors import from_refusal, not_safe, request_error
 from clusterd.api.remote_server import RemoteServer
 from clusterd.daemon import enrolment, peer_commands
 from clusterd.daemon.advertised_address import (
@@ -445,9 +445,16 @@ class Lifecycle:
         if not requested:
             return (FAST if self._is_realtime else DEFAULT).name
         try:
-            return parse_timing(requested).name
+            timing = parse_timing(requested)
         except ValueError as error:
             raise request_error("E-USAGE", str(error)) from None
+        if timing.is_strict and not self._is_realtime:
+            raise not_safe(
+                f"timing profile {timing.name} needs real-time priority, which this"
+                " daemon does not have",
+                "start the daemon with the packaged clusterd.service",
+            )
+        return timing.name
 
     def _membership(
         self, identity: NodeIdentity, members: tuple[NodeName, ...]

@@ -18,7 +18,10 @@ from clusterd.node.inputs import Batch, Input, Tick
 from clusterd.node.interface import Machine
 
 STALL = 0.5
-"""Seconds by which the timer may be late before a warning is logged."""
+"""Seconds by which the timer may be late before a warning is logged.
+
+With a short loss timeout, half of that is enough.
+"""
 
 
 class Runtime:
@@ -115,13 +118,15 @@ class Runtime:
                 return
             self._timer.cancel()
         self._due = due
-        delay = max(0.0, due - boot_time())
-        self._timer = asyncio.get_running_loop().call_later(delay, self._wake)
+        now = boot_time()
+        delay = max(0.0, due - now)
+        loop = asyncio.get_running_loop()
+        self._timer = loop.call_later(delay, self._wake, now + delay)
 
-    def _wake(self) -> None:
-        late = boot_time() - self._due
+    def _wake(self, expected: float) -> None:
+        late = boot_time() - expected
         self._timer = None
-        if late > STALL:
+        if late > min(STALL, self.machine.settings.timing.loss / 2):
             text = f"the event loop was stalled for {late:.1f} s"
             self._log(Note(name="stalled", level=Level.WARNING, text=text))
         self.feed(Tick())

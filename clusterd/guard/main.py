@@ -54,7 +54,6 @@ def _build_server(
 ) -> Server:
     """Connect the components and resume from the previous guard's state."""
     path: Path = options.socket
-    open_device = partial(_open_watchdog, options.watchdog, options.timeout)
     network = HostNetwork(path)  # First, so that no removal is missed.
     enforcement = (
         Enforcement.KERNEL_LIFETIME if lease_filter is None else Enforcement.NFT
@@ -62,6 +61,9 @@ def _build_server(
     addresses = LeasedAddresses(AddressManager(), lease_filter, boot_time, network)
     store = StateFile(path)
     state = store.load()
+    # The log records the watchdog timeout of a session, so a longer one would end it.
+    kept = int(state.watchdog) if state.lease.session > state.forfeited else 0
+    open_device = partial(_open_watchdog, options.watchdog, kept or options.timeout)
     feeder = WatchdogFeeder(open_device, boot_time, state.watchdog)
     enforcer = LeaseEnforcer(
         addresses=addresses,

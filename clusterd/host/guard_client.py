@@ -29,6 +29,7 @@ from clusterd.host.guard_protocol import (
     receive_message,
     send_message,
 )
+from clusterd.host.realtime import demote_child
 from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.protection import GuardRule, StopStep
@@ -78,10 +79,10 @@ class GuardClient:
         self._on_released = on_released
         self._on_stalled = on_stalled
         self._on_note = on_note
-        self._stall_timeout = stall_timeout
+        self.stall_timeout = stall_timeout
         self._unanswered_since: float | None = None
         self._is_stalled = False
-        self._arguments = tuple(arguments)
+        self.arguments = tuple(arguments)
         self._socket: socket.socket | None = None
         self._lease: Lease | None = None
         self._sent: Lease | None = None
@@ -147,10 +148,10 @@ class GuardClient:
 
     def _check_stall(self) -> None:
         self._unanswered_since = self._unanswered_since or boot_time()
-        if self._unanswered_seconds() > self._stall_timeout:
+        if self._unanswered_seconds() > self.stall_timeout:
             self._on_readable()  # The daemon itself may have been stalled.
         silence = self._unanswered_seconds()
-        if silence > self._stall_timeout and not self._is_stalled:
+        if silence > self.stall_timeout and not self._is_stalled:
             self._is_stalled = True
             text = (
                 "the self-fencing process (clusterd.guard) seems to hang: it has not"
@@ -190,7 +191,7 @@ class GuardClient:
         self._send(encode({"verb": "attach"}))
 
     def _spawn(self) -> None:
-        """Spawn a guard in its own session; it inherits our priority.
+        """Spawn a guard in its own session; it raises its priority once it is ready.
 
         posix_spawn blocks the loop for less than a millisecond, and unlike `subprocess`
         it leaves no object that waits for a process which is meant to outlive us.
@@ -205,7 +206,7 @@ class GuardClient:
         try:
             self._process = os.posix_spawn(
                 sys.executable,
-                [*command, *self._arguments],
+                [*command, *self.arguments],
                 os.environ,
                 file_actions=[null, (os.POSIX_SPAWN_DUP2, 0, 1)],
                 setsid=True,
@@ -218,6 +219,7 @@ class GuardClient:
                 f" quorum loss: {error}",
             )
         else:
+            demote_child(self._process, stays_realtime=True)
             text = (
                 "started the self-fencing process (clusterd.guard, pid"
                 f" {self._process}), which stops resources on quorum loss"

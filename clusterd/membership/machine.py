@@ -89,6 +89,12 @@ class MembershipMachine(Renewals):
         if voters != self._voters:
             self._voters, self._voters_since = voters, now
 
+    def set_timing(self, heartbeat: float, loss: float, now: float) -> None:
+        """Change the heartbeat interval and the loss timeout."""
+        self._heartbeat = heartbeat
+        self._next_at = min(self._next_at, now + heartbeat)
+        self.peers.gap = loss
+
     def refuse(
         self,
         sessions: Mapping[tuple[NodeName, int], int],

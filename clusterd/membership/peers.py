@@ -58,7 +58,7 @@ class Peers:
     def __init__(self, start: float, gap: float) -> None:
         """Treat a silence over `gap` seconds as the end of a series of renewals."""
         self._start = start
-        self._gap = gap
+        self.gap = gap
         self._peers: dict[NodeName, Peer] = {}
 
     def get(self, name: NodeName) -> Peer:
@@ -69,7 +69,7 @@ class Peers:
 
     def record_renewal(self, renew: Renew, now: float) -> Peer:
         """Update a full member's state from its renewal."""
-        peer = self.record_own_status(renew, now, self._gap)
+        peer = self.record_own_status(renew, now, self.gap)
         peer.heard = renew.heard
         peer.refusals = renew.refusals
         if renew.covers_remotes:
@@ -118,7 +118,7 @@ class Peers:
         node would otherwise conclude that everyone is silent.
         """
         peer = self.get(observer)
-        if not peer.ever_heard or now - peer.heard_at > self._gap:
+        if not peer.ever_heard or now - peer.heard_at > self.gap:
             return None
         return peer.heard.get(subject)
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import TypeAlias
 
 import grpc
@@ -23,6 +24,7 @@ from clusterd.net.streams import (
     create_queue,
     drain,
     first_of,
+    peer_timeout_for,
     silence_timeout_for,
 )
 from clusterd.wire.errors import WireError
@@ -193,8 +195,9 @@ class Dialer:
 
     async def _await_silence(self) -> None:
         self.received_at = asyncio.get_running_loop().time()
-        silence = silence_timeout_for(self._kind, self._local)
-        await await_silence(lambda: self.received_at, silence)
+        timeout = partial(silence_timeout_for, self._kind, self._local)
+        await await_silence(lambda: self.received_at, timeout)
+        silence = timeout()
         raise StreamLostError(f"{self._address}: nothing received for {silence:.1f} s")
 
     def _handle_frame(self, data: bytes) -> None:
@@ -211,9 +214,9 @@ class Dialer:
         # Renewals and acks keep a heartbeat stream busy, so there pings only measure
         # the round trip. On an idle stream they let both ends detect a dead link.
         clock = asyncio.get_running_loop()
-        step = silence_timeout_for(self._kind, self._local) / _PINGS_PER_SILENCE
         asked_at = -_RTT_INTERVAL
         while True:
+            step = peer_timeout_for(self._kind, self._local) / _PINGS_PER_SILENCE
             now = clock.time()
             quiet_since = min(self.received_at, self._sent_at)
             if now - quiet_since > step or now - asked_at > _RTT_INTERVAL:

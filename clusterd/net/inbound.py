@@ -41,7 +41,7 @@ class InboundStreams:
     """
 
     def __init__(self, silence: float) -> None:
-        self._silence_timeout = silence
+        self.silence_timeout = silence
         self._daemons: dict[NodeName, _RemoteDaemon] = {}
 
     def duplicate_reason(self, node: NodeName, instance: str, now: float) -> str:
@@ -50,7 +50,7 @@ class InboundStreams:
         if daemon is None or daemon.instance == instance or not daemon.streams:
             return ""
         age = now - daemon.received_at
-        if age > self._silence_timeout:
+        if age > self.silence_timeout:
             return ""
         return (
             f"another daemon named `{node}` is connected from {daemon.address} and was"

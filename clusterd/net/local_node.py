@@ -36,6 +36,8 @@ class LocalNode:
     raft_id: int
     on_removed: Callable[[NodeName], None]
     """Called with the name of a peer which reports that this node was removed."""
+    slowest_heartbeat: float = 0.0
+    """While the timing profile changes: the longest interval that a peer may use."""
 
     @property
     def metadata(self) -> tuple[tuple[str, str], ...]:
@@ -45,4 +47,9 @@ class LocalNode:
     @property
     def silence_timeout(self) -> float:
         """Seconds without data after which a heartbeat stream is closed."""
+        return max(self.peer_timeout, SILENCE_HEARTBEATS * self.slowest_heartbeat)
+
+    @property
+    def peer_timeout(self) -> float:
+        """The shortest `silence_timeout` that a peer may have."""
         return max(SILENCE_MIN, SILENCE_HEARTBEATS * self.heartbeat)

@@ -33,7 +33,7 @@ class Peer:
     ) -> None:
         """`address` is a comma-separated `host:port` list in order of preference."""
         self.address = address
-        self._failover_timeout = _FAILOVER_HEARTBEATS * local.heartbeat
+        self._local = local
         self.links: Sequence[Link] = tuple(
             Link(local, name, each, counters, on_frame) for each in links_of(address)
         )
@@ -53,7 +53,8 @@ class Peer:
         """The link for Raft messages and requests; fails over if it is silent."""
         if len(self.links) > 1:
             now = asyncio.get_running_loop().time()
-            if now - self._active.received_at > self._failover_timeout:
+            timeout = _FAILOVER_HEARTBEATS * self._local.heartbeat
+            if now - self._active.received_at > timeout:
                 self._active = max(self.links, key=lambda each: each.rank)
         return self._active
 

@@ -170,6 +170,11 @@ class PeerNetwork:
         await asyncio.gather(*(each.stop(_GRACE) for each in self._servers.values()))
         await asyncio.gather(*self._background_tasks, return_exceptions=True)
 
+    def set_heartbeat(self, own: float, slowest: float) -> None:
+        """Adapt all link timeouts to this node's and its peers' heartbeat intervals."""
+        self._local.heartbeat, self._local.slowest_heartbeat = own, slowest
+        self._inbound.silence_timeout = self._local.silence_timeout
+
     def set_peers(self, peers: Mapping[NodeName, str]) -> None:
         """Set the members and their addresses (comma-separated for several links).
 

@@ -7,6 +7,7 @@ check. It refuses remote members, which have a service of their own.
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import NoReturn
 
 import grpc
@@ -211,8 +212,8 @@ class PeerServer:
                 self._handlers.on_frame(node, frame)
 
     async def _await_silence(self, stream: InboundStream) -> None:
-        silence = silence_timeout_for(stream.kind, self._local)
-        await await_silence(lambda: stream.received_at, silence)
+        timeout = partial(silence_timeout_for, stream.kind, self._local)
+        await await_silence(lambda: stream.received_at, timeout)
         raise TimeoutError
 
     async def _bulk(self, _: AsyncIterator[bytes], context: ServerContext) -> bytes:

@@ -48,6 +48,12 @@ def silence_timeout_for(kind: StreamKind, local: LocalNode) -> float:
     return factor * local.silence_timeout
 
 
+def peer_timeout_for(kind: StreamKind, local: LocalNode) -> float:
+    """Return the seconds without data after which the peer may close a stream."""
+    factor = _RAFT_TIMEOUT_FACTOR if kind is StreamKind.RAFT else 1
+    return factor * local.peer_timeout
+
+
 class Stream(Protocol):
     """Either end of a gRPC stream that carries bytes."""
 
@@ -111,19 +117,21 @@ def messages_in(frame: Frame) -> int:
     return len(frame.messages) if isinstance(frame, RaftBatch) else 1
 
 
-async def await_silence(received_at: Callable[[], float], silence: float) -> None:
-    """Return once nothing has arrived for `silence` seconds, at most a tick late.
+async def await_silence(
+    received_at: Callable[[], float], silence: Callable[[], float]
+) -> None:
+    """Return once nothing has arrived for `silence()` seconds, at most a tick late.
 
     `received_at` returns the loop time of the last data. After this process stalls,
     timers fire before the sockets are read, so a tick that is itself late is ignored.
     """
     clock = asyncio.get_running_loop()
-    step = silence / _TICKS_PER_SILENCE
     while True:
+        step = silence() / _TICKS_PER_SILENCE
         due = clock.time() + step
         await asyncio.sleep(step)
         now = clock.time()
-        if now - due < step and now - received_at() > silence:
+        if now - due < step and now - received_at() > silence():
             return
 
 

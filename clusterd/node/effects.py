@@ -167,6 +167,18 @@ class Respond:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class SetTimeouts:
+    """Adapt the timeouts of the links and of the guard to the timing, in seconds.
+
+    While the profile changes, a peer may send only every `slowest_heartbeat`.
+    """
+
+    heartbeat: float
+    slowest_heartbeat: float
+    lease: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LogNote:
     """Write a line to the daemon's log."""
 
@@ -189,6 +201,7 @@ Effect: TypeAlias = (
     | SendVoter
     | StoreView
     | Connect
+    | SetTimeouts
     | RunAgent
     | KillAgent
     | CollectedAgent

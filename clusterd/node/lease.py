@@ -97,7 +97,8 @@ class LeaseHolder:
 
     def __init__(self, node: NodeName, timing: Timing, now: float) -> None:
         self._node = node
-        self._timing = timing
+        self.length = timing.lease
+        """Seconds for which a renewal is valid. A granted lease is never shortened."""
         self._session = 0
         self.forfeited = 0
         self.released = 0
@@ -160,6 +161,10 @@ class LeaseHolder:
         ):
             self.forfeit(own.session)
 
+    def allow_for_earlier_starts(self, until: float) -> None:
+        """Set the latest deadline of a start that a previous daemon can have sent."""
+        self._start_deadline = until
+
     def reserve_start_deadline(self) -> float:
         """Return and record the latest time at which a start sent now may begin."""
         self._start_deadline = max(self._start_deadline, self.until)
@@ -192,7 +197,7 @@ class LeaseHolder:
         base = lease_base(voters, acked)
         if base is None:
             return []
-        until = base + self._timing.lease
+        until = base + self.length
         exclusive = self._exclusive
         if self._boot and not self._is_boot_known:
             # The reboot stopped these and none can start yet. If the guard knew of
@@ -256,9 +261,7 @@ class LeaseHolder:
         is_last = now >= self._start_deadline or not is_same_runner
         if is_last:
             self._first_query_at = self._first_query_at or now
-            self._next_query_at = (
-                now + self._timing.loss
-            )  # Retry: the guard may be frozen.
+            self._next_query_at = now + self.length / 2  # The guard may be frozen.
         else:
             self._next_query_at = self._start_deadline
         return [

@@ -23,6 +23,7 @@ from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeChange
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
@@ -41,6 +42,7 @@ from clusterd.node.effects import (
     RequestPlan,
     Respond,
     SendRemote,
+    SetTimeouts,
     Stop,
     link_effects,
 )
@@ -82,7 +84,7 @@ from clusterd.node.raft_driver import (
     RaftOutput,
     Ticker,
     WriteTimer,
-    tick_length,
+    heartbeat_ticks,
 )
 from clusterd.node.recovery import HAS_QUORUM, without_others
 from clusterd.node.remote.relay import Relay
@@ -90,10 +92,12 @@ from clusterd.node.resource_host import ResourceHost
 from clusterd.node.rollback_check import step_unless_rolled_back, verify_log
 from clusterd.node.settings import NodeSettings
 from clusterd.node.state_machine import StateMachine
+from clusterd.node.timing import LocalTiming, TimingFollower
 from clusterd.node.two_node import TwoNodeTakeover
 from clusterd.raft.follower import LEADER_MESSAGE_RULES
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message
+from clusterd.safety.lease import lease_base
 from clusterd.state.command import (
     ChangeSessions,
     EndFencing,
@@ -104,6 +108,7 @@ from clusterd.state.command import (
 )
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
+from clusterd.state.timing import takeover_timing
 
 MAX_INFLIGHT_APPENDS = 16
 """Unacknowledged append messages per follower.
@@ -127,15 +132,17 @@ class NodeMachine:
         """Restore the node from its saved log; call `start` before anything else."""
         timing = settings.timing
         self.settings = settings
+        """Its `timing` follows the log, and is the one in force."""
         initial = Replicated()
         if restored.snapshot is not None and restored.snapshot.data:
             initial = codec.state_from_bytes(restored.snapshot.data)
         self._state_machine = StateMachine(codec, initial)
         self._state_machine.append(restored.entries)
+        self._timing = TimingFollower(timing, self._state_machine, now)
         config = RaftConfig(
             id=settings.raft_id,
             election_ticks=TICKS_PER_LOSS,
-            heartbeat_ticks=max(1, round(timing.heartbeat / tick_length(timing.loss))),
+            heartbeat_ticks=heartbeat_ticks(timing),
             max_entries_bytes=settings.append_bytes,
             max_inflight=MAX_INFLIGHT_APPENDS,
             acks_commit_updates=False,
@@ -161,7 +168,7 @@ class NodeMachine:
         self._balancers = BalancerReconciler(settings.name)
         self._is_caught_up = False
         self._last_restored = restored.entries[-1].index if restored.entries else 0
-        self._coordinator = CoordinatorMachine(settings.name, timing)
+        self._coordinator = CoordinatorMachine(settings.name)
         self._fencing = FencingDriver(rng)
         self._takeover = TwoNodeTakeover(self._driver, rng)
         self._fence_agents: frozenset[AgentName] = frozenset()
@@ -198,6 +205,11 @@ class NodeMachine:
     def state(self) -> Replicated:
         """This node's copy of the replicated state."""
         return self._state_machine.state
+
+    @property
+    def timing(self) -> LocalTiming:
+        """This node's timing, which differs from the profile during a change."""
+        return self._timing.current
 
     @property
     def voters(self) -> frozenset[int]:
@@ -267,8 +279,12 @@ class NodeMachine:
         """Replay the log and return the initial effects."""
         self._now, self._wall = now, wall
         self._host.set_time(now, wall)
-        effects = self._on_state_changed()
+        effects = [*self._apply_timing(), *self._on_state_changed()]
         effects.extend(self._process_raft_output(self._driver.drain()))
+        timing, own = self.settings.timing, self.state.member(self.settings.name)
+        if own is not None and own.state is MemberState.LOST:
+            timing = takeover_timing(self.state, own, timing)
+        self._host.lease.allow_for_earlier_starts(now + timing.lease)
         return effects
 
     def deadline(self) -> float:
@@ -451,6 +467,8 @@ class NodeMachine:
             self._membership.remote_silence.note_listening(self._now)
         effects.extend(link_effects(self._membership.tick(self._now)))
         effects.extend(self._renew_lease())
+        if self._timing.is_changing:
+            self._confirm_timing()
         effects.extend(self._host.tick())
         effects.extend(self._run_balancers())
         self._driver.reconcile_voters()
@@ -536,10 +554,42 @@ class NodeMachine:
         self._membership.set_members(self.state.members)
         self._address_book.update(self.state.full_members)
         return [
+            *(self._apply_timing() if self._timing.update(self._now) else ()),
             *self._renew_lease(),
             *self._update_connections(),
             *self._describe_fence_agents(),
         ]
+
+    def _apply_timing(self) -> list[Effect]:
+        """Set every timer that depends on the timing profile."""
+        local = self.timing
+        timing = local.in_force
+        self.settings = replace(self.settings, timing=timing)
+        self._membership.set_timing(timing.heartbeat, timing.loss, self._now)
+        self._host.lease.length = local.lease
+        self._write_timer.loss = timing.loss
+        self._driver.set_timing(local.fastest, timing.loss)
+        self._retime_ticker()
+        timeouts = SetTimeouts(
+            heartbeat=timing.heartbeat,
+            slowest_heartbeat=local.slowest.heartbeat,
+            lease=local.lease,
+        )
+        return [timeouts]
+
+    def _retime_ticker(self) -> None:
+        """Tick for the fastest follower as leader, otherwise for the slowest leader."""
+        local = self.timing
+        timing = local.fastest if self._driver.is_leader else local.in_force
+        self._ticker.set_loss(timing.loss, self._now)
+
+    def _confirm_timing(self) -> None:
+        acks = self._membership.acked.items()
+        acked = {self._membership.raft_id(name): at for name, at in acks}
+        base = lease_base(self._driver.voters, acked)
+        own = self.settings.raft_id
+        if command := self._timing.confirmation(own, base, self._now, self._wall):
+            self._proposer.submit_report(command, self._now)
 
     def _describe_fence_agents(self) -> list[Effect]:
         """Request the fence agents' metadata ahead of any fencing."""
@@ -611,6 +661,7 @@ class NodeMachine:
         if term == self._leader_term:
             return []
         self._leader_term = term
+        self._retime_ticker()
         self._proposer.drop_coordinator_commands()
         self._remote_sweep = RemoteSweep()
         if not term:

@@ -32,6 +32,7 @@ from clusterd.raft.ready import Ready
 from clusterd.raft.reconfiguration import InvalidConfChangeError
 from clusterd.raft.replica import ProposalDroppedError
 from clusterd.safety.lease import Voters
+from clusterd.safety.timing import Timing
 from clusterd.state.replicated import Replicated
 
 SLOW_WRITE_FRACTION = 0.5
@@ -50,7 +51,7 @@ class WriteTimer:
     """
 
     def __init__(self, loss: float) -> None:
-        self._loss = loss
+        self.loss = loss
         self._running: deque[tuple[int, float]] = deque()  # ID, start
         self._newest = 0
         self._reported_id = 0
@@ -70,7 +71,7 @@ class WriteTimer:
     def is_stuck(self, now: float) -> bool:
         """Return whether the oldest pending write is slow."""
         return bool(self._running) and (
-            now - self._running[0][1] > SLOW_WRITE_FRACTION * self._loss
+            now - self._running[0][1] > SLOW_WRITE_FRACTION * self.loss
         )
 
     def poll_slow_write(self, now: float) -> float | None:
@@ -81,7 +82,7 @@ class WriteTimer:
         if not self.is_stuck(now):
             return None
         correlation_id, began = self._running[0]
-        pause = self._loss * (
+        pause = self.loss * (
             1.0 if correlation_id == self._reported_id else SLOW_WRITE_REPORT_INTERVAL
         )
         if now < self._reported_at + pause:
@@ -168,6 +169,8 @@ class RaftDriver:
         self._settings = settings
         self._create_raft = create_raft
         self._raft = create_raft(restored)
+        self._heartbeat_ticks = heartbeat_ticks(settings.timing)
+        self._loss = settings.timing.loss
         self._state_machine = state_machine
         self._last_write_id = 0
         self._pending_writes: deque[PendingWrite] = deque()
@@ -269,6 +272,11 @@ class RaftDriver:
             self._raft.transfer(transferee)
         return transferee is not None
 
+    def set_timing(self, as_leader: Timing, loss: float) -> None:
+        """Set the profile of the Raft heartbeats, and the loss timeout in force."""
+        self._heartbeat_ticks, self._loss = heartbeat_ticks(as_leader), loss
+        self._raft.set_heartbeat_ticks(self._heartbeat_ticks)
+
     def request_leadership(self) -> None:
         """Ask the leader to transfer leadership to this node; it may not happen."""
         self._raft.transfer(self._settings.raft_id)
@@ -344,6 +352,7 @@ class RaftDriver:
         self._raft = self._create_raft(
             Restored(hard_state=hard_state, snapshot=snapshot)
         )
+        self._raft.set_heartbeat_ticks(self._heartbeat_ticks)
         self.is_log_verified = True
         self._raft.campaign()  # No other node can win.
         self._pending_writes.clear()
@@ -504,7 +513,7 @@ class RaftDriver:
         forever.
         """
         waiting = self._raft.awaiting_snapshot
-        timeout = max(SNAPSHOT_TIMEOUT, 2 * self._settings.timing.loss)
+        timeout = max(SNAPSHOT_TIMEOUT, 2 * self._loss)
         timeout += self._snapshot_bytes / SNAPSHOT_BYTES_PER_SECOND
         for peer in waiting:
             since = self._snapshots.setdefault(peer, now)
@@ -579,6 +588,11 @@ def tick_length(loss: float) -> float:
     return loss / TICKS_PER_LOSS
 
 
+def heartbeat_ticks(timing: Timing) -> int:
+    """Return the interval of Raft heartbeats in ticks."""
+    return max(1, round(timing.heartbeat / tick_length(timing.loss)))
+
+
 class Ticker:
     """Schedules Raft ticks without waking the node for idle ones. Times in seconds."""
 
@@ -591,6 +605,12 @@ class Ticker:
         self._length = tick_length(loss)
         self._next = now
         self._next_step = now
+
+    def set_loss(self, loss: float, now: float) -> None:
+        """Derive the tick length from another loss timeout."""
+        if loss != self._loss:
+            self._loss, self._length = loss, tick_length(loss)
+            self._next = min(max(self._next, now), now + self._length)
 
     def deadline(self) -> float:
         """Return when the next snapshot step or effective tick is due."""

@@ -4,6 +4,7 @@
 """
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from enum import Enum
 
 from clusterd.raft import candidate, follower, leader, storage
@@ -85,6 +86,10 @@ class RaftMachine:
             self._tick_leader()
         else:
             self._tick_election()
+
+    def set_heartbeat_ticks(self, ticks: int) -> None:
+        """Change the heartbeat interval of a running node."""
+        self._replica.config = replace(self._replica.config, heartbeat_ticks=ticks)
 
     @property
     def quiet_ticks(self) -> int:

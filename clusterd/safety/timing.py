@@ -1,9 +1,10 @@
 """Timing profiles: heartbeat interval, loss timeout, lease and time to stop resources.
 
-The profile is chosen at bootstrap and is the same on every node. The takeover wait is
-computed from the holder's lease, so two lease values in one cluster would be unsafe.
+The takeover wait is computed from the holder's lease, so all full members use the same
+profile. `timing_change` says how they move to another one.
 """
 
+import math
 from dataclasses import dataclass, replace
 
 from clusterd.model.resource import Release
@@ -51,7 +52,24 @@ class Timing:
         """
         return 5.0 + 3 * self.loss
 
+    @property
+    def watchdog(self) -> int:
+        """The watchdog timeout: two leases, and time enough to replace the guard."""
+        return max(2, math.ceil(2 * self.lease))
 
+    @property
+    def needs_realtime(self) -> bool:
+        """Whether load can make a daemon with normal priority miss the loss timeout."""
+        return self.loss < DEFAULT.loss
+
+    @property
+    def is_strict(self) -> bool:
+        """Whether the profile is refused without real-time priority and nftables."""
+        return self.loss < FASTEST.loss
+
+
+ULTRAFAST = Timing(name="ultrafast", heartbeat=0.04, loss=0.2, lease=0.25)
+"""For failover as fast as VRRP; every node needs real-time priority and nftables."""
 FASTEST = Timing(name="fastest", heartbeat=0.05, loss=0.35, lease=0.6)
 """For dedicated machines with real-time priority; never selected automatically."""
 FAST = Timing(name="fast", heartbeat=0.1, loss=0.6, lease=1.0)
@@ -63,8 +81,10 @@ SLOW = Timing(name="slow", heartbeat=1.0, loss=8.0, lease=12.0)
 REMOTE = Timing(name="remote", heartbeat=2.0, loss=8.0, lease=12.0)
 """For remote members, whatever the cluster's profile: a voter serves a thousand."""
 
-PROFILES = {each.name: each for each in (FASTEST, FAST, DEFAULT, SLOW)}
+PROFILES = {each.name: each for each in (ULTRAFAST, FASTEST, FAST, DEFAULT, SLOW)}
 DRIFT_MAX = 0.2
+MIN_ADDRESS_LIFETIME = 1.0
+"""The kernel counts the lifetime of an address in whole seconds."""
 
 
 def remote_timing(cluster: Timing) -> Timing:

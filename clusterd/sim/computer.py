@@ -30,6 +30,7 @@ from clusterd.node.effects import (
     SendRaft,
     SendRemote,
     SendVoter,
+    SetTimeouts,
     Stop,
     StoreView,
     SyncProxy,
@@ -111,6 +112,7 @@ _Rare: TypeAlias = (
     | SendVoter
     | StoreView
     | Connect
+    | SetTimeouts
     | Respond
     | LogNote
     | Stop
@@ -413,6 +415,8 @@ class Computer:
                 self._env.power.perform(effect, self.feed)
             case Connect(peers=peers):
                 self._peers = frozenset(peers)
+            case SetTimeouts():
+                pass  # Links have no timeouts here, and `GuardLink` asks the machine.
             case Respond():
                 self._env.on_answer(effect)
             case LogNote(note=note):

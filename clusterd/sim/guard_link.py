@@ -22,7 +22,6 @@ class GuardLink:
         self._host = host
         self._guard = guard
         self._daemon = daemon
-        self._stall_timeout = daemon.machine.settings.timing.lease
         self._lease: HoldLease | None = None
         self._attached = -1
         """The generation of the guard that has answered."""
@@ -45,12 +44,10 @@ class GuardLink:
     def hold_lease(self, lease: HoldLease) -> None:
         """Send a lease, now or after connecting."""
         self._lease = lease
-        now = self._host.now()
+        now, timeout = self._host.now(), self._daemon.machine.timing.lease
         if self._unanswered_since is None:
             self._unanswered_since = now
-        elif (
-            now - self._unanswered_since > self._stall_timeout and not self._is_stalled
-        ):
+        elif now - self._unanswered_since > timeout and not self._is_stalled:
             self._is_stalled = True
             self._daemon.feed(GuardStalled())
         self._flush()

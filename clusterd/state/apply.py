@@ -25,6 +25,7 @@ from clusterd.state.restart import restart
 from clusterd.state.results import clean_up, forget, record
 from clusterd.state.rollouts import set_rollouts
 from clusterd.state.runtime_constraints import set_constraint
+from clusterd.state.timing import complete_timing_change, confirm_timing, set_timing
 from clusterd.state.users import remove_user, set_user
 
 
@@ -42,6 +43,7 @@ def apply(
         return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
     changed = update_balancers(state, changed, proposal.command)
+    changed = complete_timing_change(changed, proposal.command)
     if proposal.request:
         changed = cache_reply(changed, proposal.request, reply)
     return changed, reply
@@ -122,6 +124,10 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.take_over(state, command)
         case commands.Destroy():
             return destroy(state, command)
+        case commands.SetTiming():
+            return set_timing(state, command)
+        case commands.ConfirmTiming():
+            return confirm_timing(state, command)
         case commands.Audit():
             return audit(state, command)
         case commands.ReportProxy():

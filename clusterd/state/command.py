@@ -18,6 +18,7 @@ from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.rollout import Rollout
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import User
+from clusterd.safety.timing import Timing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -457,6 +458,28 @@ class SetDrain:
     wall: float = 0.0
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetTiming:
+    """Begin a change of the timing profile (format 2).
+
+    `initial` is the cluster's profile if the log does not record one yet.
+    """
+
+    profile: Timing
+    initial: Timing
+    author: str = ""
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConfirmTiming:
+    """Record that a member is ready for the profile set at `changed_at` (format 2)."""
+
+    raft_id: int
+    changed_at: int
+    wall: float = 0.0
+
+
 Command: TypeAlias = (
     Found
     | Finalize
@@ -494,6 +517,8 @@ Command: TypeAlias = (
     | SetRollouts
     | RevokeToken
     | ChangeSessions
+    | SetTiming
+    | ConfirmTiming
 )
 
 

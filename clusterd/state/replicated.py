@@ -16,6 +16,7 @@ from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Status
 from clusterd.model.user import User
+from clusterd.safety.timing_change import ClusterTiming
 from clusterd.state.reply import Answered
 
 
@@ -81,6 +82,8 @@ class Replicated:
     """Who destroyed the cluster (format 2). Once set, every command is refused."""
     balancers: Mapping[ResourceName, BalancerState] = field(default_factory=dict)
     """The state of each declared load balancer (format 2)."""
+    timing: ClusterTiming | None = None
+    """None while the profile is that of the members' identity files (format 2)."""
 
     @property
     def version(self) -> int:

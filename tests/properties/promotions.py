@@ -17,7 +17,6 @@ from clusterd.model.resource import OperationSpec, Role
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Operation
 from clusterd.policy.plan import plan
-from clusterd.safety.timing import FAST
 from clusterd.state.command import Admit, Command, Configure, Record, SetAttributes
 from tests.unit.coordinator.scene import Scene
 from tests.unit.policy.cluster import clone, primitive
@@ -74,7 +73,7 @@ class Promotions:
         self._events = 0
         self._taken: set[str] = set()
         self._waiting: dict[NodeName, list[Operation]] = {}
-        self._coordinator = CoordinatorMachine(N1, FAST)
+        self._coordinator = CoordinatorMachine(N1)
         self.roles = dict.fromkeys(NODES, "")
         self.calls: list[Call] = []
         self._follow(self._coordinator.lead(1, 0.0))

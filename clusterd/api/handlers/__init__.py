@@ -15,6 +15,7 @@ from clusterd.api.handlers import (
     nodes,
     resources,
     status,
+    timing,
     users,
 )
 from clusterd.api.registry import index_methods
@@ -23,6 +24,7 @@ GROUPS = (
     status.methods,
     events.methods,
     cluster.methods,
+    timing.methods,
     nodes.methods,
     resources.methods,
     config.methods,

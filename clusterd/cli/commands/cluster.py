@@ -61,6 +61,7 @@ cluster.add_lazy_commands(
 )
 cluster.add_lazy_commands("cluster_token", "token")
 cluster.add_lazy_commands("cluster_key", "key")
+cluster.add_lazy_commands("cluster_timing", "timing")
 cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 
 
@@ -71,8 +72,8 @@ cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 @click.option(
     "--timing",
     help="Timing profile, which sets how soon an unresponsive node is declared lost:"
-    " fastest (0.7 s), fast (1.1 s), default (3.2 s) or slow (12 s). If omitted, the"
-    " profile is `fast` when the daemon has real-time priority.",
+    " ultrafast (0.4 s), fastest (0.7 s), fast (1.1 s), default (3.2 s) or slow (12 s)."
+    " If omitted, the profile is `fast` when the daemon has real-time priority.",
 )
 @session_options()
 def init(

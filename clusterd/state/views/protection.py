@@ -16,7 +16,7 @@ from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release
 from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import takeover_wait
-from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing, remote_timing
+from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing
 from clusterd.state.activity import is_active
 from clusterd.state.documents import ProtectionBasis, ProtectionDocument
 from clusterd.state.formats import FORMAT_2
@@ -24,6 +24,7 @@ from clusterd.state.held_resources import held_resources, release_bound
 from clusterd.state.hosts import hosts_of
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
+from clusterd.state.timing import cluster_timing, takeover_timing
 
 _MECHANISMS = {
     Release.KERNEL: "the kernel removes the address if its node loses quorum",
@@ -69,7 +70,8 @@ def _add_ordering(state: Replicated, documents: list[ProtectionDocument]) -> Non
 class _View:
     def __init__(self, state: Replicated, timing: str) -> None:
         self._state = state
-        self._timing = parse_timing(timing or DEFAULT.name)
+        initial = parse_timing(timing or DEFAULT.name)
+        self._timing = cluster_timing(state, initial).in_force
         self._has_fencing = state.configuration.has_fencing
         self._holdings = cache(lambda member: held_resources(state, member.name))
         self._longest_stop = cache(self._find_longest_stop)
@@ -190,7 +192,7 @@ class _View:
         bound: float | None,
         member: Member,
     ) -> ProtectionDocument:
-        timing = remote_timing(self._timing) if member.is_remote else self._timing
+        timing = takeover_timing(self._state, member, self._timing)
         return {
             "resource": name,
             "node": None,

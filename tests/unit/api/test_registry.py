@@ -21,7 +21,7 @@ ROLES = {
     Role.READ: """
         agents attributes balancers config-diff config-log config-validate events
         fencing health history lb-list lb-show links members metrics names plan status
-        upgrade usage version wait whoami
+        timing upgrade usage version wait whoami
     """,
     Role.OPERATE: """
         ban cib-sections cleanup config-show hand-over lb-drain lb-enable lb-render
@@ -33,7 +33,7 @@ ROLES = {
         cluster-recover cluster-token cluster-tokens cluster-token-revoke
         config-apply confirm-off constraint-set facts
         fail fence fencing-test node-link node-remove rotate-keys secret-set
-        upgrade-finalize user-create user-remove users vote
+        timing-set upgrade-finalize user-create user-remove users vote
     """,
 }
 """Pinned independently of the handlers, so that no role changes by accident."""

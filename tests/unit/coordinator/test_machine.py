@@ -11,7 +11,6 @@ from clusterd.model.names import InstanceName
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.transition import Action, ActionKind, Transition
-from clusterd.safety.timing import FAST
 from clusterd.state.command import (
     CleanUp,
     ClearHold,
@@ -73,7 +72,7 @@ class Harness:
 
     def __init__(self) -> None:
         self.scene = Scene()
-        self.machine = CoordinatorMachine(N1, FAST)
+        self.machine = CoordinatorMachine(N1)
 
     def take_over(self) -> list[Effect]:
         """Become leader and commit the takeover."""

@@ -24,7 +24,7 @@ def test_silence_is_not_detected_before_the_timeout() -> None:
     async def scenario() -> float:
         clock = asyncio.get_running_loop()
         began = clock.time()
-        await await_silence(lambda: began, 0.2)
+        await await_silence(lambda: began, lambda: 0.2)
         return clock.time() - began
 
     assert asyncio.run(scenario()) > 0.2
@@ -35,7 +35,7 @@ def test_local_stall_is_not_mistaken_for_peer_silence() -> None:
     async def scenario() -> bool:
         clock = asyncio.get_running_loop()
         heard = [clock.time()]
-        watching = asyncio.create_task(await_silence(lambda: heard[0], 0.2))
+        watching = asyncio.create_task(await_silence(lambda: heard[0], lambda: 0.2))
         await asyncio.sleep(0.05)
         time.sleep(0.5)  # noqa: ASYNC251  # The stall.
         await asyncio.sleep(0)  # The timers run first ...

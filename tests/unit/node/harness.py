@@ -40,6 +40,7 @@ from clusterd.node.effects import (
     SendRaft,
     SendRemote,
     SendVoter,
+    SetTimeouts,
     Stop,
     StoreView,
     SyncProxy,
@@ -521,6 +522,8 @@ class World:
                 self._queue.append((name, FenceAgentsDescribed(traits=self.traits)))
             case SyncProxy() | CallGate() | RemoveProxySpec():
                 self._call_proxy(name, effect)
+            case SetTimeouts():
+                pass
             case Connect(peers=peers):
                 self.connections[name] = dict(peers)
             case Stop():

@@ -7,7 +7,7 @@ from clusterd.safety.timing import BOUNDS, PROFILES, Timing, parse_timing
 
 
 def test_every_profile_is_found_by_name() -> None:
-    assert list(PROFILES) == ["fastest", "fast", "default", "slow"]
+    assert list(PROFILES) == ["ultrafast", "fastest", "fast", "default", "slow"]
     assert all(each.name == name for name, each in PROFILES.items())
 
 
@@ -55,7 +55,7 @@ def test_drift_option_lengthens_the_wait() -> None:
     [
         (
             "quick",
-            'unknown timing profile "quick"; choose from fastest, fast, default, slow',
+            'unknown timing profile "quick"; choose from ultrafast, fastest, fast, ',
         ),
         ("fast,drift=5", 'drift must be a number from 0 to 0.2, not "5"'),
         ("fast,drift=much", 'drift must be a number from 0 to 0.2, not "much"'),

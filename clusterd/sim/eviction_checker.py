@@ -4,6 +4,7 @@ Each renewal acknowledgement shows that its sender has heard a node. The checker
 these and checks each eviction when it is first appended.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from clusterd.membership.heartbeat import LinkMessage, RenewAck
@@ -35,8 +36,10 @@ class EvictionChecker:
 
     def __init__(self, loop: EventLoop, timing: Timing) -> None:
         self._loop = loop
+        self.loss_timeout: Callable[[NodeName], float] = lambda _: timing.loss
+        """Returns the shortest silence for which a node may be evicted now."""
         # Clocks run differently, and a heartbeat takes a moment.
-        self._loss = (0.99 - 2 * timing.drift) * timing.loss
+        self._tolerance = 0.99 - 2 * timing.drift
         self._report_delay = REPORT_DELAY * timing.loss
         self._contacts: dict[tuple[NodeName, NodeName], _Contact] = {}
         self._forfeited: dict[int, int] = {}
@@ -57,7 +60,7 @@ class EvictionChecker:
         if contact is None:
             self._contacts[node, to] = _Contact(heard_at=now, silent_until=now)
             return
-        if now - contact.heard_at > self._loss:
+        if now - contact.heard_at > self._tolerance * self.loss_timeout(to):
             contact.silent_until = now
         contact.heard_at = now
 
@@ -108,5 +111,5 @@ class EvictionChecker:
         if contact is None:
             return observer != target
         now = self._loop.now
-        is_silent = now - contact.heard_at > self._loss
+        is_silent = now - contact.heard_at > self._tolerance * self.loss_timeout(target)
         return is_silent or now - contact.silent_until < self._report_delay

@@ -29,6 +29,16 @@ def _relies_on_lease(scenario: Scenario) -> bool:
     return scenario.policy is NoQuorumPolicy.STOP and not scenario.has_switch
 
 
+def _in_timing_change(build: NodeFactory) -> Product:
+    """Return a mutant that shows when a node is cut off while the profile changes."""
+
+    def needs(scenario: Scenario) -> bool:
+        return _relies_on_lease(scenario) and scenario.faster is not None
+
+    focus = Focus.TIMING_CHANGE
+    return Product(build=build, theme=Theme.LEASES, focus=focus, needs=needs)
+
+
 def _in_guard(
     build: GuardBuild, kind: Kind | None = None, focus: Focus | None = None
 ) -> Product:
@@ -88,6 +98,10 @@ MUTANTS: Final = {
     "guard-oversleeps": _in_guard(GuardBuild(enforcer=guard.Oversleeps), Kind.PROCESS),
     "guard-feeds-on": _with_watchdog(guard.FeedsOn, Kind.MOUNT),
     "guard-speaks-too-soon": _with_watchdog(guard.SpeaksTooSoon, Kind.ROUTE),
+    # Changes of the timing profile.
+    "switches-timing-at-once": _in_timing_change(node.SwitchesTimingAtOnce),
+    "confirms-timing-at-once": _in_timing_change(node.ConfirmsTimingAtOnce),
+    "forgets-former-lease": _in_timing_change(node.ForgetsFormerLease),
     # Evidence, class `stop` and maintenance.
     "ignores-evidence": _in_leases(node.IgnoresEvidence),
     "ignores-stop-timeouts": _in_leases(node.IgnoresStopTimeouts),

@@ -1,5 +1,6 @@
 """Deliberate bugs in leases, replies, node loss and fencing, to test the simulator."""
 
+import math
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
@@ -57,6 +58,30 @@ class WaitsTooShort(NodeMachine):
         context = super()._context()
         short = context.timing.lease - 0.5
         return replace(context, timing=_unchecked_timing(context.timing, short))
+
+
+class SwitchesTimingAtOnce(NodeMachine):
+    """The coordinator uses a new profile before the members have confirmed it."""
+
+    def _context(self) -> Context:
+        return replace(super()._context(), timing=self.timing.profile)
+
+
+class ConfirmsTimingAtOnce(NodeMachine):
+    """A node confirms a shorter lease while it still holds a longer one."""
+
+    def _confirm_timing(self) -> None:
+        own = self.settings.raft_id
+        if command := self._timing.confirmation(own, math.inf, self._now, self._wall):
+            self._proposer.submit_report(command, self._now)
+
+
+class ForgetsFormerLease(NodeMachine):
+    """A node that was lost during a change gets the wait of the new profile."""
+
+    def _context(self) -> Context:
+        context = super()._context()
+        return replace(context, state=replace(context.state, timing=None))
 
 
 class StartsBeforeProof(NodeMachine):

@@ -24,6 +24,7 @@ from clusterd.sim.node_replacement import NodeReplacement
 from clusterd.sim.partition_faults import PartitionFaults
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import Focus, Scenario, Theme
+from clusterd.sim.timing_changes import cut_during_change
 from clusterd.sim.trace import Trace
 from clusterd.sim.workload import Workload
 
@@ -122,6 +123,8 @@ class Nemesis:
 
     def _focused(self, focus: Focus) -> Fault:
         targets, scenario = self._targets, self._scenario
+        if focus is Focus.TIMING_CHANGE:
+            return self._cut_during_change()
         if focus is Focus.STUCK_DISK:
             sequences = FaultSequences(
                 targets.loop, targets.network, targets.computers, scenario.timing
@@ -141,6 +144,8 @@ class Nemesis:
     def _draw(self) -> Fault:
         if self._scenario.focus is not None:
             return self._focused(self._scenario.focus)
+        if self._scenario.faster is not None and self._rng.chance(0.2):
+            return self._cut_during_change()
         if self._scenario.theme is Theme.LEASES and self._rng.chance(0.5):
             aimed = (
                 self._silence,
@@ -265,6 +270,16 @@ class Nemesis:
             return sequences.rolling_power_loss(rng)
         kind = rng.pick((sequences.stuck_disk, sequences.stuck_guard))
         return kind(*self._holder_and_others(), rng)
+
+    def _cut_during_change(self) -> Fault:
+        return cut_during_change(
+            self._scenario,
+            self._targets.loop,
+            self._targets.network,
+            self._targets.workload,
+            self._holder_and_others(),
+            self._rng,
+        )
 
     def _bad_teardown(self) -> Fault:
         return self._lease_faults().bad_teardown(self._targets.agents)

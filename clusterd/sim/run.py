@@ -39,6 +39,7 @@ from clusterd.sim.power_switch import PowerSwitch
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import STOP_TIMEOUTS, Focus, Scenario, Theme
 from clusterd.sim.status_checker import StatusChecker
+from clusterd.sim.timing_changes import TimingChanges, incomplete_changes
 from clusterd.sim.trace import Trace
 from clusterd.sim.vote_changes import VoteChanges
 from clusterd.sim.workload import Workload
@@ -142,6 +143,10 @@ class Run:
         self._vote_changes = VoteChanges(
             scenario, self._loop, self._workload, self._replacement
         )
+        self._timing_changes = TimingChanges(
+            scenario, self._loop, self._workload, self._computers
+        )
+        evictions.loss_timeout = self._timing_changes.loss_timeout
         targets = Targets(
             replacement=self._replacement,
             workload=self._workload,
@@ -198,9 +203,11 @@ class Run:
         self._nemesis.begin()
         self._status.begin()
         self._vote_changes.begin()
+        self._timing_changes.begin()
         self._loop.run(self._scenario.activity)
         self._nemesis.end()
         self._vote_changes.end()
+        self._timing_changes.end()
         self._workload.end()
         self._replacement.rejoin_missing(self._scenario.nodes)
         self._log("all faults healed; waiting for convergence")
@@ -289,6 +296,7 @@ class Run:
             found = (
                 self._replacement.unfinished()
                 or self._workload.unfinished()
+                or incomplete_changes(m.state for m in self._machines().values())
                 or convergence_problems(
                     self._scenario, self._machines(), self._truth, walls
                 )
@@ -324,7 +332,8 @@ def _describe(scenario: Scenario) -> str:
     return (
         f"{scenario.theme.value}, {len(scenario.nodes)} nodes"
         f"{', one a witness' if scenario.witness else ''}"
-        f" ({scenario.initial_members} initial members), timing {scenario.timing.name},"
+        f" ({scenario.initial_members} initial members), timing {scenario.timing.name}"
+        f"{f' and {scenario.faster.name}' if scenario.faster else ''},"
         f" {'with' if scenario.has_filter else 'no'} filter, {len(scenario.apps)} apps,"
         f" snapshot every {scenario.snapshot_every}, without quorum"
         f" {scenario.policy.value}, watchdog {scenario.watchdog} s,"

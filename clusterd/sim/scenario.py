@@ -1,6 +1,5 @@
 """Generate a scenario from a seed: nodes, timing, resources and constraints."""
 
-import math
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from enum import Enum
@@ -20,7 +19,7 @@ from clusterd.model.resource import (
     Role,
 )
 from clusterd.model.score import INFINITY
-from clusterd.safety.timing import DEFAULT, FAST, FASTEST, SLOW, Timing
+from clusterd.safety.timing import DEFAULT, FAST, FASTEST, SLOW, ULTRAFAST, Timing
 from clusterd.sim.agents import ADDRESS, SERVICE, Kind
 from clusterd.sim.ground_truth import promoted_role
 from clusterd.sim.power_switch import switch
@@ -55,6 +54,7 @@ class Focus(Enum):
     BAD_TEARDOWN = "bad teardown"
     STUCK_DISK = "stuck disk"
     DYING_APP = "dying app"
+    TIMING_CHANGE = "timing change"
 
 
 STOP_TIMEOUTS = (1.0, 4.0, 8.0)
@@ -78,6 +78,14 @@ _SETTINGS: dict[Kind, tuple[tuple[int, Release | None], ...]] = {
 """The values of `release:` that are not too optimistic for a kind, with weights."""
 SLOWEST = Timing(name="slowest", heartbeat=4.0, loss=32.0, lease=48.0)
 """Not a built-in profile: timing as used for live-migrated virtual machines."""
+_FASTER = {
+    FASTEST: ULTRAFAST,
+    FAST: ULTRAFAST,
+    DEFAULT: FASTEST,
+    SLOW: DEFAULT,
+    SLOWEST: SLOW,
+}
+"""The profile with which each one alternates in seeds that change the timing."""
 _ACTIVITY = {Theme.SERVICES: 100.0, Theme.LEASES: 100.0, Theme.LOG: 60.0}
 """The length of the active phase in loss timeouts."""
 FENCING_ALLOWANCE = 150.0
@@ -141,6 +149,8 @@ class Scenario:
     """
     witness: NodeName | None = None
     """The node that only votes."""
+    faster: Timing | None = None
+    """The profile that an operator switches to and from; None if it never changes."""
     focus: Focus | None = None
     omitted: Omissions = NO_OMISSIONS
 
@@ -197,8 +207,12 @@ def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
     timing = rng.weighted(
         ((2, FASTEST), (4, FAST), (3, DEFAULT), (2, SLOW), (2, SLOWEST))
     )
+    profiles = SeededRandom(seed, "profiles")
+    if timing is FASTEST and profiles.chance(0.5):
+        timing = ULTRAFAST
+    faster = _FASTER.get(timing) if profiles.chance(0.2) else None
     if rng.chance(0.2):
-        timing = replace(timing, name=f"{timing.name},drift=0.05", drift=0.05)
+        timing, faster = _with_drift(timing), faster and _with_drift(faster)
     names = tuple(NodeName(f"n{number}") for number in range(1, nodes + 1))
     has_switch = SeededRandom(seed, "fencing").chance(0.4)
     has_watchdog = theme is not Theme.LOG and SeededRandom(seed, "watchdog").chance(0.4)
@@ -228,10 +242,15 @@ def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
                 (1, NoQuorumPolicy.FENCE),
             )
         ),
-        watchdog=math.ceil(2 * timing.lease) if has_watchdog else 0,
+        watchdog=timing.watchdog if has_watchdog else 0,
         format=log_format,
         witness=votes.pick(names[1:]) if has_witness else None,
+        faster=faster if log_format >= FORMAT_2 else None,
     )
+
+
+def _with_drift(timing: Timing) -> Timing:
+    return replace(timing, name=f"{timing.name},drift=0.05", drift=0.05)
 
 
 def _draw_kinds(rng: SeededRandom, log_format: int) -> dict[ResourceName, Kind]:

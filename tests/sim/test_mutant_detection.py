@@ -9,7 +9,7 @@ from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.run import RunResult, run_scenario
 from clusterd.sim.seeds import scenario_of
 
-SEEDS_MAX = 24
+SEEDS_MAX = 48
 
 
 def _first_conviction(name: str) -> RunResult | None:
@@ -35,6 +35,7 @@ def _first_conviction(name: str) -> RunResult | None:
         ("remembers-its-leader", {"admits-no-quorum"}),
         pytest.param("overlooks-deaths", {"status-is-true"}, marks=pytest.mark.long),
         ("guard-forgets-starving", {"at-most-one"}),
+        ("confirms-timing-at-once", {"at-most-one"}),
     ],
 )
 def test_mutant_violates_the_expected_invariant(mutant: str, laws: set[str]) -> None:

@@ -1,11 +1,12 @@
 """A few simulation seeds; `scripts/sim` runs many more."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import pytest
 
 from clusterd.sim.run import RunResult, run_scenario
-from clusterd.sim.scenario import draw
+from clusterd.sim.scenario import Focus, Theme, draw
 
 FOUND_BUGS = (5, 27, 105)
 """Seeds that once found bugs.
@@ -72,3 +73,15 @@ def test_five_node_seeds_pass(seed: int) -> None:
     result = _play(seed, nodes=5)
 
     assert result.violation is None, "\n".join(result.lines[-60:])
+
+
+@pytest.mark.sim
+def test_lease_is_shortened_safely_while_its_holder_is_cut_off() -> None:
+    """The mutants of the timing change fail in this scenario."""
+    scenario = replace(draw(44, 3, Theme.LEASES), focus=Focus.TIMING_CHANGE)
+    assert scenario.faster is not None
+
+    result = run_scenario(scenario)
+
+    assert result.violation is None, "\n".join(result.lines[-60:])
+    assert result.faults > 3

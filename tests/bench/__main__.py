@@ -48,6 +48,9 @@ def main(arguments: list[str]) -> None:
     if arguments[:1] == ["policy"]:
         policy.main(arguments[1:])
         return
+    if arguments[:1] == ["failover"]:
+        failover.main(arguments[1:])
+        return
     if arguments[:1] == ["load-balancer"]:
         load_balancer.main(arguments[1:])
         return

@@ -223,17 +223,21 @@ def _cib(
     nodes = configuration.add(Element("nodes"))
     configuration.children += sections
     status = root.add(Element("status"))
+    by_node: dict[str, list[dict[str, Json]]] = {}
+    for each in known:
+        by_node.setdefault(str(each["node"]), []).append(each)
     for member in cluster.members:
-        node = Element("node", id=member.number, type="member", uname=member.name)
+        own = by_node.get(member.name, [])
+        node = Element("node", id=member.number, type=member.type, uname=member.name)
         name = f"nodes-{member.number}"
         _add_set(
             nodes.add(node),
             "instance_attributes",
             name,
-            _of(known, "permanent"),
+            _of(own, "permanent"),
             member.name,
         )
-        status.add(_state(member, _of(known, "transient")))
+        status.add(_state(member, _of(own, "transient")))
     return root
 
 
@@ -251,6 +255,8 @@ def _state(member: Member, known: "list[dict[str, Json]]") -> Element:
         join="member" if member.is_online else "down",
         expected="member" if member.state in ("online", "lost") else "down",
     )
+    if member.is_remote:
+        state.attributes["remote_node"] = "true"
     transient = state.add(Element("transient_attributes", id=member.number))
     name = f"status-{member.number}"
     _add_set(transient, "instance_attributes", name, known, member.name)

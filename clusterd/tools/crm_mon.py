@@ -203,7 +203,7 @@ def _node(
         expected_up=boolean(member.state in ("online", "lost")),
         is_dc=boolean(member.name == cluster.coordinator),
         resources_running=str(running.get(member.name, 0)),
-        type="member",
+        type=member.type,
     )
 
 
@@ -254,9 +254,11 @@ def _instance(instance: Instance, cluster: Partition) -> Element:
 
 def _add_attributes(call: Call, parent: Element, cluster: Partition) -> None:
     found = rows(call.api.request("attributes", kind="transient")["attributes"])
+    by_node: dict[str, list[dict[str, Json]]] = {}
+    for each in found:
+        by_node.setdefault(str(each["node"]), []).append(each)
     for member in cluster.members:
-        own = [each for each in found if each["node"] == member.name]
-        if own:
+        if own := by_node.get(member.name):
             node = parent.add(Element("node", name=member.name))
             for each in own:
                 name, value = str(each["name"]), str(each["value"])
@@ -264,12 +266,16 @@ def _add_attributes(call: Call, parent: Element, cluster: Partition) -> None:
 
 
 def _print_text(call: Call, status: "dict[str, Json]", cluster: Partition) -> None:
-    here = " ".join(each.name for each in cluster.members if each.is_online)
-    gone = " ".join(each.name for each in cluster.members if not each.is_online)
+    lists: dict[str, list[str]] = {
+        each: [] for each in ("Online", "OFFLINE", "RemoteOnline", "RemoteOFFLINE")
+    }
+    for member in cluster.members:
+        state = "Online" if member.is_online else "OFFLINE"
+        lists[f"Remote{state}" if member.is_remote else state].append(member.name)
     call.write_line("Node List:")
-    call.write_line(f"  * Online: [ {here} ]")
-    if gone:
-        call.write_line(f"  * OFFLINE: [ {gone} ]")
+    for title, names in lists.items():
+        if names or title == "Online":
+            call.write_line(f"  * {title}: [ {' '.join(names)} ]")
     call.write_line("")
     call.write_line("Active Resources:")
     for resource in rows(status["resources"]):

@@ -24,6 +24,8 @@ class Member:
         self.name = str(row["name"])
         self.number = str(row["number"])
         self.state = str(row["state"])
+        self.is_remote = row.get("remote") is True  # Absent from older daemons.
+        self.type = "remote" if self.is_remote else "member"
 
     @property
     def is_online(self) -> bool:
@@ -41,11 +43,11 @@ class Partition:
         rows = response["members"]
         found = rows if isinstance(rows, list) else []
         self.members = [Member(each) for each in found if isinstance(each, dict)]
+        self._numbers = {each.name: each.number for each in self.members}
 
     def number_of(self, name: str) -> str:
         """Return a node's ID, or its name if it is unknown."""
-        named = [each.number for each in self.members if each.name == name]
-        return named[0] if named else name
+        return self._numbers.get(name, name)
 
 
 def partition(call: Call) -> Partition:
@@ -63,15 +65,17 @@ def crm_node(call: Call) -> None:
         call.write_line(here)  # Known from the agent's environment.
         return
     cluster = partition(call)
+    # Agents count these nodes and connect to them, so remote members are left out.
+    peers = [each for each in cluster.members if not each.is_remote]
     match query:
         case "of_number":
             _print_name(call, cluster, options["of_number"])
         case "partition":
             call.write_line(
-                "".join(f"{each.name} " for each in cluster.members if each.is_online)
+                "".join(f"{each.name} " for each in peers if each.is_online)
             )
         case "list":
-            for each in cluster.members:
+            for each in peers:
                 word = _STATE_NAMES.get(each.state, "lost")
                 call.write_line(f"{each.number} {each.name} {word}")
         case "quorum":

@@ -50,7 +50,12 @@ async def list_members(context: RequestContext) -> Json:
         "has_quorum": live.has_majority,
         "coordinator": state.coordinator if live.has_quorum else None,
         "members": [
-            {"name": each.name, "number": str(each.raft_id), "state": each.state.value}
+            {
+                "name": each.name,
+                "number": str(each.raft_id),
+                "state": each.state.value,
+                "remote": each.is_remote,
+            }
             for each in state.members
         ],
     }

@@ -13,6 +13,7 @@ from clusterd.host.tool_directory import write_tool_directory
 from clusterd.model.status import HoldKind
 from clusterd.tools.program import TOOLS, run
 from tests.fakes.backend import FakeBackend
+from tests.unit.state.remote_fleet import Fleet
 
 Ended = tuple[int, str, str]
 NAMED = 'name="x" host="n2" value="5"\n'
@@ -243,6 +244,19 @@ def test_setting_attribute_without_quorum_fails(tmp_path: Path) -> None:
 
     assert call(tmp_path, "crm_attribute -p -v 7", backend=backend)[0] == 106
     assert call(tmp_path, "crm_node -q", backend=backend)[1] == "0\n"
+
+
+def test_remote_members_are_shown_as_remote_and_not_as_peers(tmp_path: Path) -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.replicated = Fleet(2).state
+
+    def output(line: str) -> str:
+        return call(tmp_path, line, backend=backend)[1]
+
+    assert output("crm_node -p") == "n1 n2 n3 \n"
+    assert "  * RemoteOnline: [ c0000 c0001 ]\n" in output("crm_mon -1")
+    assert output("crm_mon --output-as xml").count('type="remote"') == 2
+    assert output("cibadmin -Q").count('remote_node="true"') == 2
 
 
 def test_missing_daemon_exits_with_102(tmp_path: Path) -> None:

@@ -17,6 +17,7 @@ from clusterd.api.backend import (
     UserCredentials,
 )
 from clusterd.api.errors import needs_full_member
+from clusterd.api.status_reader import read_status
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
 from clusterd.daemon import peer_commands
@@ -48,7 +49,6 @@ from clusterd.state.local_view import Link, LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
 from clusterd.state.usage import Usage
-from clusterd.state.views.status import status_document
 from clusterd.state.vitals import VitalsResponse
 
 SCRAPE_PROXY_TIMEOUT = 2.0
@@ -77,7 +77,7 @@ class DaemonBackend:
 
     def __init__(self, lifecycle: Lifecycle) -> None:
         self._lifecycle = lifecycle
-        self._metrics = Metrics(self.status, lambda: lifecycle.any_engine)
+        self._metrics = Metrics(lambda: lifecycle.any_engine)
 
     @property
     def _engine(self) -> Engine | None:
@@ -189,19 +189,19 @@ class DaemonBackend:
     async def metrics(self, proxy_timeout: float = SCRAPE_PROXY_TIMEOUT) -> bytes:
         """Return the metrics in the Prometheus text format."""
         if (engine := self._any_engine) is None:
-            return self._metrics.text()
+            return self._metrics.text(await self.status())
         node, read = engine.identity.name, self.proxy_statistics
         usage, proxies = await asyncio.gather(
             engine.usage(), proxy_metrics(engine.state(), node, read, proxy_timeout)
         )
-        return self._metrics.text(usage) + proxies
+        return self._metrics.text(await self.status(), usage) + proxies
 
-    def status(self) -> StatusDocument | None:
+    async def status(self) -> StatusDocument | None:
         """Return the status document, or None outside a cluster."""
         state = self.state()
         if not state.cluster:
             return None
-        return status_document(state, self.live(), self.now_wall())
+        return await read_status(self, state)
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from every member; this node comes first."""

@@ -69,16 +69,12 @@ class HttpServer:
     def __init__(
         self,
         metrics: Callable[[], Awaitable[bytes]],
-        status: Callable[[], StatusDocument | None],
+        status: Callable[[], Awaitable[StatusDocument | None]],
         state: Callable[[], Replicated],
     ) -> None:
         """`status` returns None outside a cluster."""
-
-        async def compute_status() -> StatusDocument | None:
-            return status()
-
         self._metrics = _Coalesced(metrics)
-        self._status = _Coalesced(compute_status)
+        self._status = _Coalesced(status)
         self._state = state
         self._listener = Listener(
             self._serve, limit=CONNECTIONS_MAX, interval=ACCEPT_INTERVAL

@@ -26,26 +26,23 @@ from clusterd.state.documents import (
 )
 from clusterd.state.usage import Usage
 
-StatusSource = Callable[[], StatusDocument | None]
 _Samples = Iterable[tuple[Mapping[str, str], float]]
 
 
 class Metrics(Collector):
-    """Computes metrics at scrape time; outside a cluster, both getters return None."""
+    """Computes metrics at scrape time; outside a cluster, `engine` returns None."""
 
-    def __init__(
-        self, get_status: StatusSource, engine: Callable[[], AnyEngine | None]
-    ) -> None:
-        self._get_status = get_status
+    def __init__(self, engine: Callable[[], AnyEngine | None]) -> None:
+        self._status: StatusDocument | None = None
         self._engine = engine
         self._usage: Sequence[Usage] = ()
         self._registry = CollectorRegistry(auto_describe=False)
         self._registry.register(self)
         ProcessCollector(registry=self._registry)
 
-    def text(self, usage: Sequence[Usage] = ()) -> bytes:
+    def text(self, status: StatusDocument | None, usage: Sequence[Usage] = ()) -> bytes:
         """Return all metrics in exposition format 0.0.4, including `usage`."""
-        self._usage = usage
+        self._status, self._usage = status, usage
         return generate_latest(self._registry)
 
     def collect(self) -> Iterable[Metric]:
@@ -56,7 +53,7 @@ class Metrics(Collector):
             "The clusterd version, as a label; the value is always 1.",
             version,
         )
-        status = self._get_status()
+        status = self._status
         has_quorum = status is not None and status["quorum"]["has"]
         yield _gauge("quorum", "1 if this node has quorum.", has_quorum)
         if status is not None:
@@ -206,6 +203,22 @@ def _peer_metrics(engine: Engine) -> Iterable[Metric]:
     yield _counter("peer_sent_messages", "Messages sent to a peer.", sent)
     received = [(labels, each.received) for labels, each in peers]
     yield _counter("peer_received_messages", "Messages received from a peer.", received)
+    remotes = engine.remotes.statistics()
+    yield _gauge(
+        "remote_streams",
+        "Number of remote members connected to this node.",
+        remotes.connected,
+    )
+    outcomes = (
+        ({"outcome": "refused"}, remotes.refused),
+        ({"outcome": "dropped"}, remotes.dropped),
+        ({"outcome": "throttled"}, remotes.throttled),
+    )
+    yield _counter(
+        "remote_limit_events",
+        "Refusals of remote members, and their frames that were dropped or delayed.",
+        outcomes,
+    )
 
 
 def _usage_metrics(usage: Sequence[Usage]) -> Iterable[Metric]:

@@ -16,6 +16,7 @@ from clusterd.api.errors import (
 )
 from clusterd.api.protocol import Json
 from clusterd.api.registry import Emit, MethodGroup
+from clusterd.api.status_reader import read_status
 from clusterd.model.history import HistoryEntry
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.rollout import Rollout, RolloutPhase
@@ -30,7 +31,6 @@ from clusterd.state.views.status import (
     is_recovering,
     node_state_name,
     resource_documents,
-    status_document,
 )
 
 methods = MethodGroup("Events")
@@ -118,8 +118,7 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
                 await emit(cast("Json", history_document(entry)))
         since = max(since, state.index)
         if await reached(state):
-            backend = context.backend
-            document = status_document(state, backend.live(), backend.now_wall())
+            document = await read_status(context.backend, state)
             return {
                 "reached": True,
                 "index": state.index,

@@ -12,11 +12,12 @@ from clusterd.api.context import RequestContext
 from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.api.registry import MethodGroup
+from clusterd.api.status_reader import read_status
 from clusterd.model.user import Role
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
 from clusterd.state.views.health import health_document, removed_health_document
-from clusterd.state.views.status import history_since, status_document
+from clusterd.state.views.status import history_since
 from clusterd.wire.codec import to_data
 
 methods = MethodGroup("Status")
@@ -25,9 +26,7 @@ methods = MethodGroup("Status")
 @methods.request("status", Role.READ, result="StatusDocument")
 async def get_status(context: RequestContext) -> Json:
     """Return the status of the cluster, its nodes and its resources."""
-    state = context.state()
-    backend = context.backend
-    return cast("Json", status_document(state, backend.live(), backend.now_wall()))
+    return cast("Json", await read_status(context.backend, context.state()))
 
 
 @methods.request("state", PARAMETER_ROLE, result="Replicated")

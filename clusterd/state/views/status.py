@@ -5,7 +5,7 @@ it is.
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from clusterd.model.history import HistoryEntry
@@ -61,7 +61,7 @@ def status_document(
 ) -> StatusDocument:
     """Return the status document of `api/README.md`."""
     present = _without_ended(replicated, local)
-    resources = _cached_resources(present)
+    resources = _resources(present)
     counts = Counter(_instance_nodes(resources))
     failed = failures(replicated, now_wall)
     protection = protection_documents(present, local.timing)
@@ -96,15 +96,28 @@ def status_document(
 
 def resource_documents(state: Replicated, local: LocalView) -> list[ResourceDocument]:
     """Return the `resources` of the status document; do not modify them."""
-    return _cached_resources(_without_ended(state, local))
+    return _resources(_without_ended(state, local))
 
 
-def _describe_resources(state: Replicated) -> list[ResourceDocument]:
-    return [resource_document(each, state) for each in state.configuration.resources]
+def describe_resources(state: Replicated) -> Iterator[int]:
+    """Cache the resources' documents one by one; yield the size of each new one."""
+    documents, resources = _described(state), state.configuration.resources
+    while len(documents) < len(resources):
+        documents.append(resource_document(resources[len(documents)], state))
+        yield 1 + len(documents[-1]["members"])
 
 
-_cached_resources = IdentityCache(_describe_resources, kept=1)
-"""Health checks and scrapes ask again and again while the state does not change."""
+def _resources(state: Replicated) -> list[ResourceDocument]:
+    documents = _described(state)
+    rest = state.configuration.resources[len(documents) :]
+    documents += [resource_document(each, state) for each in rest]
+    return documents
+
+
+_described: IdentityCache[Replicated, list[ResourceDocument]] = IdentityCache(
+    lambda _: [], kept=4
+)
+"""The documents so far. Health checks ask repeatedly about an unchanged state."""
 
 
 def _without_ended(replicated: Replicated, local: LocalView) -> Replicated:

@@ -79,7 +79,7 @@ def test_agent_checks_and_http_share_the_port() -> None:
 
     async def ask(*requests: bytes) -> list[bytes]:
         backend = FakeBackend.with_nodes("n1")
-        server = HttpServer(_no_metrics, lambda: None, backend.state)
+        server = HttpServer(_no_metrics, _no_status, backend.state)
         port = reserve_port()
         await server.start(f"127.0.0.1:{port}")
         answers = []
@@ -97,6 +97,10 @@ def test_agent_checks_and_http_share_the_port() -> None:
     assert page.startswith(b"HTTP/1.1 503")
 
 
+async def _no_status() -> None:
+    return None
+
+
 async def _no_metrics() -> bytes:
     return b""
 
@@ -109,7 +113,7 @@ def test_concurrent_scrapes_share_a_computation_and_nothing_is_cached() -> None:
         return b"scrape %d" % len(computed)
 
     async def scrape() -> tuple[list[bytes], bytes]:
-        server = HttpServer(metrics, lambda: None, FakeBackend.with_nodes("n1").state)
+        server = HttpServer(metrics, _no_status, FakeBackend.with_nodes("n1").state)
         request = b"GET /metrics HTTP/1.1\r\n\r\n"
         burst = await asyncio.gather(*(server._route(request) for _ in range(50)))
         return burst, await server._route(request)

@@ -26,7 +26,7 @@ load-balancers:
 
 def _text(backend: FakeBackend) -> str:
     status = status_document(backend.state(), backend.live(), backend.now_wall())
-    return Metrics(lambda: status, lambda: None).text().decode()
+    return Metrics(lambda: None).text(status).decode()
 
 
 def _proxy_samples(backend: FakeBackend, seconds: float = 10.0) -> dict[str, float]:

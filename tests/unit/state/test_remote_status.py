@@ -68,7 +68,7 @@ def test_healthy_remote_members_are_counted_in_the_text_and_listed_in_the_json()
 def test_status_and_metrics_do_not_grow_with_the_number_of_remote_members() -> None:
     def sizes(count: int) -> tuple[int, int]:
         document = _status(_troubled(count))
-        metrics = Metrics(lambda: document, lambda: None).text()
+        metrics = Metrics(lambda: None).text(document)
         return _screen(document).count("\n"), metrics.count(b"\nclusterd_")
 
     assert sizes(48) == sizes(96)

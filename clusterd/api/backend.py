@@ -1,6 +1,6 @@
 """The interface through which API handlers use the daemon."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -139,8 +139,11 @@ class Backend(Protocol):
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from every member; this node comes first."""
 
-    async def usage(self) -> tuple[Usage, ...]:
-        """Return the resource usage on every reachable node."""
+    async def usage(self, remotes: Collection[str] | None = None) -> tuple[Usage, ...]:
+        """Return the resource usage on every reachable node.
+
+        Of the remote members, only `remotes` are asked; None means all.
+        """
 
     async def facts(self) -> dict[str, dict[str, str]]:
         """Return system information as text, by node and file name."""

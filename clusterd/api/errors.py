@@ -129,7 +129,7 @@ def needs_full_member(node: str, action: str) -> RequestRefusedError:
     return request_error(
         "E-REMOTE",
         f"{node} is a remote member and cannot {action}",
-        "run the command on a full member; `clusterctl node list` shows them",
+        "run the command on a full member; `clusterctl status` names them",
     )
 
 

@@ -4,7 +4,7 @@
 """
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from clusterd import __version__
@@ -72,6 +72,18 @@ def _link(found: LinkStatistics) -> Link:
     )
 
 
+def _as_remote(view: LocalView, profile: str, links: tuple[Link, ...]) -> LocalView:
+    """Heartbeats are rare, so a closed stream tells sooner that a voter is gone."""
+    up = {each.peer for each in links if each.state == "up"}
+    return replace(
+        view,
+        is_remote=True,
+        timing=profile,
+        voters=frozenset(each.peer for each in links),
+        heartbeat_ages={k: v for k, v in view.heartbeat_ages.items() if k in up},
+    )
+
+
 class DaemonBackend:
     """Implements `api.backend.Backend` on top of the lifecycle and its engine."""
 
@@ -100,8 +112,9 @@ class DaemonBackend:
             return LocalView(node=node, has_quorum=False, version=__version__)
         facts = engine.machine.facts(boot_time())
         view = local_view(facts, engine.state(), engine.machine.settings)
-        if engine.identity.is_remote:  # Its own timing is derived from this profile.
-            view = replace(view, timing=engine.identity.timing, is_remote=True)
+        links = tuple(map(_link, engine.links()))
+        if engine.identity.is_remote:
+            view = _as_remote(view, engine.identity.timing, links)
         removal = engine.removal()
         return replace(
             view,
@@ -110,7 +123,7 @@ class DaemonBackend:
             unreleased=() if facts.lease_valid else engine.unreleased(),
             enforcement=_enforcement(facts, engine.local_member()),
             version=__version__,
-            links=tuple(map(_link, engine.links())),
+            links=links,
             dampened=engine.machine.dampened,
         )
 
@@ -207,10 +220,10 @@ class DaemonBackend:
         """Collect health data from every member; this node comes first."""
         return await self._lifecycle.collect_vitals()
 
-    async def usage(self) -> tuple[Usage, ...]:
-        """Return the resource usage on every reachable node."""
+    async def usage(self, remotes: Collection[str] | None = None) -> tuple[Usage, ...]:
+        """Return the resource usage on the full members and on `remotes`."""
         if self._engine is not None:
-            return await collect_usage(self._engine)
+            return await collect_usage(self._engine, remotes)
         return () if self._any_engine is None else await self._any_engine.usage()
 
     async def facts(self) -> dict[str, dict[str, str]]:

@@ -90,6 +90,11 @@ class PeerRpcDispatcher:
         }
         self._remote_handlers: dict[bytes, Handler] = {}
 
+    @property
+    def prefixes(self) -> tuple[bytes, ...]:
+        """The prefixes of the requests that full members may make."""
+        return tuple(self._handlers)
+
     async def serve(self, sender: NodeName, request: bytes) -> bytes:
         """Serve a request; return `{}` for one that only newer versions know."""
         prefix = next((e for e in self._handlers if request.startswith(e)), None)

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+from collections.abc import Collection
 from dataclasses import replace
 
 from clusterd.daemon.base_engine import AnyEngine
@@ -21,12 +22,14 @@ PEER_TIMEOUT = 0.5
 _RESPONSE = Codec[tuple[Usage, ...]](tuple[Usage, ...])
 
 
-async def collect_usage(engine: Engine) -> tuple[Usage, ...]:
-    """Return the resource usage on every node that responds."""
+async def collect_usage(
+    engine: Engine, remotes: Collection[str] | None
+) -> tuple[Usage, ...]:
+    """Return the usage on the nodes that respond; see `Backend.usage`."""
     others = [m.name for m in engine.peers() if m.state is MemberState.ONLINE]
     found = await asyncio.gather(
         engine.usage(),
-        _query_remotes(engine),
+        _query_remotes(engine, remotes),
         *(_query_peer(engine, name) for name in others),
     )
     return tuple(each for usage in found for each in usage)
@@ -37,8 +40,12 @@ async def serve(engine: AnyEngine) -> bytes:
     return _RESPONSE.encode(await engine.usage())
 
 
-async def _query_remotes(engine: Engine) -> tuple[Usage, ...]:
-    names = [m.name for m in engine.state().remotes if m.state is MemberState.ONLINE]
+async def _query_remotes(
+    engine: Engine, wanted: Collection[str] | None
+) -> tuple[Usage, ...]:
+    names = [
+        m.name for m in engine.state().remotes if wanted is None or m.name in wanted
+    ]
     responses = await engine.remotes.request_all(names, PREFIX, PEER_TIMEOUT)
     found: list[Usage] = []
     for node, response in responses.items():

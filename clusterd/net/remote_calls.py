@@ -44,7 +44,8 @@ class StreamCalls:
         """Send a request and return the response. Raises PeerUnreachableError."""
         number = next(self._numbers)
         self._waiting[number] = asyncio.get_running_loop().create_future()
-        self._send(Request(number, body))
+        if seconds > 0:
+            self._send(Request(number, body))
         try:
             async with asyncio.timeout(seconds):
                 response = await self._waiting[number]

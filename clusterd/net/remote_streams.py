@@ -173,12 +173,13 @@ class RemoteStreams:
     ) -> dict[NodeName, bytes | PeerUnreachableError]:
         """Send a request to many remote members, one per event loop iteration.
 
-        Each has `seconds` to respond, so silent ones do not delay the others.
+        All of them together have `seconds`; silent ones do not delay the others.
         """
+        deadline = _now() + seconds
 
         async def ask(node: NodeName) -> bytes | PeerUnreachableError:
             try:
-                return await self.request(node, body, seconds)
+                return await self.request(node, body, deadline - _now())
             except PeerUnreachableError as error:
                 return error
 
@@ -186,7 +187,8 @@ class RemoteStreams:
         async with asyncio.TaskGroup() as group:
             for node in nodes:
                 tasks[node] = group.create_task(ask(node))
-                await asyncio.sleep(0)
+                if _now() < deadline:
+                    await asyncio.sleep(0)
         return {node: task.result() for node, task in tasks.items()}
 
     def resend_secret(self, name: str, *, is_deleted: bool) -> None:

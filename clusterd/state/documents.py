@@ -240,6 +240,9 @@ class StatusDocument(TypedDict):
     """The cluster status. `timing` is the name of the timing profile.
 
     `last_known`: this node has no quorum, so nodes and resources may have changed.
+
+    `full_members`: present only on a remote member, which reports only its own part.
+    These nodes know the whole cluster.
     """
 
     cluster: str
@@ -263,6 +266,7 @@ class StatusDocument(TypedDict):
     operations: list[OperationDocument]
     protection: NotRequired[list[ProtectionDocument]]
     last_known: NotRequired[bool]
+    full_members: NotRequired[list[str]]
 
 
 Verdict = Literal["ok", "warning", "error"]

@@ -44,6 +44,8 @@ class Cluster:
         """Command prefix for daemons started from now on."""
         self.options: Sequence[str] = ()
         """Further options for daemons started from now on."""
+        self.remotes: list[Host] = []
+        """The nodes that are remote members; cluster-wide requests avoid them."""
         self._agents = lab.directory / "agents"
         self._agents.mkdir()
         (self._agents / "example").symlink_to(ROOT / "examples/agents")
@@ -106,28 +108,45 @@ class Cluster:
         """Return the path of a node's daemon log."""
         return self.lab.directory / f"{node.name}.log"
 
-    def form(self, *, timing: str = "") -> None:
+    def form(self, *, timing: str = "", labels: Sequence[str] = ()) -> None:
         """Bootstrap a cluster on the first node and join the others.
 
-        `timing` names a profile; if empty, the first node chooses.
+        `timing` names a profile; if empty, the first node chooses. The nodes in
+        `remotes` join as remote members, with `labels`.
         """
-        first, *others = self.lab.nodes
+        first, *others = (each for each in self.lab.nodes if each not in self.remotes)
         chosen = ("--timing", timing) if timing else ()
         self.ctl(first, "cluster", "init", "--cluster", "demo", *chosen)
         self.wait("a coordinator", self.has_quorum, 10.0)
         for node in others:
             self.ctl(node, "cluster", "join", self.token())
+        if self.remotes:
+            self.join_remotes(self.remotes, *labels)
         self.wait("all nodes online", lambda: self.has_all_nodes(self.status()), 30.0)
 
-    def token(self) -> str:
+    def join_remotes(self, nodes: Sequence[Host], *labels: str) -> None:
+        """Join running daemons as remote members, with labels `NAME=VALUE`."""
+        options = [f"--uses={len(nodes)}", *(f"--label={each}" for each in labels)]
+        token = self.token("--remote", *options)
+        for node in nodes:
+            self.ctl(node, "cluster", "join", token)
+        self.remotes += [each for each in nodes if each not in self.remotes]
+        self.wait("all nodes online", lambda: self.has_all_nodes(self.status()), 60.0)
+
+    def token(self, *options: str) -> str:
         """Create a join token."""
-        output = self.ctl(self.lab.nodes[0], "cluster", "token", "-o", "json")
+        output = self.ctl(self.lab.nodes[0], "cluster", "token", "-o", "json", *options)
         return str(json.loads(output.stdout)["token"])
 
     def apply(self, file: Path) -> None:
         """Apply a configuration and wait until the cluster has settled."""
         self.ctl(
-            self.lab.alive()[-1], "config", "apply", str(file), "--yes", "--no-wait"
+            self._live_nodes(None)[0],
+            "config",
+            "apply",
+            str(file),
+            "--yes",
+            "--no-wait",
         )
         self.wait("everything runs", lambda: self.is_healthy(self.status()), 60.0)
 
@@ -252,7 +271,8 @@ class Cluster:
         )
 
     def _live_nodes(self, avoid: Host | None) -> list[Host]:
-        return [each for each in reversed(self.lab.alive()) if each is not avoid]
+        alive = reversed(self.lab.alive())
+        return [e for e in alive if e is not avoid and e not in self.remotes]
 
     def _responds(self, node: Host) -> bool:
         try:

@@ -397,7 +397,7 @@ class FakeBackend:
             if each.state is MemberState.ONLINE
         }
 
-    async def usage(self) -> tuple[Usage, ...]:
+    async def usage(self, remotes: object = None) -> tuple[Usage, ...]:
         """Report one small process for each running resource."""
         return tuple(
             Usage(

@@ -87,6 +87,13 @@ class LocalDaemon:
         self._process = None
         return status
 
+    def reload(self) -> None:
+        """Have the daemon replace itself, as `systemctl reload` does."""
+        assert self._process is not None, "it was started"
+        self._process.send_signal(signal.SIGHUP)
+        self._process.wait(TIMEOUT)
+        self._process = None
+
     def bootstrap(self) -> None:
         """Bootstrap a one-node cluster and wait for its coordinator."""
         words = ("--cluster", "demo", "--name", self.name, "--address", self.address)

@@ -3,9 +3,10 @@
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 from clusterd.api.client import LocalClient
-from tests.process.local_daemon import LocalDaemon, machines
+from tests.process.local_daemon import TIMEOUT, LocalDaemon, machines
 
 AGENT = """\
 state=$OCF_RESKEY_directory/$OCF_RESKEY_CRM_meta_on_node.${OCF_RESOURCE_INSTANCE%:*}
@@ -43,9 +44,10 @@ SECRETS = {"worker": "first-password", "database": "HIDDEN-password"}
 """What only full members may know contains `HIDDEN`."""
 
 
-def client(node: LocalDaemon) -> LocalClient:
-    """Return an API client for the node's socket."""
-    return LocalClient(str(node.directory / "run/api.sock"))
+def request(node: LocalDaemon, method: str, args: dict[str, Any] | None = None) -> Any:
+    """Send an API request to the node's socket. Raises ApiError."""
+    client = LocalClient(str(node.directory / "run/api.sock"))
+    return client.request(method, args, TIMEOUT)
 
 
 def marker(node: LocalDaemon, resource: str = "worker") -> Path:
@@ -70,7 +72,7 @@ def remote_cluster(*remotes: str) -> Iterator[list[LocalDaemon]]:
             each.agent("Worker", AGENT)
         voter.bootstrap()
         for name, value in SECRETS.items():
-            client(voter).request("secret-set", {"name": name, "value": value})
+            request(voter, "secret-set", {"name": name, "value": value})
         uses = str(len(remotes))
         token = voter.token("--remote", "--uses", uses, "--label", "role=compute")
         for each in nodes[1:]:

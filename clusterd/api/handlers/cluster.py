@@ -45,6 +45,7 @@ TOKEN_SECONDS_MAX = 7 * 86_400.0
 TOKEN_USES_MAX = 10_000
 LABELS_MAX = 16
 LABEL_VALUE_MAX = 255
+_BEHIND_LISTED = 10
 _POLL_INTERVAL = 0.05
 
 
@@ -368,14 +369,20 @@ async def get_upgrade_status(context: RequestContext) -> Json:
 
 @methods.request("upgrade-finalize", Role.ADMIN, result="changed version")
 async def finalize_upgrade(context: RequestContext) -> Json:
-    """Switch the log to the current format; older versions can no longer read it."""
+    """Switch the log to the current format; older versions can no longer read it.
+
+    Every member must run this version, except remote members that do not respond.
+    """
     versions, own = await _member_versions(context), context.backend.live().version
+    remotes = {each.name for each in context.state().remotes}
     behind = [
         f"{node} {f'runs {version}' if version else 'does not respond'}"
         for node, version in versions.items()
-        if version != own
+        if version != own and (version or node not in remotes)
     ]
     if behind:
+        if len(behind) > _BEHIND_LISTED + 1:
+            behind[_BEHIND_LISTED:] = [f"and {len(behind) - _BEHIND_LISTED} more"]
         hint = "upgrade these nodes; to remove a dead one: clusterctl node remove NAME"
         text = f"not every member runs clusterd {own}: {', '.join(behind)}"
         raise request_error("E-VERSIONS", text, hint, Exit.NOT_SAFE)

@@ -145,7 +145,14 @@ def online(request: Request, state: Replicated, now_wall: float) -> Change:
     for node in _requested_nodes(Arguments(request.args), state):
         held = [h for h in state.status.holds if h.node == node and not h.resource]
         if held:
-            clear = ClearHold(node=node, author=request.author, wall=now_wall)
+            # A remote member may end only its standby, and must name it.
+            is_own = [e.kind for e in held] == [HoldKind.STANDBY] and any(
+                each.name == node for each in state.remotes
+            )
+            kind = HoldKind.STANDBY if is_own else None
+            clear = ClearHold(
+                kind=kind, node=node, author=request.author, wall=now_wall
+            )
             commands.append(clear)
             words = " and ".join(sorted(each.kind.value for each in held))
             summary.append(f"{words} of {node} ends")

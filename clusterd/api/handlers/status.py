@@ -22,6 +22,9 @@ from clusterd.wire.codec import to_data
 
 methods = MethodGroup("Status")
 
+_CLUSTER_CHECKS = ("votes", "fencing", "versions", "protection")
+"""The health checks that a remote member cannot make from its own part."""
+
 
 @methods.request("status", Role.READ, result="StatusDocument")
 async def get_status(context: RequestContext) -> Json:
@@ -94,7 +97,10 @@ async def get_version(context: RequestContext) -> Json:
 
 @methods.request("health", Role.READ, result="HealthDocument")
 async def check_health(context: RequestContext) -> Json:
-    """Run the health checks on every member, or on this node if it has no cluster."""
+    """Run the health checks on every member.
+
+    A remote member, or a node that has no cluster, checks only itself.
+    """
     live = context.backend.live()
     if live.removal:
         document = removed_health_document(context.state(), live.node, live.removal)
@@ -103,7 +109,11 @@ async def check_health(context: RequestContext) -> Json:
         context.backend.collect_vitals(), "the health checks did not finish"
     )
     backend = context.backend
-    return cast("Json", health_document(backend.state(), found, backend.live().timing))
+    document = health_document(backend.state(), found, backend.live().timing)
+    if live.is_remote:
+        checks = document["checks"]
+        document["checks"] = [e for e in checks if e["check"] not in _CLUSTER_CHECKS]
+    return cast("Json", document)
 
 
 @methods.request("metrics", Role.READ, result="text")
@@ -116,12 +126,18 @@ async def get_metrics(context: RequestContext) -> Json:
     return {"text": found.decode()}
 
 
-@methods.request("usage", Role.READ, result="usage")
+@methods.request("usage", Role.READ, args="nodes?", result="usage")
 async def get_usage(context: RequestContext) -> Json:
-    """Return the CPU, memory and processes of resources on all reachable nodes."""
+    """Return the CPU, memory and processes of resources on all reachable nodes.
+
+    With `nodes`, other remote members are not asked. Those that do not respond within
+    half a second are left out.
+    """
     context.state()
+    is_limited = "nodes" in context.request.args
+    remotes = frozenset(context.arguments.texts("nodes")) if is_limited else None
     found = await context.await_read(
-        context.backend.usage(),
+        context.backend.usage(remotes),
         "the nodes did not report the resources' CPU and memory usage",
     )
     return {"usage": [asdict(each) for each in found]}

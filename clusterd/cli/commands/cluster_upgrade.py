@@ -6,6 +6,7 @@ import click
 
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import DefaultGroup
+from clusterd.cli.commands.cluster_health import HEALTH_TIMEOUT
 from clusterd.cli.layout import BLANK_LINE, line, table
 from clusterd.cli.options import DOCUMENT_FORMATS, session_options
 from clusterd.cli.session import Session
@@ -59,7 +60,7 @@ def status(session: Session) -> int:
     Examples:
       clusterctl cluster upgrade status
     """
-    state = cast("UpgradeDocument", session.query("upgrade"))
+    state = cast("UpgradeDocument", session.query("upgrade", {}, HEALTH_TIMEOUT))
     rows = [(each["name"], each["version"] or "?") for each in state["nodes"]]
     lines = (line(_advice(state)), BLANK_LINE, *table(("NODE", "VERSION"), rows))
     session.print_result(UpgradeDocument, state, lines)

@@ -114,7 +114,10 @@ def _details(
     session: Session, operations: list[OperationDocument]
 ) -> list[OperationDetailDocument]:
     entries: list[HistoryDocument] = session.query_list("history", "entries")
-    usages: list[UsageDocument] = session.query_list("usage", "usage")
+    nodes = sorted({each["node"] for each in operations})
+    usages: list[UsageDocument] = session.query_list(
+        "usage", "usage", {"nodes": [*nodes]}
+    )
     return [
         {
             **each,

@@ -83,7 +83,10 @@ def _fetch_usage(
 ) -> list[UsageDocument]:
     """Fetch the usage of these resources; clone instances match by base name."""
     names = {each["name"].partition(":")[0] for each in leaf_resources(resources)}
-    usage = session.query_list("usage", "usage")
+    nodes = sorted(
+        {node for each in leaf_resources(resources) for node in each["nodes"]}
+    )
+    usage = session.query_list("usage", "usage", {"nodes": [*nodes]})
     return [u for u in usage if u["instance"].partition(":")[0] in names]
 
 

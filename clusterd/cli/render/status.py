@@ -101,6 +101,9 @@ def _header(document: StatusDocument, layout: StatusLayout) -> Lines:
         _activity(document, layout.calendar),
         f"config v{config['version']}{_config_age(document)}",
     ]
+    full_members = document.get("full_members")
+    if full_members is not None:  # It knows neither coordinator nor versions.
+        facts = [facts[0], f"{document['node']} is a remote member"]
     health = Span(document["health"], _HEALTH_STYLES[document["health"]])
     name = Span(document["cluster"], Style.BOLD)
     title = line(name, "  ", health)
@@ -111,7 +114,13 @@ def _header(document: StatusDocument, layout: StatusLayout) -> Lines:
         [title, *(line(each) for each in facts if each)], layout.width, indent, gap=3
     )
     staleness = _staleness_note(document)
-    return (*head, line(Span(staleness, Style.DIM))) if staleness else head
+    notes = [staleness] if staleness else []
+    if full_members is not None:
+        names = ", ".join(full_members)
+        notes.append(
+            f"only its own part is shown; the whole cluster is known to {names}"
+        )
+    return (*head, *(line(Span(each, Style.DIM)) for each in notes))
 
 
 def _is_all_unmanaged(document: StatusDocument) -> bool:

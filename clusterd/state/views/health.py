@@ -32,7 +32,7 @@ def health_document(
 ) -> HealthDocument:
     """Evaluate the nodes' reports; `found` starts with the responding node."""
     vitals = [each.vitals for each in found if each.vitals is not None]
-    remotes = {each.name for each in state.remotes}
+    remotes = {each.name for each in state.remotes} - {found[0].node}
     peers = [each for each in vitals if each.node not in remotes]
     checks: list[HealthCheckDocument] = []
     for name, ok_text, check in _CHECKS:

@@ -46,6 +46,7 @@ from clusterd.state.views.load_balancers import (
 )
 from clusterd.state.views.problems import STALE_AFTER, problems
 from clusterd.state.views.protection import protection_documents
+from clusterd.state.views.remote_status import as_remote_status, own_part
 from clusterd.state.views.resources import lacks_promoted, resource_document
 
 _NODE_STATES: dict[MemberState, NodeStateName] = {
@@ -60,6 +61,15 @@ def status_document(
     replicated: Replicated, local: LocalView, now_wall: float
 ) -> StatusDocument:
     """Return the status document of `api/README.md`."""
+    if not local.is_remote:
+        return _status_document(replicated, local, now_wall)
+    document = _status_document(own_part(replicated, local), local, now_wall)
+    return as_remote_status(document, replicated, local)
+
+
+def _status_document(
+    replicated: Replicated, local: LocalView, now_wall: float
+) -> StatusDocument:
     present = _without_ended(replicated, local)
     resources = _resources(present)
     counts = Counter(_instance_nodes(resources))

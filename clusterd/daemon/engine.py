@@ -193,10 +193,12 @@ class Engine(BaseEngine[NodeMachine]):
         self.runtime.feed(LinkReceived(sender=sender, message=message))
 
     def _standing(self, name: NodeName, raft_id: int) -> Standing:
-        state, raft_ids = self.state(), self.machine.raft_member_ids
+        state = self.machine.state
         member = state.member(name)
-        found = (member,) if member is not None and not member.is_remote else ()
-        return standing_of(name, raft_id, found, state.next_raft_id, raft_ids)
+        if member is not None and member.raft_id == raft_id and not member.is_remote:
+            return Standing.MEMBER
+        raft_ids = self.machine.raft_member_ids
+        return standing_of(name, raft_id, (), state.next_raft_id, raft_ids)
 
     def _remote_standing(self, name: NodeName, member_id: int) -> Standing:
         state = self.state()

@@ -50,6 +50,7 @@ class Fencer:
         self._backoff = Backoff()
         self._numbers = count(1)
         self._effects: list[Effect] = []
+        self._deadline: float | None = None
 
     @property
     def registry(self) -> DeviceRegistry:
@@ -58,15 +59,15 @@ class Fencer:
 
     def deadline(self) -> float | None:
         """Return when the next `Wake` is due, or None."""
-        times = [self._calls.deadline()]
-        times += [each.resume_at for each in self._queues.all()]
-        return min((each for each in times if each is not None), default=None)
+        return self._deadline
 
     def handle(self, event: Input, now: float) -> list[Effect]:
         """Process one input and return the effects to perform, in order."""
         self._effects = []
         self._dispatch(event, now)
         self._run_due_work(now)
+        times = [self._calls.deadline(), *(e.resume_at for e in self._queues.all())]
+        self._deadline = min((each for each in times if each is not None), default=None)
         return self._effects
 
     def _dispatch(self, event: Input, now: float) -> None:

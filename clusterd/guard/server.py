@@ -11,6 +11,7 @@ import selectors
 import socket
 import struct
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from clusterd.guard.addresses import LeasedAddresses
@@ -19,6 +20,7 @@ from clusterd.guard.host_network import HostNetwork
 from clusterd.guard.watchdog import WatchdogFeeder
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
+    HEARD,
     Attach,
     End,
     GuardProtocolError,
@@ -201,7 +203,8 @@ class Server:
         if peer is not self._daemon and peer in self._peers:
             self._attach_daemon(peer)
         self._enforcer.handle(lease)
-        _send(peer, {"event": "heard"})
+        with suppress(OSError):
+            peer.send(HEARD)
 
     def _attach_daemon(self, peer: socket.socket) -> None:
         if self._daemon is not None and self._daemon is not peer:

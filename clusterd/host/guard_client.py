@@ -18,6 +18,7 @@ from typing import Protocol, cast
 
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
+    HEARD,
     PROTOCOL,
     Enforcement,
     GuardProtocolError,
@@ -140,16 +141,18 @@ class GuardClient:
             until=until,
             session=session,
             exclusive=cast("Mapping[str, str]", exclusive),
+            sent=boot_time(),
             asked=asked,
             stops=cast("Mapping[str, StopStep]", stops or {}),
         )
-        self._flush()
+        self._flush(self._lease)
         self._check_stall()
 
     def _check_stall(self) -> None:
         self._unanswered_since = self._unanswered_since or boot_time()
         if self._unanswered_seconds() > self.stall_timeout:
-            self._on_readable()  # The daemon itself may have been stalled.
+            while self._on_readable():  # The daemon itself may have been stalled.
+                pass
         silence = self._unanswered_seconds()
         if silence > self.stall_timeout and not self._is_stalled:
             self._is_stalled = True
@@ -242,11 +245,10 @@ class GuardClient:
                 f"the self-fencing process (clusterd.guard) exited with status {code}",
             )
 
-    def _flush(self) -> None:
+    def _flush(self, lease: Lease) -> None:
         """Send the newest lease; if that fails, the next renewal follows soon."""
-        if self._lease is None or not self._protocol:
+        if not self._protocol:
             return
-        lease = replace(self._lease, sent=boot_time())
         if self.is_outdated:
             self._send(lease_datagram(_for_protocol_1(lease)))
         elif self._send(lease_datagram(lease, self._sent)):
@@ -265,24 +267,30 @@ class GuardClient:
             return False
         return True
 
-    def _on_readable(self) -> None:
-        while self._socket is not None:
-            try:
-                datagram = receive_message(self._socket)
-            except BlockingIOError:
-                return
-            except OSError:
-                datagram = b""
-            if not datagram:
-                self._on_connection_lost()
-                return
-            try:
+    def _on_readable(self) -> bool:
+        """Handle one message; return False if there was none."""
+        if self._socket is None:
+            return False
+        try:
+            datagram = receive_message(self._socket)
+        except BlockingIOError:
+            return False
+        except OSError:
+            datagram = b""
+        if not datagram:
+            self._on_connection_lost()
+            return False
+        try:
+            if datagram == HEARD:
+                self._unanswered_since, self._is_stalled = None, False
+            else:
                 self._handle_event(parse_object(datagram))
-            except (GuardProtocolError, ValueError) as error:
-                self._log(
-                    "guard-misunderstood",
-                    f"invalid message from the self-fencing process: {error}",
-                )
+        except (GuardProtocolError, ValueError) as error:
+            self._log(
+                "guard-misunderstood",
+                f"invalid message from the self-fencing process: {error}",
+            )
+        return True
 
     def _handle_event(self, event: JsonObject) -> None:
         self._unanswered_since = None
@@ -309,7 +317,8 @@ class GuardClient:
                 seconds = watchdog if isinstance(watchdog, float) else 0.0
                 protocol = event.get("protocol")
                 self._protocol = protocol if isinstance(protocol, int) else 1
-                self._flush()
+                if self._lease is not None:
+                    self._flush(replace(self._lease, sent=boot_time()))
                 self._on_attached(
                     has_filter=has_filter, forfeited=session, watchdog=seconds
                 )

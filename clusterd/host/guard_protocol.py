@@ -39,6 +39,10 @@ PROTOCOL = 2
 
 JsonObject: TypeAlias = Mapping[str, object]
 
+HEARD = b'{"event":"heard"}'
+"""The guard's response to each lease."""
+_ENCODER = json.JSONEncoder(separators=(",", ":"))
+
 
 class Enforcement(Enum):
     """The kernel mechanism that disables an address if the guard cannot."""
@@ -254,7 +258,7 @@ def hold_object(hold: Hold) -> JsonObject:
 
 def encode(message: JsonObject) -> bytes:
     """Return `message` as a datagram."""
-    return json.dumps(message, separators=(",", ":")).encode()
+    return _ENCODER.encode(message).encode()
 
 
 def _parse_address_request(found: JsonObject) -> Hold | Expect | Release:

@@ -109,6 +109,13 @@ class LeaseFilter:
     def __init__(self, *, table: str = TABLE) -> None:
         self._table = table
         self._netlink = NetlinkSocket(nft.NETLINK_NETFILTER)
+        self._flushes = [
+            nft.request(
+                layout.family, nft.DELSETELEM, nft.text(1, table), nft.text(2, name)
+            )
+            for layout in _LAYOUTS
+            for name in ("guarded", "leased")
+        ]
 
     def close(self) -> None:
         """Close the socket; the tables stay."""
@@ -142,17 +149,7 @@ class LeaseFilter:
         self, ips: Collection[str], seconds: float, pinned: Collection[str] = ()
     ) -> bool:
         """Replace the contents of the sets; False if the tables must be installed."""
-        flushes = [
-            nft.request(
-                layout.family,
-                nft.DELSETELEM,
-                nft.text(1, self._table),
-                nft.text(2, name),
-            )
-            for layout in _LAYOUTS
-            for name in ("guarded", "leased")
-        ]
-        return self._update([*flushes, *self._additions(ips, seconds, pinned)])
+        return self._update([*self._flushes, *self._additions(ips, seconds, pinned)])
 
     def admit(
         self, ips: Collection[str], seconds: float, pinned: Collection[str] = ()
@@ -193,6 +190,8 @@ class LeaseFilter:
         if seconds is not None:
             timeout = attribute(4, struct.pack(">Q", int(seconds * 1000)))
         for layout in _LAYOUTS:
+            if all(len(key) != layout.key_bytes for key in keys):
+                continue
             # The framing is the same for every key of one size.
             blank = nft.nested(
                 1, timeout + nft.nested(1, attribute(1, bytes(layout.key_bytes)))

@@ -79,6 +79,10 @@ class PendingProposals:
         self._proposals[request] = proposal
         return proposal
 
+    def __len__(self) -> int:
+        """Return the number of pending proposals."""
+        return len(self._proposals)
+
     def is_pending(self, request: str) -> bool:
         """Return whether this request was submitted and is not yet applied."""
         return request in self._proposals
@@ -237,6 +241,11 @@ class Proposer:
         self._results = ResultBatcher(pending)
         self._last_leader = (0, 0)
         """The leader and term to which the pending proposals were last sent."""
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether no command and no result is waiting."""
+        return not self._pending and self._results.deadline() is None
 
     def deadline(self) -> float | None:
         """Return when the next proposal is due; None while there is no leader."""

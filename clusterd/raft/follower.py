@@ -49,7 +49,11 @@ def on_heartbeat(replica: Replica, message: Message) -> None:
     """Update the commit index and respond."""
     replica.log.commit_to(message.commit)
     response = Message(
-        kind=MessageKind.HEARTBEAT_RESP, to=message.sender, context=message.context
+        kind=MessageKind.HEARTBEAT_RESP,
+        to=message.sender,
+        sender=replica.id,
+        term=replica.term,
+        context=message.context,
     )
     replica.send(response)
 

@@ -211,7 +211,8 @@ class Replica:
             assert term > 0, "a vote belongs to a term"
         elif message.kind not in _WITHOUT_TERM:
             term = self.term
-        message = replace(message, term=term, sender=message.sender or self.id)
+        if term != message.term or not message.sender:  # Heartbeats save this copy.
+            message = replace(message, term=term, sender=message.sender or self.id)
         if message.kind in _AFTER_SAVE:
             self.messages_after_save.append(message)
         else:

@@ -80,7 +80,14 @@ def _send_heartbeat(replica: Replica, to: int, context: bytes) -> None:
     # Beyond `match` the follower's log may differ and must not be committed.
     commit = min(progress.match, replica.log.committed)
     replica.send(
-        Message(kind=MessageKind.HEARTBEAT, to=to, commit=commit, context=context)
+        Message(
+            kind=MessageKind.HEARTBEAT,
+            to=to,
+            sender=replica.id,
+            term=replica.term,
+            commit=commit,
+            context=context,
+        )
     )
     progress.sent_commit = commit
 

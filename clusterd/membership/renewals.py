@@ -9,6 +9,9 @@ from clusterd.model.names import NodeName
 MAX_TRACKED_RENEWALS = 100
 """Recent renewals whose acknowledgements are accepted; far more than one lease."""
 
+LEADER_LEAD = 0.002
+"""Seconds by which the leader shortens its interval, to be ahead of its followers."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Identity:
@@ -61,6 +64,21 @@ class Renewals:
     def deadline(self) -> float | None:
         """Return when the next renewals are due; None until the boot ID is known."""
         return self._next_at if self.boot else None
+
+    def lead_round(self) -> None:
+        """As leader, send the next renewals slightly early; see `join_round`."""
+        self._next_at -= LEADER_LEAD
+
+    def join_round(self, now: float) -> bool:
+        """Make the renewals due now, unless the last ones are recent; tell if so.
+
+        A follower calls this when the leader's renewal arrives, so that its own renewal
+        and its acknowledgement share a wakeup and a message. Early renewals are safe.
+        """
+        if not self.boot or self._next_at - now > self._heartbeat / 2:
+            return False
+        self._next_at = now
+        return True
 
     def _set_session(self, session: int) -> None:
         if session != self._session:

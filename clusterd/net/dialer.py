@@ -24,11 +24,15 @@ from clusterd.net.streams import (
     create_queue,
     drain,
     first_of,
-    peer_timeout_for,
+    messages_in,
+    ping_interval_for,
     silence_timeout_for,
+    sleep_at_most,
 )
+from clusterd.raft.message import Message
 from clusterd.wire.errors import WireError
 from clusterd.wire.frame import (
+    PROTOCOL_SHARED,
     Frame,
     Hello,
     Ping,
@@ -36,17 +40,17 @@ from clusterd.wire.frame import (
     Welcome,
     frame_from_bytes,
     frame_to_bytes,
+    frames_from_bytes,
 )
 
 BACK_OFF = (0.2, 1.0)
 """Range of seconds between attempts; random, so that nodes do not synchronise."""
 
-_PINGS_PER_SILENCE = 3
-_RTT_INTERVAL = 5.0
-"""Seconds between round-trip measurements."""
-
 _HANDSHAKE_GRACE = 0.3
 """Seconds within which a healthy peer answers Hello."""
+
+_CHANNEL_OPTIONS = {"grpc.http2.bdp_probe": 0}
+"""The dialing end receives only small frames, and needs no pings to size its window."""
 
 _CALL_ENDED = (grpc.aio.UsageError, asyncio.InvalidStateError)
 
@@ -72,6 +76,7 @@ class Dialer:
         counters: TrafficCounters,
         on_frame: Callable[[NodeName, Frame], None],
     ) -> None:
+        self._loop = asyncio.get_running_loop()
         self._local = local
         self._peer = target.peer
         self._address = target.address
@@ -86,16 +91,51 @@ class Dialer:
         """Called when an established stream is lost."""
         self.received_at = self._sent_at = 0.0
         self._logged_cause = ""
+        self._protocol = 0
+        self._unacknowledged = 0
+        """Renewals sent since the last acknowledgement."""
+        self._unconfirmed_at: float | None = None
+        """When the last Raft message other than a heartbeat was queued; None once a
+        later ping has been answered."""
         self.connected = False
         self.up = asyncio.Event()
         """Set once the stream has connected for the first time."""
 
+    @property
+    def can_share(self) -> bool:
+        """Whether this heartbeat stream works, and can take frames beside a renewal."""
+        return (
+            self.connected
+            and self._protocol >= PROTOCOL_SHARED
+            and self._unacknowledged <= 1
+        )
+
+    @property
+    def has_queued(self) -> bool:
+        """Whether a gRPC message is about to be written."""
+        return bool(self._queue)
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether this Raft stream has delivered everything except heartbeats."""
+        return self.connected and self._unconfirmed_at is None
+
     def send(self, item: Outgoing, weight: int) -> None:
         """Queue an item without blocking; a full queue drops items."""
         self._counters.dropped += self._queue.put(item, weight)
-        self._sent_at = asyncio.get_running_loop().time()
-        if isinstance(item, Renew) and self.connected:
-            self._quality.record_renewal(item.sequence, self._sent_at)
+        self._sent_at = self._loop.time()
+        if isinstance(item, Renew):
+            self._unacknowledged += 1
+            if self.connected:
+                self._quality.record_renewal(item.sequence, self._sent_at)
+        elif isinstance(item, Message) and not item.kind.is_heartbeat:
+            self._unconfirmed_at = self._sent_at
+
+    def record_ack(self, ack: RenewAck) -> None:
+        """Count an acknowledgement as a sign of life if this stream had the renewal."""
+        now = self._loop.time()
+        if self._quality.record_ack(ack.sequence, now):
+            self.received_at, self._unacknowledged = now, 0
 
     def skip_backoff(self) -> None:
         """Reconnect without delay, because the peer has just connected to us."""
@@ -141,7 +181,9 @@ class Dialer:
         return StreamLostError(cause)
 
     async def _run_stream(self) -> None:
-        channel = open_channel(self._address, self._peer, self._local.credentials)
+        channel = open_channel(
+            self._address, self._peer, self._local.credentials, _CHANNEL_OPTIONS
+        )
         async with channel:
             start = channel.stream_stream(self._kind.method, None, None)
             call: Call = start(None, metadata=self._local.metadata)
@@ -151,7 +193,7 @@ class Dialer:
             try:
                 await first_of(
                     self._read(call),
-                    drain(self._queue, call, self._counters),
+                    drain(self._queue, call, self._counters, self._protocol),
                     self._await_silence(),
                     self._ping(),
                     self._await_reset(),
@@ -185,51 +227,53 @@ class Dialer:
         response = frame_from_bytes(await _read_bytes(call))
         if not isinstance(response, Welcome):
             raise StreamLostError(f"{self._address}: expected Welcome, got {response}")
+        self._protocol = response.protocol
 
     async def _read(self, call: Call) -> None:
-        clock = asyncio.get_running_loop()
         while True:
             data = await _read_bytes(call)
-            self.received_at = clock.time()
-            self._handle_frame(data)
+            self.received_at = self._loop.time()
+            frames = frames_from_bytes(data)
+            self._counters.count_received(len(data), messages_in(frames))
+            for frame in frames:
+                self._handle_frame(frame)
 
     async def _await_silence(self) -> None:
-        self.received_at = asyncio.get_running_loop().time()
+        self.received_at = self._loop.time()
         timeout = partial(silence_timeout_for, self._kind, self._local)
         await await_silence(lambda: self.received_at, timeout)
         silence = timeout()
         raise StreamLostError(f"{self._address}: nothing received for {silence:.1f} s")
 
-    def _handle_frame(self, data: bytes) -> None:
-        frame = frame_from_bytes(data)
-        self._counters.count_received(len(data))
+    def _handle_frame(self, frame: Frame) -> None:
         if isinstance(frame, RenewAck):
-            self._quality.record_ack(frame.sequence, self.received_at)
+            self.record_ack(frame)
         if not isinstance(frame, Pong):
             self._on_frame(self._peer, frame)
         elif self._kind is StreamKind.LINK:
             self._quality.rtt = self.received_at - frame.stamp
+        elif self._unconfirmed_at is not None and frame.stamp > self._unconfirmed_at:
+            self._unconfirmed_at = None
 
     async def _ping(self) -> None:
-        # Renewals and acks keep a heartbeat stream busy, so there pings only measure
-        # the round trip. On an idle stream they let both ends detect a dead link.
-        clock = asyncio.get_running_loop()
-        asked_at = -_RTT_INTERVAL
+        # Renewals and acks keep a heartbeat stream busy. On an idle stream, pings let
+        # both ends detect a dead link. The first one measures the round trip.
         while True:
-            step = peer_timeout_for(self._kind, self._local) / _PINGS_PER_SILENCE
-            now = clock.time()
-            quiet_since = min(self.received_at, self._sent_at)
-            if now - quiet_since > step or now - asked_at > _RTT_INTERVAL:
-                asked_at = self._sent_at = now
-                self._queue.put(Ping(now))
-            await asyncio.sleep(step)
+            asked_at = self._sent_at = self._loop.time()
+            self._queue.put(Ping(asked_at))
+            while True:
+                quiet_since = max(asked_at, min(self.received_at, self._sent_at))
+                due = quiet_since + ping_interval_for(self._kind, self._local)
+                if (left := due - self._loop.time()) <= 0:
+                    break
+                await sleep_at_most(left)
 
     def _set_connected(self, *, is_up: bool) -> None:
         self.connected = is_up
         if is_up:
             self.up.set()
         if self._kind is StreamKind.LINK:
-            self._quality.set_connected(asyncio.get_running_loop().time(), is_up=is_up)
+            self._quality.set_connected(self._loop.time(), is_up=is_up)
         if is_up and self._kind is StreamKind.LINK:
             self._logged_cause = ""
             text = f"connected to `{self._peer}` at {self._address}"

@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import grpc
 
-from clusterd.membership.heartbeat import LinkMessage
+from clusterd.membership.heartbeat import LinkMessage, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.net.bulk import BulkSender
 from clusterd.net.channels import open_channel
@@ -86,10 +86,26 @@ class Link:
         """Send a message on the heartbeat stream."""
         self._heartbeats.send(message, 0)
 
+    @property
+    def is_sending(self) -> bool:
+        """Whether a heartbeat is about to be written, which others can join."""
+        return self._heartbeats.has_queued and self._heartbeats.can_share
+
+    def record_ack(self, ack: RenewAck) -> None:
+        """Record an acknowledgement that arrived on the peer's stream to us."""
+        self._heartbeats.record_ack(ack)
+
     def send_raft(self, message: Message) -> None:
-        """Send a Raft message on the stream, or as a bulk transfer if it is large."""
+        """Send a Raft message on the stream, or as a bulk transfer if it is large.
+
+        An idle cluster's Raft heartbeats travel with the renewals. While entries are
+        unconfirmed they stay behind those, so that a stream that cannot deliver entries
+        still causes an election.
+        """
         size = estimate_size(message)
-        if size > BULK_THRESHOLD:
+        if message.kind.is_heartbeat and self.is_sending and self._raft.is_confirmed:
+            self._heartbeats.send(message, size)
+        elif size > BULK_THRESHOLD:
             self._bulk.send(message)
         else:
             self._raft.send(message, size)

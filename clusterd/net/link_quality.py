@@ -38,12 +38,13 @@ class LinkQuality:
         self._expire_pending(now)
         self._pending[sequence] = now
 
-    def record_ack(self, sequence: int, now: float) -> None:
-        """Record the acknowledgement of a renewal on this link."""
+    def record_ack(self, sequence: int, now: float) -> bool:
+        """Record an acknowledgement; return whether this link was waiting for it."""
         sent = self._pending.pop(sequence, None)
         if sent is not None:
             self.rtt = now - sent
             self._outcomes.append(now - sent <= ACK_TIMEOUT)
+        return sent is not None
 
     def set_connected(self, now: float, *, is_up: bool) -> None:
         """Record that the heartbeat stream connected or disconnected."""

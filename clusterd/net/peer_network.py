@@ -19,6 +19,7 @@ from clusterd.net.channels import CONNECT_DEADLINE
 from clusterd.net.errors import NetworkError, PeerUnreachableError
 from clusterd.net.grpc_errors import describe_rpc_error
 from clusterd.net.inbound import InboundStreams
+from clusterd.net.link import Link
 from clusterd.net.local_node import LocalNode
 from clusterd.net.peer import Peer
 from clusterd.net.remote_streams import RemoteHandlers, RemoteStreams
@@ -87,7 +88,7 @@ class PeerNetwork:
         self.remotes = RemoteStreams(self._local, remotes) if remotes else None
         """The streams of the remote members, if this node serves them."""
         self._handlers = PeerHandlers(
-            on_frame=self._handle_frame,
+            on_frame=self._handle_inbound_frame,
             on_request=on_request,
             on_connect=self._skip_backoff,
             counters=self._counters_of,
@@ -219,6 +220,9 @@ class PeerNetwork:
         if isinstance(message, RenewAck):
             # Acknowledge on the stream that delivered the renewal: it is known to work.
             queue = self._inbound.pop_ack_queue(to, message.sequence)
+            if (link := self._only_link(to)) is not None and link.is_sending:
+                link.send_link(message)  # Or with our own renewal, to save a message.
+                return
         if queue is None and (peer is None or not peer.is_linked):
             # While our outbound stream is down, use the peer's stream to us.
             queue = self._inbound.reply_queue(to, StreamKind.LINK)
@@ -278,6 +282,21 @@ class PeerNetwork:
             for name, peer in sorted(self._peers.items())
             for link in peer.links
         ]
+
+    def _only_link(self, name: NodeName) -> Link | None:
+        """Return the link to a peer if both ends have one address.
+
+        Otherwise only its stream tells which link an acknowledgement is for.
+        """
+        peer = self._peers.get(name)
+        if peer is None or len(peer.links) > 1 or len(self._servers) > 1:
+            return None
+        return peer.links[0]
+
+    def _handle_inbound_frame(self, sender: NodeName, frame: Frame) -> None:
+        if isinstance(frame, RenewAck) and (link := self._only_link(sender)):
+            link.record_ack(frame)
+        self._handle_frame(sender, frame)
 
     def _handle_frame(self, sender: NodeName, frame: Frame) -> None:
         match frame:

@@ -59,6 +59,7 @@ from clusterd.wire.frame import (
     common_protocol,
     frame_from_bytes,
     frame_to_bytes,
+    frames_from_bytes,
 )
 
 _LOG_INTERVAL = 60.0
@@ -146,7 +147,7 @@ class PeerServer:
             await context.abort(grpc.StatusCode.ABORTED, "stream timed out")
 
     async def _run_stream(self, context: ServerContext, kind: StreamKind) -> None:
-        caller = await self._handshake(context)
+        caller, protocol = await self._handshake(context)
         node = caller.node
         now, ended = self._now(), asyncio.Event()
         stream = InboundStream(
@@ -162,14 +163,14 @@ class PeerServer:
             self._handlers.on_connect(node)
             await first_of(
                 self._read(context, caller, stream),
-                drain(stream.queue, context, self._handlers.counters(node)),
+                drain(stream.queue, context, self._handlers.counters(node), protocol),
                 self._await_silence(stream),
                 ended.wait(),
             )
         finally:
             self._inbound.remove(node, stream)
 
-    async def _handshake(self, context: ServerContext) -> Caller:
+    async def _handshake(self, context: ServerContext) -> tuple[Caller, int]:
         async with asyncio.timeout(CONNECT_DEADLINE):
             data = await context.read()
         hello = frame_from_bytes(data) if isinstance(data, bytes) else None
@@ -186,7 +187,7 @@ class PeerServer:
             node=self._local.node, instance=self._local.instance, protocol=protocol
         )
         await context.write(frame_to_bytes(welcome))
-        return caller
+        return caller, protocol
 
     async def _read(
         self, context: ServerContext, caller: Caller, stream: InboundStream
@@ -197,19 +198,22 @@ class PeerServer:
             stream.received_at = self._now()
             if not self._inbound.record_activity(node, stream, stream.received_at):
                 return
-            frame = frame_from_bytes(data)
-            counters.count_received(len(data), messages_in(frame))
-            if isinstance(frame, (Renew, RenewAck)) and frame.sender != node:
-                await self._refuse(context, sender_mismatch_message(frame.sender, node))
-            self._authorizer.learn(caller, frame)
+            frames = frames_from_bytes(data)
+            counters.count_received(len(data), messages_in(frames))
+            for frame in frames:
+                if isinstance(frame, (Renew, RenewAck)) and frame.sender != node:
+                    mismatch = sender_mismatch_message(frame.sender, node)
+                    await self._refuse(context, mismatch)
+                self._authorizer.learn(caller, frame)
             if refusal := self._authorizer.stream_refusal(caller):
                 await self._refuse(context, refusal)  # Removed since it connected.
-            if isinstance(frame, Renew):
-                stream.pending_renewal = frame.sequence
-            if isinstance(frame, Ping):
-                stream.queue.put(Pong(frame.stamp))
-            else:
-                self._handlers.on_frame(node, frame)
+            for frame in frames:
+                if isinstance(frame, Renew):
+                    stream.pending_renewal = frame.sequence
+                if isinstance(frame, Ping):
+                    stream.queue.put(Pong(frame.stamp))
+                else:
+                    self._handlers.on_frame(node, frame)
 
     async def _await_silence(self, stream: InboundStream) -> None:
         timeout = partial(silence_timeout_for, stream.kind, self._local)

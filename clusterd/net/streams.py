@@ -11,7 +11,7 @@ from clusterd.net.local_node import LocalNode
 from clusterd.net.send_queue import Overflow, SendQueue
 from clusterd.net.statistics import TrafficCounters
 from clusterd.raft.message import Message
-from clusterd.wire.frame import Frame, RaftBatch, frame_to_bytes
+from clusterd.wire.frame import PROTOCOL_SHARED, Frame, RaftBatch, frames_to_bytes
 
 SERVICE = "clusterd.wire.v1.Peers"
 
@@ -23,6 +23,9 @@ _LINK_ITEMS = 16
 _RAFT_ITEMS = 4096
 _RAFT_TIMEOUT_FACTOR = 3
 _TICKS_PER_SILENCE = 5
+_PINGS_PER_SILENCE = 3
+_WAKEUP_GRID = 0.2
+"""Seconds; just below the ping interval minus a heartbeat of the profile `fast`."""
 _RAFT_BYTES = 64 * 1024 * 1024
 
 
@@ -48,10 +51,14 @@ def silence_timeout_for(kind: StreamKind, local: LocalNode) -> float:
     return factor * local.silence_timeout
 
 
-def peer_timeout_for(kind: StreamKind, local: LocalNode) -> float:
-    """Return the seconds without data after which the peer may close a stream."""
-    factor = _RAFT_TIMEOUT_FACTOR if kind is StreamKind.RAFT else 1
-    return factor * local.peer_timeout
+def ping_interval_for(kind: StreamKind, local: LocalNode) -> float:
+    """Return the seconds after which an idle stream is pinged.
+
+    The ping of a Raft stream may be as late as a heartbeat before the peer gives up.
+    """
+    if kind is StreamKind.RAFT:
+        return (_RAFT_TIMEOUT_FACTOR - 1) * local.peer_timeout
+    return local.peer_timeout / _PINGS_PER_SILENCE
 
 
 class Stream(Protocol):
@@ -89,13 +96,20 @@ def create_queue(kind: StreamKind) -> StreamQueue:
     return SendQueue(items=_LINK_ITEMS, weight=_BATCH_BYTES, overflow=Overflow.OLDEST)
 
 
-async def drain(queue: StreamQueue, stream: Stream, counters: TrafficCounters) -> None:
-    """Write queued items to the stream until cancelled."""
+async def drain(
+    queue: StreamQueue, stream: Stream, counters: TrafficCounters, protocol: int
+) -> None:
+    """Write queued items to the stream until cancelled.
+
+    A gRPC message costs far more than its content, so items that were queued together
+    share one if `protocol` allows it.
+    """
     while True:
-        for frame in frames_of(await queue.take(_BATCH_BYTES)):
-            data = frame_to_bytes(frame)
+        frames = frames_of(await queue.take(_BATCH_BYTES))
+        for some in [frames] if protocol >= PROTOCOL_SHARED else zip(frames):
+            data = frames_to_bytes(some)
             await stream.write(data)
-            counters.count_sent(len(data), messages_in(frame))
+            counters.count_sent(len(data), messages_in(some))
 
 
 def frames_of(items: Iterable[Outgoing]) -> list[Frame]:
@@ -112,9 +126,9 @@ def frames_of(items: Iterable[Outgoing]) -> list[Frame]:
     return frames
 
 
-def messages_in(frame: Frame) -> int:
-    """Return the size of a Raft batch, or 1 for any other frame."""
-    return len(frame.messages) if isinstance(frame, RaftBatch) else 1
+def messages_in(frames: Iterable[Frame]) -> int:
+    """Count the frames; a Raft batch counts with its size."""
+    return sum([len(e.messages) if isinstance(e, RaftBatch) else 1 for e in frames])
 
 
 async def await_silence(
@@ -124,15 +138,26 @@ async def await_silence(
 
     `received_at` returns the loop time of the last data. After this process stalls,
     timers fire before the sockets are read, so a tick that is itself late is ignored.
+    Ticks begin only near the timeout, so that a busy stream causes few wakeups.
     """
     clock = asyncio.get_running_loop()
     while True:
         step = silence() / _TICKS_PER_SILENCE
+        await sleep_at_most(received_at() + silence() - step - clock.time())
+        if clock.time() - received_at() < silence() - step:
+            continue
         due = clock.time() + step
         await asyncio.sleep(step)
         now = clock.time()
         if now - due < step and now - received_at() > silence():
             return
+
+
+async def sleep_at_most(seconds: float) -> None:
+    """Sleep, ending early on a common grid so that all streams share one wakeup."""
+    now = asyncio.get_running_loop().time()
+    shared = seconds - (now + seconds) % _WAKEUP_GRID
+    await asyncio.sleep(shared if shared > _WAKEUP_GRID / 100 else seconds)
 
 
 async def first_of(*coroutines: Coroutine[object, object, object]) -> None:

@@ -135,6 +135,10 @@ class LeaseHolder:
         """Return whether the lease is valid."""
         return now < self.until
 
+    def covers(self, sent_at: float) -> bool:
+        """Return whether a renewal sent at that time could not extend the lease."""
+        return sent_at + self.length <= self.until
+
     def may_start(self, now: float) -> bool:
         """Return whether an exclusive resource may start.
 

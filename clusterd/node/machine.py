@@ -18,7 +18,7 @@ from clusterd.executor.inputs import (
     RunnerAttached,
     RunnerLost,
 )
-from clusterd.membership.heartbeat import Renew, RenewAck, Saved
+from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck, Saved
 from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
@@ -311,7 +311,7 @@ class NodeMachine:
         self._host.set_time(now, wall)
         self._ticker.run_quiet_ticks(now)
         effects = self._dispatch(event)
-        is_done = False
+        is_done = self._proposer.is_idle and not self._driver.has_ready
         while not is_done:
             if self._driver.has_ready:  # First, so a deposed leader proposes nothing.
                 effects.extend(self._process_raft_output(self._driver.drain()))
@@ -354,9 +354,7 @@ class NodeMachine:
                     return self._step_raft(message)
                 return []
             case LinkReceived(sender=sender, message=message):
-                out = self._membership.receive(sender, message, self._now)
-                is_ack = isinstance(message, RenewAck)
-                return [*link_effects(out), *(self._renew_lease() if is_ack else ())]
+                return self._on_link_message(sender, message)
             case Persisted(correlation_id=correlation_id):
                 self._write_timer.end(correlation_id)
                 return self._process_raft_output(self._driver.persisted(correlation_id))
@@ -456,6 +454,17 @@ class NodeMachine:
             self._fencing.examine_remotes(context, members)
         )
 
+    def _on_link_message(self, sender: NodeName, message: LinkMessage) -> list[Effect]:
+        acks = link_effects(self._membership.receive(sender, message, self._now))
+        if isinstance(message, RenewAck):
+            # Those after the majority add nothing, once they have verified the log.
+            is_surplus = self._host.lease.covers(message.sent_at)
+            return [] if is_surplus and self.is_log_verified else self._renew_lease()
+        is_leader = sender == self._address_book.name(self._driver.leader)
+        if is_leader and self._membership.join_round(self._now):
+            return [*self._tick(), *acks]
+        return [*acks]
+
     def _tick(self) -> list[Effect]:
         self._ticker.run_due_ticks(self._now)
         effects = [*self._check_slow_disk(), *self._driver.save_commit()]
@@ -465,7 +474,11 @@ class NodeMachine:
         self._membership.saved = self._driver.saved
         if self._has_vote and self._live_leader(self._now) is not None:
             self._membership.remote_silence.note_listening(self._now)
-        effects.extend(link_effects(self._membership.tick(self._now)))
+        renewals = self._membership.tick(self._now)
+        if renewals and self._driver.is_leader:
+            self._driver.send_heartbeats()
+            self._membership.lead_round()
+        effects.extend(link_effects(renewals))
         effects.extend(self._renew_lease())
         if self._timing.is_changing:
             self._confirm_timing()
@@ -479,7 +492,7 @@ class NodeMachine:
             effects.extend(self._run_fencing())
             if self.state.remotes or self._remote_sweep.deadline() is not None:
                 effects.extend(self._sweep_remotes())
-        else:
+        elif not self._driver.leader or self._takeover.is_active:
             effects.extend(self._run_two_node_takeover())
         for stable in self._dampening.pop_due(self._now):
             self._proposer.submit_report(stable, self._now)

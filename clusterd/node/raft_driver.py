@@ -7,6 +7,7 @@ Committed entries are applied only after they are durable on this node too. Snap
 are encoded and decoded in steps, between which the node handles its other inputs.
 """
 
+import math
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -292,6 +293,10 @@ class RaftDriver:
             return
         self._raft.tick()
         self._has_been_in_sync = self._has_been_in_sync or self._raft.is_in_sync
+
+    def send_heartbeats(self) -> None:
+        """As leader, send Raft heartbeats now instead of at a later tick."""
+        self._raft.send_heartbeats()
 
     def step(self, message: Message) -> None:
         """Process a peer's message. An unverified node never takes part in elections.
@@ -589,8 +594,11 @@ def tick_length(loss: float) -> float:
 
 
 def heartbeat_ticks(timing: Timing) -> int:
-    """Return the interval of Raft heartbeats in ticks."""
-    return max(1, round(timing.heartbeat / tick_length(timing.loss)))
+    """Return the ticks after which Raft sends heartbeats by itself.
+
+    They are normally sent with each lease renewal, which always comes first.
+    """
+    return math.ceil(timing.heartbeat / tick_length(timing.loss)) + 1
 
 
 class Ticker:

@@ -87,6 +87,12 @@ class RaftMachine:
         else:
             self._tick_election()
 
+    def send_heartbeats(self) -> None:
+        """As leader, send heartbeats now and restart their interval."""
+        if self._replica.role is Role.LEADER:
+            self._replica.heartbeat_elapsed = 0
+            self._step_local(MessageKind.BEAT)
+
     def set_heartbeat_ticks(self, ticks: int) -> None:
         """Change the heartbeat interval of a running node."""
         self._replica.config = replace(self._replica.config, heartbeat_ticks=ticks)

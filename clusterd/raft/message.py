@@ -43,6 +43,11 @@ class MessageKind(Enum):
     STORAGE_APPLY_RESP = "StorageApplyResp"
 
     @property
+    def is_heartbeat(self) -> bool:
+        """Whether it is a leader's heartbeat or the response to one."""
+        return self is MessageKind.HEARTBEAT or self is MessageKind.HEARTBEAT_RESP
+
+    @property
     def is_for_election(self) -> bool:
         """Whether the message makes its receiver vote or campaign."""
         return self in (MessageKind.PRE_VOTE, MessageKind.VOTE, MessageKind.TIMEOUT_NOW)

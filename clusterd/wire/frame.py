@@ -3,6 +3,7 @@
 The protobuf schema is proto/clusterd/wire/v1/peers.proto.
 """
 
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from typing import TypeAlias, assert_never
 
@@ -20,8 +21,10 @@ from clusterd.wire.raft import message_from_wire, message_to_wire, parse_protobu
 from clusterd.wire.v1 import peers_pb2
 
 PROTOCOL_MIN = 1
-PROTOCOL_MAX = 1
+PROTOCOL_MAX = 2
 """The supported protocol range. A stream uses the newest common version."""
+PROTOCOL_SHARED = 2
+"""From this version, one gRPC message may hold several frames."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -78,6 +81,14 @@ def frame_to_bytes(frame: Frame) -> bytes:
     return _to_wire(frame).SerializeToString()
 
 
+def frames_to_bytes(frames: Sequence[Frame]) -> bytes:
+    """Return frames as one message; more than one need `PROTOCOL_SHARED`."""
+    wire = _to_wire(frames[0])
+    if len(frames) > 1:
+        wire.following.extend(map(_to_wire, frames[1:]))
+    return wire.SerializeToString()
+
+
 def _to_wire(frame: Frame) -> peers_pb2.Frame:
     match frame:
         case Renew():
@@ -101,7 +112,16 @@ def _to_wire(frame: Frame) -> peers_pb2.Frame:
 
 def frame_from_bytes(data: bytes) -> Frame:
     """Return the frame. Raises DecodingError."""
+    return _from_wire(parse_protobuf(peers_pb2.Frame(), data, "frame"))
+
+
+def frames_from_bytes(data: bytes) -> list[Frame]:
+    """Return all frames of a message. Raises DecodingError."""
     wire = parse_protobuf(peers_pb2.Frame(), data, "frame")
+    return [_from_wire(wire), *map(_from_wire, wire.following)]
+
+
+def _from_wire(wire: peers_pb2.Frame) -> Frame:
     match wire.WhichOneof("kind"):
         case "renew":
             return renew_from_wire(wire.renew)

@@ -51,6 +51,7 @@ class Endpoint:
         clock: Callable[[], float] = wall,
         raft_id: int = 1,
         remotes: RemoteHandlers | None = None,
+        heartbeat: float = 0.25,
     ) -> None:
         self.standings: dict[int, Standing] = {}
         """By Raft ID; a peer that is not listed is a member."""
@@ -73,6 +74,7 @@ class Endpoint:
             log=self._log,
             wall=clock,
             remotes=remotes,
+            heartbeat=heartbeat,
         )
 
     @property
@@ -104,6 +106,10 @@ class Endpoint:
         """Return whether the heartbeat stream to `peer` is up."""
         found = self.network.statistics().get(peer)
         return found is not None and found.connected
+
+    def sent_to(self, peer: NodeName) -> int:
+        """Return the number of frames that have been written to `peer`."""
+        return self.network.statistics()[peer].sent
 
     async def connected(self, peer: NodeName, seconds: float = TIMEOUT) -> None:
         """Wait for the heartbeat stream to `peer`."""

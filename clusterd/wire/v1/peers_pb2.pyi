@@ -8,7 +8,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Frame(_message.Message):
-    __slots__ = ("hello", "welcome", "ping", "pong", "renew", "renew_ack", "raft")
+    __slots__ = ("hello", "welcome", "ping", "pong", "renew", "renew_ack", "raft", "following")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     PING_FIELD_NUMBER: _ClassVar[int]
@@ -16,6 +16,7 @@ class Frame(_message.Message):
     RENEW_FIELD_NUMBER: _ClassVar[int]
     RENEW_ACK_FIELD_NUMBER: _ClassVar[int]
     RAFT_FIELD_NUMBER: _ClassVar[int]
+    FOLLOWING_FIELD_NUMBER: _ClassVar[int]
     hello: Hello
     welcome: Welcome
     ping: Ping
@@ -23,7 +24,8 @@ class Frame(_message.Message):
     renew: Renew
     renew_ack: RenewAck
     raft: RaftBatch
-    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., renew: _Optional[_Union[Renew, _Mapping]] = ..., renew_ack: _Optional[_Union[RenewAck, _Mapping]] = ..., raft: _Optional[_Union[RaftBatch, _Mapping]] = ...) -> None: ...
+    following: _containers.RepeatedCompositeFieldContainer[Frame]
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., renew: _Optional[_Union[Renew, _Mapping]] = ..., renew_ack: _Optional[_Union[RenewAck, _Mapping]] = ..., raft: _Optional[_Union[RaftBatch, _Mapping]] = ..., following: _Optional[_Iterable[_Union[Frame, _Mapping]]] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("node", "instance", "protocol_min", "protocol_max")

@@ -5,9 +5,17 @@ import time
 
 import pytest
 
-from clusterd.net.streams import await_silence, first_of, frames_of
+from clusterd.net.statistics import TrafficCounters
+from clusterd.net.streams import (
+    StreamKind,
+    await_silence,
+    create_queue,
+    drain,
+    first_of,
+    frames_of,
+)
 from clusterd.raft.message import Message, MessageKind
-from clusterd.wire.frame import Ping, RaftBatch
+from clusterd.wire.frame import Ping, RaftBatch, frames_from_bytes
 
 VOTE = Message(kind=MessageKind.VOTE, to=1, sender=2, term=3)
 BEAT = Message(kind=MessageKind.HEARTBEAT, to=1, sender=2, term=3)
@@ -69,3 +77,33 @@ def test_first_of_cancels_the_others_and_propagates_the_error() -> None:
         return ended
 
     assert asyncio.run(scenario()) == ["lasts"]
+
+
+class RecordingStream:
+    def __init__(self):
+        self.written = []
+
+    async def write(self, data):
+        self.written.append(frames_from_bytes(data))
+
+
+@pytest.mark.parametrize(
+    ("protocol", "messages"),
+    [
+        (1, [[Ping(1.0)], [RaftBatch((BEAT,))]]),
+        (2, [[Ping(1.0), RaftBatch((BEAT,))]]),
+    ],
+)
+def test_queued_items_share_a_message_from_protocol_2(protocol, messages):
+    stream, counters = RecordingStream(), TrafficCounters()
+
+    async def scenario():
+        queue = create_queue(StreamKind.LINK)
+        queue.put(Ping(1.0))
+        queue.put(BEAT)
+        await first_of(drain(queue, stream, counters, protocol), asyncio.sleep(0))
+
+    asyncio.run(scenario())
+
+    assert stream.written == messages
+    assert counters.sent == 2

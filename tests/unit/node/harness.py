@@ -238,6 +238,7 @@ class World:
         self.traits: dict[AgentName, AgentTraits] = {}
         """The capabilities of fence agents; missing ones get the defaults."""
         self.watch: Callable[[], None] = lambda: None
+        self.on_effect: Callable[[NodeName, Effect], None] = lambda _name, _effect: None
         self._tickets = count(1)
         self._queue: deque[tuple[NodeName, Input]] = deque()
 
@@ -479,6 +480,7 @@ class World:
 
     def _perform(self, name: NodeName, effects: list[Effect]) -> None:
         for each in effects:
+            self.on_effect(name, each)
             self._perform_one(name, each)
 
     def _perform_one(self, name: NodeName, effect: Effect) -> None:

@@ -7,6 +7,7 @@ import click
 
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.changes import ChangeOptions, run_change, wants_wait
+from clusterd.cli.click_types import Command
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import BLANK_LINE, line, table
 from clusterd.cli.options import change_command
@@ -34,7 +35,7 @@ class TimingDocument(TypedDict):
     waiting_for: list[str]
 
 
-@click.command()
+@click.command(cls=Command)
 @click.argument("profile", required=False)
 @change_command
 def timing(

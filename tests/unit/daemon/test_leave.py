@@ -10,6 +10,8 @@ from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.result import OperationResult
 from clusterd.model.status import HoldKind, NodeHistory, Status, history_key
+from clusterd.node.settings import NodeSettings
+from clusterd.safety.timing import DEFAULT
 from clusterd.state.command import Command, RemoveMember, SetHold
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
@@ -34,7 +36,6 @@ class Name:
     """The part of the identity that `leave_cluster` reads."""
 
     name: NodeName = N1
-    timing: str = "default"
 
 
 @dataclass(frozen=True)
@@ -56,6 +57,7 @@ class FakeEngine:
     leases: list[bool] = field(default_factory=lambda: [False])
     """The lease validity returned by successive calls of `facts`."""
     identity: Name = Name()
+    settings = NodeSettings(name=N1, raft_id=1, instance="", timing=DEFAULT)
     peers = Engine.peers
     wait_until = Engine.wait_until
 

@@ -7,10 +7,13 @@ from typing import cast
 
 from clusterd.daemon.runtime import Runtime
 from clusterd.host.clock import boot_time
+from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.node.effects import Effect, LogNote
 from clusterd.node.inputs import Batch, Input, Persisted, PersistFailed, Tick
 from clusterd.node.machine import NodeMachine
+from clusterd.node.settings import NodeSettings
+from clusterd.safety.timing import DEFAULT
 from clusterd.state.replicated import Replicated
 
 ECHO = LogNote(note=Note(name="echo"))
@@ -26,6 +29,7 @@ class FakeMachine:
     depth: int = 0
     state: Replicated = field(default_factory=Replicated)
     due: float = field(default_factory=lambda: boot_time() + 60.0)
+    settings = NodeSettings(name=NodeName("n1"), raft_id=1, instance="", timing=DEFAULT)
 
     def start(self, now: float, wall: float) -> list[Effect]:
         del now, wall

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.history import HistoryEntry
-from clusterd.model.membership import MemberState, Proof
+from clusterd.model.membership import Proof
 from clusterd.state.command import EndFencing, Release, StartFencing
 from clusterd.state.history import accept, append_history, entry
-from clusterd.state.membership import release
+from clusterd.state.membership import is_releasable, release
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply, unknown_node
 
@@ -75,7 +75,7 @@ def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Rep
     if (
         member is None
         or not command.proves
-        or member.state is not MemberState.LOST
+        or not is_releasable(changed, member, Proof.FENCED)
         or member.session != command.session
     ):
         return changed, accepted

@@ -76,6 +76,28 @@ class FencingDocument(TypedDict):
     now_wall: float
 
 
+class MemberDocument(TypedDict):
+    """A member's state in the log: `pending`, `online`, `lost` or `offline`.
+
+    `proof` says why an offline node counts as offline: `lease`, `released`, `fenced` or
+    `confirmed`; otherwise it is empty. Only the last two cover programs that the
+    cluster does not manage. `is_suspended`: the node is in standby or maintenance, or
+    the whole cluster is in maintenance.
+    """
+
+    name: str
+    state: str
+    proof: str
+    is_suspended: bool
+
+
+class MembershipDocument(TypedDict):
+    """All members; without quorum, as last known."""
+
+    has_quorum: bool
+    members: list[MemberDocument]
+
+
 class TrialDocument(TypedDict):
     """The result of testing one device from one node."""
 

@@ -19,6 +19,7 @@ from clusterd.state.command import (
     SetVote,
     TakeOver,
 )
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.held_resources import held_resources
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.replicated import Replicated, voting
@@ -263,10 +264,21 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
     return accept(state.with_member(cleared), event)
 
 
+def is_releasable(state: Replicated, member: Member, proof: Proof) -> bool:
+    """Tell whether the node is lost, or offline and only now proven to be off."""
+    if member.state is MemberState.OFFLINE and state.format >= FORMAT_2:
+        return member.proof in _MAY_STILL_BE_UP and proof not in _MAY_STILL_BE_UP
+    return member.state is MemberState.LOST
+
+
 def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
     """Record that a lost node has released all exclusive resources: it is offline."""
-    member = _in_session(state, command, MemberState.LOST)
-    if member is None:
+    member = state.member(command.node)
+    if (
+        member is None
+        or member.session != command.session
+        or not is_releasable(state, member, command.proof)
+    ):
         return state, not_safe(f"{command.node} is not lost")
     offline = replace(
         member, state=MemberState.OFFLINE, since_wall=command.wall, proof=command.proof

@@ -164,6 +164,16 @@ def in_maintenance(node: NodeName, replicated: Replicated) -> bool:
     return (HoldKind.MAINTENANCE, node) in held
 
 
+def suspended_nodes(replicated: Replicated) -> set[NodeName]:
+    """Return the nodes in standby or maintenance; all in cluster maintenance."""
+    names = {each.name for each in replicated.members}
+    if _why_unmanaged(frozenset(), [], replicated):
+        return names
+    return {
+        e for e in names if in_standby(e, replicated) or in_maintenance(e, replicated)
+    }
+
+
 @IdentityCache
 def _held_nodes(
     holds: tuple[Hold, ...], configuration: Configuration

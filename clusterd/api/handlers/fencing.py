@@ -36,9 +36,12 @@ from clusterd.state.fencing_documents import (
     FencingDocument,
     FencingEntryDocument,
     FencingTestDocument,
+    MembershipDocument,
     TargetDocument,
 )
+from clusterd.state.membership import is_releasable
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import suspended_nodes
 
 methods = MethodGroup("Fencing")
 
@@ -69,6 +72,26 @@ async def get_fencing_status(context: RequestContext) -> Json:
         "faults": list(setup.errors),
         "advice": list(configuration_warnings(registry)),
         "now_wall": now,
+    }
+    return cast("Json", document)
+
+
+@methods.request("membership", Role.READ, result="MembershipDocument")
+async def get_membership(context: RequestContext) -> Json:
+    """Return each member's state and whether it was fenced; cheap enough to poll."""
+    state = context.state()
+    suspended = suspended_nodes(state)
+    document: MembershipDocument = {
+        "has_quorum": context.backend.live().has_majority,
+        "members": [
+            {
+                "name": each.name,
+                "state": each.state.value,
+                "proof": each.proof.value if each.proof else "",
+                "is_suspended": each.name in suspended,
+            }
+            for each in state.members
+        ],
     }
     return cast("Json", document)
 
@@ -196,9 +219,9 @@ def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> C
     """Build the change for `confirm-off` in a cluster that has quorum."""
     member = known_member(Arguments(request.args).text("node"), state)
     node = member.name
-    if member.state is MemberState.OFFLINE:
-        return Change(summary=(f"{node} is already offline and runs no resources",))
-    if member.state is not MemberState.LOST:
+    if not is_releasable(state, member, Proof.CONFIRMED):
+        if member.state is MemberState.OFFLINE:
+            return Change(summary=(f"{node} is already offline and runs no resources",))
         raise request_error(
             "E-NOT-SAFE",
             f"{node} is {member.state.value}, not lost: treating it as fenced could"

@@ -20,8 +20,8 @@ ROOT = Path(__file__).parents[3]
 ROLES = {
     Role.READ: """
         agents attributes balancers config-diff config-log config-validate events
-        fencing health history lb-list lb-show links members metrics names plan status
-        timing upgrade usage version wait whoami
+        fencing health history lb-list lb-show links members membership metrics names
+        plan status timing upgrade usage version wait whoami
     """,
     Role.OPERATE: """
         ban cib-sections cleanup config-show hand-over lb-drain lb-enable lb-render

@@ -191,6 +191,25 @@ def test_resumed_node_keeps_its_start_operations(log: Log) -> None:
     assert log.history(N1, VIP) == resumed
 
 
+@pytest.mark.parametrize("proof", [Proof.FENCED, Proof.CONFIRMED])
+def test_offline_member_can_be_proven_off_once_from_format_2(
+    log: Log, proof: Proof
+) -> None:
+    lose(log).accepted(Release(node=N1, session=1, proof=Proof.LEASE))
+    stronger = Release(node=N1, session=1, proof=proof)
+    log.state = replace(log.state, format=FORMAT_2 - 1)
+    log.refused(stronger)
+    log.state = replace(log.state, format=FORMAT_2)
+
+    log.refused(replace(stronger, session=0))
+    log.refused(replace(stronger, proof=Proof.RELEASED))
+    log.accepted(stronger)
+
+    assert log.member(N1).proof is proof
+    log.refused(stronger)
+    log.refused(replace(stronger, proof=Proof.LEASE))
+
+
 def test_only_a_lost_session_can_be_released(log: Log) -> None:
     log.refused(Release(node=N1, session=1, proof=Proof.LEASE))
     lose(log)

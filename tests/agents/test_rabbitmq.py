@@ -233,6 +233,26 @@ def test_replacement_node_takes_over_the_replicas(
     assert name(third) not in rabbitmqctl(first, "cluster_status").stdout
 
 
+def test_joining_node_gets_a_replica_of_a_queue_that_has_only_one(
+    nodes: list[Resource],
+) -> None:
+    first, second = nodes
+    start_all(nodes)
+    queue = 'rabbit_misc:r(<<"/">>, queue, <<"orders">>)'
+    kind = '{<<"x-queue-type">>, longstr, <<"quorum">>}'
+    size = '{<<"x-quorum-initial-group-size">>, long, 1}'
+    options = f'true, false, [{kind}, {size}], none, <<"me">>'
+    make = f"rabbit_amqqueue:declare({queue}, {options}), ok."
+    assert rabbitmqctl(first, "eval", make).code == 0
+    assert name(second) not in rabbitmqctl(first, "list_queues", "members").stdout
+
+    crash(second)
+    shutil.rmtree(second.parameters["datadir"])
+    assert second.run("start", timeout=TIMEOUT).code == 0
+
+    assert name(second) in rabbitmqctl(first, "list_queues", "members").stdout
+
+
 @pytest.mark.parametrize("nodes", [1], indirect=True)
 def test_single_member_passes_the_conformance_tests(nodes: list[Resource]) -> None:
     alone = nodes[0].having(members="node1=192.0.2.1", listen="192.0.2.1:5672")

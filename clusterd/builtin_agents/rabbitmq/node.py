@@ -92,14 +92,16 @@ class RabbitNode:
                 raise Failed("the node did not join the RabbitMQ cluster")
             remove(self._joining)
 
-    def grow_quorum_queues(self) -> None:
-        """Add a local replica to each quorum queue with an even replica count.
+    def grow_quorum_queues(self, members: int) -> None:
+        """Add a local replica to the quorum queues that lack one.
 
-        Such a queue lost a replica when a node was forgotten. A failure is only logged,
-        because the queues still work.
+        An even replica count means that a node was forgotten. With up to three
+        `members`, every queue needs this node, also one that was declared while the
+        first node was alone. A failure is only logged, because the queues still work.
         """
+        queues = "all" if members <= 3 else "even"
         try:
-            done = self._run("rabbitmq-queues", self.name, "grow", self.name, "even")
+            done = self._run("rabbitmq-queues", self.name, "grow", self.name, queues)
             why = done.output[-300:] if done.status else ""
         except Failed as error:
             why = str(error)

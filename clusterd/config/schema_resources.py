@@ -359,8 +359,8 @@ CLONE = Shape(
         Field(
             "interleave",
             Kind.FLAG,
-            "Clones ordered after this one wait only for the instance on their own"
-            " node.",
+            "If this clone is ordered after another one, each of its instances waits"
+            " only for the instance on its own node.",
             default="true",
         ),
         Field(

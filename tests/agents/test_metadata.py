@@ -42,7 +42,7 @@ def test_list_of_shipped_agents_is_complete() -> None:
             "Galera",
             "HAProxy",
         ),
-        *("Ping", "Process", "RabbitMQ", "Stateful", "VIP"),
+        *("NovaRecovery", "Ping", "Process", "RabbitMQ", "Stateful", "VIP"),
     ] == NAMES
 
 

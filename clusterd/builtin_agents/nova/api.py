@@ -1,0 +1,187 @@
+"""A client for the few Keystone and Nova requests that `NovaRecovery` needs."""
+
+import json
+import ssl
+from dataclasses import dataclass, field
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from typing import Any
+from urllib.parse import quote, urlsplit
+
+MICROVERSION = "compute 2.53"
+"""The first with service UUIDs. From 2.95 on, evacuated instances stay stopped."""
+TIMEOUT = 20.0
+
+
+class NovaError(Exception):
+    """A request failed; `status` is the HTTP status, or 0 without a response."""
+
+    def __init__(self, text: str, status: int = 0) -> None:
+        super().__init__(text)
+        self.status = status
+
+    @property
+    def is_refusal(self) -> bool:
+        """Whether Nova works, but rejects this request for this object."""
+        return self.status in (400, 403, 404, 409)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Account:
+    """A Keystone account, and which endpoint of its catalog to use."""
+
+    auth_url: str
+    username: str
+    password: str = field(repr=False)
+    project: str
+    domain: str
+    region: str
+    interface: str
+    ca_file: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ComputeService:
+    """Nova's record of one nova-compute. Each heartbeat changes `updated_at`."""
+
+    id: str
+    host: str
+    forced_down: bool
+    updated_at: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Instance:
+    """A virtual machine; `task_state` is empty if no task is in progress."""
+
+    id: str
+    vm_state: str
+    task_state: str
+
+
+class NovaApi:
+    """Logs in when it has no valid token. All methods raise NovaError."""
+
+    def __init__(self, account: Account) -> None:
+        self._account = account
+        self._token = ""
+        self._endpoint = ""
+
+    def compute_services(self) -> list[ComputeService]:
+        """Return the nova-compute services of all reachable cells."""
+        return [
+            ComputeService(
+                id=each["id"],
+                host=each["host"],
+                forced_down=each["forced_down"],
+                updated_at=each["updated_at"],
+            )
+            for each in self._request("GET", "/os-services?binary=nova-compute")[
+                "services"
+            ]
+        ]
+
+    def set_forced_down(self, service: ComputeService, *, is_down: bool) -> None:
+        """Set or clear `forced_down`."""
+        self._request("PUT", f"/os-services/{service.id}", {"forced_down": is_down})
+
+    def instances(self, host: str) -> list[Instance]:
+        """Return the instances of all projects on a host."""
+        query = f"/servers/detail?all_tenants=1&host={quote(host)}"
+        return [
+            Instance(
+                id=each["id"],
+                vm_state=each["OS-EXT-STS:vm_state"],
+                task_state=each["OS-EXT-STS:task_state"] or "",
+            )
+            for each in self._request("GET", query)["servers"]
+            # Nova ignores the filter for a user who may not use it.
+            if each.get("OS-EXT-SRV-ATTR:host") == host
+        ]
+
+    def evacuate(self, instance: Instance) -> None:
+        """Have the scheduler rebuild an instance on another host."""
+        self._request("POST", f"/servers/{instance.id}/action", {"evacuate": {}})
+
+    def _request(self, method: str, path: str, body: object = None) -> Any:
+        if self._token:
+            try:
+                return self._send(method, self._endpoint + path, body)[0]
+            except NovaError as error:
+                if error.status != 401:
+                    raise
+        self._log_in()
+        return self._send(method, self._endpoint + path, body)[0]
+
+    def _log_in(self) -> None:
+        account, self._token = self._account, ""
+        domain = {"name": account.domain}
+        user = {
+            "name": account.username,
+            "domain": domain,
+            "password": account.password,
+        }
+        auth = {
+            "identity": {"methods": ["password"], "password": {"user": user}},
+            "scope": {"project": {"name": account.project, "domain": domain}},
+        }
+        url = account.auth_url.rstrip("/").removesuffix("/v3") + "/v3/auth/tokens"
+        document, token = self._send("POST", url, {"auth": auth})
+        urls = {
+            endpoint["url"].rstrip("/")
+            for service in document["token"].get("catalog", ())
+            if service["type"] == "compute"
+            for endpoint in service["endpoints"]
+            if endpoint["interface"] == account.interface
+            and account.region in ("", endpoint.get("region_id"))
+        }
+        if len(urls) != 1:
+            raise NovaError(
+                f"Keystone's catalog has {len(urls)} matching compute endpoints instead"
+                " of one; check parameters `interface` and `region`"
+            )
+        self._token, self._endpoint = token, urls.pop()
+
+    def _send(self, method: str, url: str, body: object) -> tuple[Any, str]:
+        """Return the response's document and, from Keystone, the new token."""
+        parts = urlsplit(url)
+        target = f"{parts.path}?{parts.query}".rstrip("?")
+        headers = {
+            "Content-Type": "application/json",
+            "OpenStack-API-Version": MICROVERSION,
+        }
+        if self._token:
+            headers["X-Auth-Token"] = self._token
+        try:
+            connection = self._connection(parts.scheme, parts.netloc)
+            try:
+                data = None if body is None else json.dumps(body).encode()
+                connection.request(method, target, data, headers)
+                with connection.getresponse() as response:
+                    text = response.read()
+            finally:
+                connection.close()
+            if response.status < 300:
+                return json.loads(text or "{}"), response.getheader(
+                    "X-Subject-Token", ""
+                )
+        except (OSError, HTTPException, ValueError) as error:
+            raise NovaError(f"{method} {url}: {error}") from None
+        raise NovaError(
+            f"{method} {url} returned HTTP {response.status}{_message(text)}",
+            response.status,
+        )
+
+    def _connection(self, scheme: str, address: str) -> HTTPConnection:
+        if scheme != "https":
+            return HTTPConnection(address, timeout=TIMEOUT)
+        context = ssl.create_default_context(cafile=self._account.ca_file or None)
+        return HTTPSConnection(address, timeout=TIMEOUT, context=context)
+
+
+def _message(body: bytes) -> str:
+    """Return the message of an OpenStack error document, as a suffix."""
+    try:
+        (error,) = json.loads(body).values()
+        return f": {error['message']}"
+    except (ValueError, AttributeError, KeyError, TypeError):
+        return ""

@@ -1,46 +1,92 @@
-# An OpenStack control plane on three nodes, plus compute nodes.
+# An OpenStack control plane on three nodes, with compute nodes as remote members.
 #
-#   client -> 192.0.2.10 (vip) -> HAProxy on the same node -> APIs on any control node
-#                                                          -> one Galera node at a time
+#   users, compute nodes -> 192.0.2.10 -> HAProxy -> APIs on any control node
+#   compute nodes        -> 192.0.2.11 -> HAProxy -> RabbitMQ on any control node
+#   control services     -> 127.0.0.1  -> HAProxy -> all of these, and one Galera node
 #
-# HAProxy routes the requests. The cluster restarts services that die or stop
-# responding, and moves the virtual IP when a node is lost. The units are those of
-# Debian's packages; disable them (`systemctl disable`), because the cluster starts
-# them. See docs/howto/run-openstack.md.
+# The units are those of Debian's packages; disable them (`systemctl disable`), because
+# the cluster starts them. `scripts/openstack` runs this file unchanged. See
+# docs/howto/run-openstack.md.
 
 cluster:
   name: cloud
   properties:
-    # Resources run only where `constraints` allow. A new compute node then needs only
-    # its attribute, set here or with `clusterctl node label`.
+    # Resources run only where `constraints` allow.
     symmetric: false
 
+# Compute nodes are not listed: they get `role=compute` from their join token.
 nodes:
   control1: {attributes: {role: control}}
   control2: {attributes: {role: control}}
   control3: {attributes: {role: control}}
-  compute1: {attributes: {role: compute}}
-  compute2: {attributes: {role: compute}}
+
+# Each listener also binds 127.0.0.1. Control services use their own node's proxy, so
+# their connections do not depend on the node that has an address. The ports differ from
+# those of the services, which listen on all addresses.
+load-balancers:
+  api:
+    address: 192.0.2.10
+    listeners:
+      keystone:
+        port: 13000
+        members: [{resource: keystones, port: 5000}]
+        check: {path: /healthcheck, timeout: 5s}
+        haproxy: {frontend: ["bind 127.0.0.1:13000"]}
+      glance:
+        port: 13292
+        timeout: 10m
+        members: [{resource: glance-apis, port: 9292}]
+        check: {path: /healthcheck, timeout: 5s}
+        haproxy: {frontend: ["bind 127.0.0.1:13292"]}
+      placement:
+        port: 13778
+        members: [{resource: placement-apis, port: 8778}]
+        check: {path: /, timeout: 5s}
+        haproxy: {frontend: ["bind 127.0.0.1:13778"]}
+      nova:
+        port: 13774
+        members: [{resource: nova-apis, port: 8774}]
+        check: {path: /, timeout: 5s}
+        haproxy: {frontend: ["bind 127.0.0.1:13774"]}
+      neutron:
+        port: 13696
+        members: [{resource: neutron-apis, port: 9696}]
+        check: {path: /healthcheck, timeout: 5s}
+        haproxy: {frontend: ["bind 127.0.0.1:13696"]}
+  backend:
+    address: 192.0.2.11
+    # These clients never close a connection, so there is nothing to wait for.
+    drain-timeout: 1s
+    move-pause: 1s
+    listeners:
+      # Do not list the brokers in `transport_url`: oslo.messaging can keep retrying one
+      # that has lost power.
+      messaging:
+        port: 13672
+        protocol: tcp
+        timeout: 90m
+        members: [{resource: rabbitmq-cluster, port: 5672}]
+        haproxy: {frontend: ["bind 127.0.0.1:13672"]}
+      # One writer: concurrent writes to the same rows on two Galera nodes would conflict.
+      database:
+        port: 13306
+        protocol: tcp
+        allow: 127.0.0.1
+        timeout: 90m
+        algorithm: single
+        members: [{resource: galera-cluster, role: promoted, port: 3306}]
+        haproxy: {frontend: ["bind 127.0.0.1:13306"]}
 
 resources:
-  vip:
-    agent: clusterd:VIP
-    params: {ip: 192.0.2.10, prefix: 24, nic: eth0}
-  haproxy:
-    agent: clusterd:HAProxy
-
-  # Infrastructure services.
   galera:
     agent: clusterd:Galera
-    params: &members
-      members: control1=192.0.2.1 control2=192.0.2.2 control3=192.0.2.3
+    params: {members: control1=192.0.2.1 control2=192.0.2.2 control3=192.0.2.3}
   rabbitmq:
     agent: clusterd:RabbitMQ
     params: {members: control1 control2 control3, cookie: "secret:rabbitmq"}
   memcached: {agent: "systemd:memcached"}
 
-  # APIs are monitored over HTTP. Not every /healthcheck tests the database, which is
-  # good: a slow database would otherwise restart every API on every node.
+  # These URLs do not test the database, so a slow database restarts no API.
   keystone:
     agent: clusterd:ApiService
     params: {unit: keystone, url: "http://127.0.0.1:5000/healthcheck"}
@@ -52,33 +98,28 @@ resources:
     params: {unit: placement-api, url: "http://127.0.0.1:8778/"}
   nova-api:
     agent: clusterd:ApiService
-    params: {unit: nova-api, url: "http://127.0.0.1:8774/"}
-  nova-api-metadata:
-    agent: clusterd:ApiService
-    params: {unit: nova-api-metadata, url: "http://127.0.0.1:8775/"}
+    # Its workers have one thread each, and all may be waiting for a broker.
+    params: {unit: nova-api, url: "http://127.0.0.1:8774/", timeout: 10s}
   neutron-api:
     agent: clusterd:ApiService
     params: {unit: neutron-api, url: "http://127.0.0.1:9696/healthcheck"}
-  cinder-api:
-    agent: clusterd:ApiService
-    params: {unit: cinder-api, url: "http://127.0.0.1:8776/healthcheck"}
 
   # Workers read from the message queue and have no endpoint to check.
   nova-scheduler: {agent: "systemd:nova-scheduler"}
   nova-conductor: {agent: "systemd:nova-conductor"}
-  neutron-rpc-server: {agent: "systemd:neutron-rpc-server"}
-  cinder-scheduler: {agent: "systemd:cinder-scheduler"}
-
-  # Only one instance may manage the volumes. It starts elsewhere only once the old one
-  # has certainly stopped, even if that node is merely partitioned.
-  cinder-volume: {agent: "systemd:cinder-volume"}
-
-  # On compute nodes.
   nova-compute: {agent: "systemd:nova-compute"}
-  neutron-agent: {agent: "systemd:neutron-openvswitch-agent"}
+
+  # Forces a lost compute node down in Nova. With `evacuate: true` and a fence device, it
+  # also fences the node and evacuates its instances.
+  nova-recovery:
+    agent: clusterd:NovaRecovery
+    params:
+      auth_url: http://127.0.0.1:13000/v3
+      username: nova
+      password: secret:nova
+      evacuate: false
 
 clones:
-  haproxies: {resource: haproxy}
   galera-cluster: {resource: galera, promotable: true, promoted-max: 3}
   rabbitmq-cluster: {resource: rabbitmq}
   memcacheds: {resource: memcached}
@@ -86,41 +127,34 @@ clones:
   glance-apis: {resource: glance-api}
   placement-apis: {resource: placement-api}
   nova-apis: {resource: nova-api}
-  nova-metadata-apis: {resource: nova-api-metadata}
   neutron-apis: {resource: neutron-api}
-  cinder-apis: {resource: cinder-api}
-  nova-schedulers: {resource: nova-scheduler}
-  nova-conductors: {resource: nova-conductor}
-  neutron-rpc-servers: {resource: neutron-rpc-server}
-  cinder-schedulers: {resource: cinder-scheduler}
+  # Not interleaved: a quorum queue gets replicas on the brokers that exist when the first
+  # worker declares it, so the workers wait for all of them.
+  nova-schedulers: {resource: nova-scheduler, interleave: false}
+  nova-conductors: {resource: nova-conductor, interleave: false}
   nova-computes: {resource: nova-compute}
-  neutron-agents: {resource: neutron-agent}
 
 tags:
   control: [
-    vip, haproxies, galera-cluster, rabbitmq-cluster, memcacheds, keystones,
-    glance-apis, placement-apis, nova-apis, nova-metadata-apis, neutron-apis,
-    cinder-apis, nova-schedulers, nova-conductors, neutron-rpc-servers,
-    cinder-schedulers, cinder-volume,
+    api, api-proxy, backend, backend-proxy, galera-cluster, rabbitmq-cluster, memcacheds,
+    keystones, glance-apis, placement-apis, nova-apis, neutron-apis, nova-schedulers,
+    nova-conductors, nova-recovery,
   ]
-  compute: [nova-computes, neutron-agents]
+  database-clients: [keystones, glance-apis, placement-apis, nova-apis]
+  nova-workers: [nova-conductors, nova-schedulers]
 
 constraints:
   location:
     - {resource: control, when: {attribute: role, value: control}, score: 0}
-    - {resource: compute, when: {attribute: role, value: compute}, score: 0}
-  colocation:
-    # Run the virtual IP only where HAProxy is running.
-    - {resource: vip, with: haproxies}
+    - {resource: nova-computes, when: {attribute: role, value: compute}, score: 0}
+  # These orders apply to a cold start and, reversed, to a standby. They are optional, so
+  # a restart of the first resource does not restart the second. A start that still
+  # comes too early fails and is retried.
   order:
-    # These orders matter in a cold start. They are optional, so a later restart of the
-    # first resource does not restart the second. A start that still comes too early
-    # fails and is retried.
-    - {first: haproxies, then: vip, kind: optional}
-    # Placement does not recover from a database error while it loads.
-    - {first: galera-cluster, first-action: promote, then: placement-apis, then-action: start, kind: optional}
+    - {first: api-proxy, then: database-clients, kind: optional}
+    - {first: backend-proxy, then: database-clients, kind: optional}
+    - {first: galera-cluster, first-action: promote, then: database-clients, then-action: start, kind: optional}
     # Nova's workers exit if Keystone or Placement does not respond during their start.
-    - {first: keystones, then: nova-conductors, kind: optional}
-    - {first: keystones, then: nova-schedulers, kind: optional}
-    - {first: placement-apis, then: nova-conductors, kind: optional}
-    - {first: placement-apis, then: nova-schedulers, kind: optional}
+    - {first: keystones, then: nova-workers, kind: optional}
+    - {first: placement-apis, then: nova-workers, kind: optional}
+    - {first: rabbitmq-cluster, then: nova-workers, kind: optional}

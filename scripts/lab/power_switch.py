@@ -7,7 +7,7 @@ fence device uses its own feed; a broken feed fails every request.
 import contextlib
 import os
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from scripts.lab.cluster import Cluster
@@ -42,9 +42,9 @@ class PowerSwitch:
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._thread.start()
 
-    def device(self, feed: str) -> dict[str, object]:
-        """Return the configuration of a fence device that uses this feed."""
-        nodes = " ".join(each.name for each in self._cluster.lab.nodes)
+    def device(self, feed: str, targets: Sequence[str] = ()) -> dict[str, object]:
+        """Return the configuration of a fence device, by default for all nodes."""
+        nodes = " ".join(targets or (each.name for each in self._cluster.lab.nodes))
         params = {"switch": str(self.directory), "feed": feed, "pcmk_host_list": nodes}
         return {"agent": "fence:fence_lab", "params": params}
 

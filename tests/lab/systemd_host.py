@@ -1,6 +1,5 @@
 """A host with systemd as PID 1, on an overlay of this machine's root."""
 
-import os
 import shutil
 import signal
 import subprocess
@@ -12,7 +11,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from clusterd.host.cgroups import cgroup_mount_point, is_populated, kill_cgroup
+from scripts.lab.cgroup import host_cgroup
 
 BOOT_SECONDS = 30.0
 SYSTEMD = Path("/lib/systemd/systemd")
@@ -119,7 +118,7 @@ def systemd_host(
     ]
     with ExitStack() as stack:
         disk = disk or stack.enter_context(host_disk())
-        cgroup = stack.enter_context(_own_cgroup())
+        cgroup = stack.enter_context(host_cgroup())
         join = ("sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', cgroup)
         outer = subprocess.Popen(
             [*join, *words, disk, *bind_mounts],
@@ -134,22 +133,6 @@ def systemd_host(
         finally:
             outer.send_signal(signal.SIGKILL)
             outer.communicate()
-
-
-@contextmanager
-def _own_cgroup() -> Iterator[Path]:
-    """Provide a cgroup for one host: units of the same name must not share theirs."""
-    cgroup = Path(tempfile.mkdtemp(prefix="clusterd-host-", dir=cgroup_mount_point()))
-    cgroup.chmod(0o755)
-    try:
-        yield cgroup
-    finally:
-        deadline = time.monotonic() + BOOT_SECONDS
-        while is_populated(cgroup) and time.monotonic() < deadline:
-            kill_cgroup(cgroup)
-            time.sleep(0.02)
-        for directory, _, _ in os.walk(cgroup, topdown=False):
-            Path(directory).rmdir()
 
 
 def can_boot_systemd() -> bool:

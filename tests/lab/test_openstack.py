@@ -1,191 +1,156 @@
-"""`examples/openstack` on five hosts with real Keystone, Galera, RabbitMQ and HAProxy.
+"""`examples/openstack` as published, with Debian's packages and real systemd.
 
-The hosts have no systemd, so Keystone runs as a plain process and placeholders
-replace the other units.
+The tests share one cloud and leave it healthy. They need a quiet machine: the cloud
+alone keeps two cores busy while services start.
 """
 
-import json
-import re
 import shutil
 from collections.abc import Iterator
-from pathlib import Path
-from typing import Any
 
 import pytest
 import yaml
 
-from scripts.lab.cluster import BIN, ROOT, Cluster
-from scripts.lab.host import Host
-from scripts.lab.topology import VIP, lab
-from tests.lab.galera import skip_reason, sql
+from scripts.lab.host import Host, LabError
+from scripts.lab.openstack.cloud import Cloud, running_cloud
+from scripts.lab.openstack.image import IMAGE
+from scripts.lab.openstack.scenarios import SCENARIOS, blackout
+from scripts.lab.openstack.settings import DATABASE_PASSWORD, EXAMPLE
+from scripts.lab.openstack.topology import BACKEND_VIP, CONTROLLERS
+from scripts.lab.power_switch import PowerSwitch
 
-WSGI = Path("/usr/bin/keystone-wsgi-public")
-PROGRAMS = ("haproxy", "curl", "rabbitmq-server", "uwsgi_python3", "keystone-manage")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.long,
-    pytest.mark.skipif(bool(skip_reason()), reason=skip_reason()),
     pytest.mark.skipif(
-        not all(map(shutil.which, PROGRAMS)), reason="keystone is not installed"
+        not IMAGE.exists() and not shutil.which("mmdebstrap"),
+        reason="run scripts/openstack once to install the packages",
     ),
 ]
 
-TIMEOUT = 180.0
-KEYSTONE = (
-    f"uwsgi_python3 --http-socket :5000 --plugins python3 --wsgi-file {WSGI} --master "
-    "--die-on-term --processes 1 --threads 4 --uid keystone --gid keystone "
-    "--buffer-size 65535"
-)
-SETTINGS = f"""\
-[DEFAULT]
-use_stderr = true
-[database]
-connection = mysql+pymysql://keystone:pw@{VIP}:13306/keystone
-max_retries = -1
-"""
-DATABASE = "[mariadbd]\nbinlog_format=ROW\ninnodb_autoinc_lock_mode=2\n"
-LOGIN = {
-    "methods": ["password"],
-    "password": {
-        "user": {"name": "admin", "domain": {"id": "default"}, "password": "admin"}
-    },
-}
+HOST = "OS-EXT-SRV-ATTR:host"
 
 
-def _adapt_to_lab(text: str) -> str:
-    """Replace the example's node names and addresses with those of the lab."""
-    text = re.sub(r"control(\d)", r"n\1", text)
-    text = re.sub(r"compute(\d)", lambda found: f"n{3 + int(found[1])}", text)
-    text = text.replace("192.0.2.10", VIP)
-    return re.sub(r"192\.0\.2\.(\d)", r"203.0.113.10\1", text)
+@pytest.fixture(scope="module")
+def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cloud]:
+    with running_cloud(logs=tmp_path_factory.mktemp("openstack-logs")) as running:
+        running.boot_server()
+        yield running
 
 
-def _replace_unit(resource: dict[str, Any]) -> None:
-    """Replace a systemd unit of the example with a plain process."""
-    params = resource.setdefault("params", {})
-    unit = params.pop("unit", None)
-    if unit == "keystone":
-        params["command"] = KEYSTONE
-    elif unit is not None:
-        port = params["url"].split(":")[2].partition("/")[0]
-        params["command"] = f"python3 -m http.server {port} --directory /srv/www"
-    elif resource["agent"].startswith("systemd:"):
-        resource["agent"] = "clusterd:Process"
-        params["command"] = "sleep 1000000"
+def _can_connect(host: Host, address: str, port: int) -> bool:
+    command = ["timeout", "5", "bash", "-c", f": </dev/tcp/{address}/{port}"]
+    return host.run(command, check=False).returncode == 0
 
 
-def _configuration() -> str:
-    document = yaml.safe_load(
-        _adapt_to_lab((ROOT / "examples/openstack/cloud.yaml").read_text())
-    )
-    resources = document["resources"]
-    for each in resources.values():
-        _replace_unit(each)
-    resources["galera"]["params"] |= {"config": "/srv/my.cnf", "datadir": "/srv/mysql"}
-    own = {"cookie": "for-the-test", "datadir": "/srv/mq", "log_folder": "/srv/mq-log"}
-    resources["rabbitmq"]["params"] |= own
-    return yaml.safe_dump(document, sort_keys=False)
+def test_compute_nodes_boot_instances_without_database_access(cloud: Cloud) -> None:
+    controller = cloud.controllers[0]
+    for host in cloud.computes:
+        assert (
+            cloud.api.server(cloud.boot_server(f"nova:{host.name}"))[HOST] == host.name
+        )
+
+        assert _can_connect(host, BACKEND_VIP, 13672)
+        assert not _can_connect(host, BACKEND_VIP, 13306)
+        for address in CONTROLLERS.values():
+            for port in (3306, 4567, 11211):
+                assert _can_connect(controller, address, port)
+                assert not _can_connect(host, address, port)
+        search = ["grep", "-rlF", DATABASE_PASSWORD, "/etc", "/var/lib/clusterd"]
+        assert not host.run(search, check=False).stdout
+        assert not list(host.path("/etc/clusterd/secrets").glob("*"))
+    with pytest.raises(LabError):
+        cloud.query(controller, "SELECT 1", BACKEND_VIP)
 
 
-def _install_files(node: Host, others: str, keys: Path) -> None:
-    """Install the configuration files and keys of a host's services."""
-    disk = node.disk
-    (disk / "etc/haproxy.cfg").write_text(
-        _adapt_to_lab((ROOT / "examples/openstack/haproxy.cfg").read_text())
-    )
-    (disk / "srv/my.cnf").write_text(DATABASE)
-    (disk / "srv/www").mkdir()
-    (disk / "srv/www/healthcheck").write_text("OK")
-    (disk / "srv/hosts").write_text(others)
-    shutil.copytree("/etc/keystone", disk / "srv/keystone", dirs_exist_ok=True)
-    (disk / "srv/keystone/keystone.conf").write_text(SETTINGS)
-    if keys.exists():
-        shutil.copytree(keys, disk / "srv/keystone", dirs_exist_ok=True)
-    node.run(["chown", "-R", "keystone", "/srv/keystone"])
-    for name in ("hosts", "keystone"):
-        node.run(["mount", "--bind", f"/srv/{name}", f"/etc/{name}"])
-    if not keys.exists():
-        for kind in ("fernet", "credential"):
-            node.run(
-                [
-                    "install",
-                    "-d",
-                    "-o",
-                    "keystone",
-                    "-m700",
-                    f"/etc/keystone/{kind}-keys",
-                ]
-            )
-            who = ("--keystone-user", "keystone", "--keystone-group", "keystone")
-            node.run(["keystone-manage", f"{kind}_setup", *who])
-            shutil.copytree(disk / f"srv/keystone/{kind}-keys", keys / f"{kind}-keys")
+@pytest.mark.parametrize("name", ["standby", "rolling-restart"])
+def test_planned_work_loses_nothing(cloud: Cloud, name: str) -> None:
+    result = SCENARIOS[name](cloud)
+
+    print(result.describe())  # noqa: T201
+    assert result.boots
+    assert not result.errors
+
+
+@pytest.mark.parametrize("name", ["cut-vip", "cut-writer", "cut-other", "cut-compute"])
+def test_power_cut_needs_at_most_one_retry_and_boots_work_again(
+    cloud: Cloud, name: str
+) -> None:
+    result = SCENARIOS[name](cloud)
+
+    print(result.describe())  # noqa: T201
+    assert not result.lost
+    assert result.boots_work is not None
+    assert result.boots_work <= 30
+    assert len({cloud.query(e, "SELECT @@hostname") for e in cloud.controllers}) == 1
 
 
 @pytest.fixture
-def cloud() -> Iterator[Cluster]:
-    """Start three control nodes and two compute nodes."""
-    with lab(5) as built:
-        made = Cluster(built)
-        lines = [f"{each.address} {each.name}" for each in built.nodes]
-        hosts = "\n".join(("127.0.0.1 localhost", *lines, ""))
-        for node in built.nodes:
-            _install_files(node, hosts, built.directory / "keys")
-            command = [str(BIN / "clusterd"), "--agents", str(made.agents)]
-            node.spawn([*command, "--metrics", ":9747"], made.log_of(node))
-        made.wait(
-            "five daemons", lambda: all(map(_responds(made), built.nodes)), TIMEOUT
-        )
-        made.form()
-        for node in built.nodes[3:]:
-            made.ctl(built.nodes[0], "quorum", "vote", node.name, "off", "--yes")
-        file = built.directory / "cloud.yaml"
-        file.write_text(_configuration())
-        made.ctl(built.nodes[0], "config", "apply", str(file), "--yes", "--no-wait")
-        made.wait("all runs", lambda: made.is_converged(made.status()), TIMEOUT)
-        yield made
+def power_switch(cloud: Cloud) -> Iterator[PowerSwitch]:
+    """Add a fence device for the compute nodes, and turn evacuation on."""
+    switch = PowerSwitch(cloud)
+    document = yaml.safe_load((EXAMPLE / "cloud.yaml").read_text())
+    names = [each.name for each in cloud.computes]
+    document["cluster"]["properties"]["fencing-action"] = "off"
+    document["nodes"] |= {name: {"kind": "remote"} for name in names}
+    document["resources"]["power"] = switch.device("mains", names)
+    document["tags"]["control"].append("power")
+    recovery = document["resources"]["nova-recovery"]["params"]
+    recovery |= {"evacuate": True, "fence_delay": "30s"}
+    file = cloud.lab.directory / "with-evacuation.yaml"
+    file.write_text(yaml.safe_dump(document, sort_keys=False))
+    try:
+        cloud.apply(file)
+        yield switch
+        cloud.apply(EXAMPLE / "cloud.yaml")
+    finally:
+        switch.stop()
 
 
-def _responds(cluster: Cluster) -> Any:
-    return lambda node: cluster.ctl(node, "status", check=False).returncode != 8
-
-
-def _has_token(cluster: Cluster) -> bool:
-    """Return whether a client can get a Keystone token through the VIP."""
-    assert cluster.lab.client is not None
-    body = json.dumps({"auth": {"identity": LOGIN}})
-    words = ["curl", "-s", "-m5", "-o/dev/null", "-w%{http_code}", "-d", body]
-    url = f"http://{VIP}:13000/v3/auth/tokens"
-    kind = "Content-Type: application/json"
-    done = cluster.lab.client.run([*words, "-H", kind, url], check=False)
-    return done.stdout == "201"
-
-
-def test_keystone_survives_loss_of_the_control_node_with_the_vip(
-    cloud: Cluster,
+def test_isolated_compute_node_is_evacuated_only_after_fencing(
+    cloud: Cloud, power_switch: PowerSwitch
 ) -> None:
-    first = cloud.lab.nodes[0]
-    sql(first, "CREATE DATABASE keystone")
-    sql(first, "CREATE USER keystone IDENTIFIED BY 'pw'")
-    sql(first, "GRANT ALL ON keystone.* TO keystone")
-    first.run(["keystone-manage", "db_sync"], timeout=TIMEOUT)
-    url = ("--bootstrap-public-url", f"http://{VIP}:13000/v3/")
-    first.run(["keystone-manage", "bootstrap", "--bootstrap-password", "admin", *url])
-    cloud.wait("a token", lambda: _has_token(cloud), TIMEOUT)
-    assert {each.name for each in _nodes_running(cloud, "nova-computes")} == {
-        "n4",
-        "n5",
-    }
+    victim, survivor = cloud.computes
+    cloud.delete_servers()
+    servers = [cloud.boot_server(f"nova:{victim.name}") for _ in range(2)]
 
-    victim = cloud.holder(cloud.status())
-    assert victim is not None
-    victim.power_cut()
+    def is_forced_down() -> bool:
+        return bool(cloud.api.compute_services()[victim.name]["forced_down"])
 
-    cloud.wait("another token", lambda: _has_token(cloud), TIMEOUT)
-    assert all(_has_token(cloud) for _ in range(5))
+    def are_active_on(host: Host) -> bool:
+        found = map(cloud.api.server, servers)
+        return all((e[HOST], e["status"]) == (host.name, "ACTIVE") for e in found)
+
+    power_switch.broken.add("mains")
+    victim.black_hole()
+    cloud.eventually("forced down", is_forced_down)
+    cloud.eventually(
+        "a failed fencing", lambda: "fencing-failed" in str(cloud.history(0))
+    )
+    assert are_active_on(victim)
+
+    power_switch.broken.clear()
+    holder = cloud.holder(cloud.status(), "nova-recovery")
+    other = next(each for each in cloud.controllers if each is not holder)
+    cloud.ctl(other, "move", "nova-recovery", other.name, "--yes")
+    cloud.eventually("the evacuation", lambda: are_active_on(survivor))
+    assert not victim.is_up
+    migrations = cloud.api.nova("GET", "/os-migrations")["migrations"]
+    assert sorted(each["instance_uuid"] for each in migrations) == sorted(servers)
+
+    cloud.power_on(victim)
+    cloud.await_recovery()
+    assert not is_forced_down()
+    cloud.boot_server(f"nova:{victim.name}")
 
 
-def _nodes_running(cluster: Cluster, name: str) -> list[Host]:
-    status = cluster.status()
-    assert status is not None
-    found = next(each for each in status["resources"] if each["name"] == name)
-    return [cluster.lab.node(each) for each in found["nodes"]]
+@pytest.mark.parametrize("attempt", range(3))
+def test_instance_boots_after_all_controllers_lost_power(
+    cloud: Cloud, attempt: int
+) -> None:
+    before = cloud.boot_server()
+    workers = [each.pids("bin/nova-compute") for each in cloud.computes]
+
+    print(f"blackout {attempt + 1}: {blackout(cloud):.0f} s")  # noqa: T201
+
+    assert cloud.api.server(before)["status"] == "ACTIVE"
+    assert [each.pids("bin/nova-compute") for each in cloud.computes] == workers

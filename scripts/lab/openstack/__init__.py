@@ -1,0 +1,1 @@
+"""Run `examples/openstack` on lab hosts with systemd and Debian's packages."""

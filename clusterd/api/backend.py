@@ -79,6 +79,14 @@ class IssuedToken:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Rotation:
+    """The new CA's fingerprint, and the remote members that did not switch to it."""
+
+    fingerprint: str
+    left_out: tuple[NodeName, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class UserCredentials:
     """The credentials of a remote API user.
 
@@ -201,8 +209,17 @@ class Backend(Protocol):
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Store a secret (None deletes it); return the members that missed it."""
 
-    async def rotate_ca(self) -> str:
-        """Rotate the CA on all members, which must respond; return its fingerprint."""
+    async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
+        """Rotate the CA; every member must respond, except offline remote members.
+
+        With `leaves_out_online`, no remote member has to.
+        """
+
+    async def convert(self, node: NodeName, author: str) -> None:
+        """Convert a non-voter to a remote member, and wait until it runs as one."""
+
+    def secret_names(self) -> tuple[str, ...]:
+        """Return the names of the secrets that this node stores."""
 
     async def issue_token(self, options: TokenOptions) -> IssuedToken:
         """Create a join token."""

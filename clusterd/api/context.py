@@ -11,6 +11,7 @@ from clusterd.api.backend import Backend
 from clusterd.api.errors import (
     no_cluster,
     no_quorum,
+    not_safe,
     request_error,
     require_accepted,
     timed_out,
@@ -20,6 +21,7 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
 from clusterd.state.command import Command
 from clusterd.state.deduplication import cached_reply, idempotency_id
+from clusterd.state.enrolment import is_restricted_witness
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 
@@ -65,6 +67,13 @@ class RequestContext:
         live = self.backend.live()
         if not live.has_majority:
             raise no_quorum(live)
+
+    def refuse_on_witness(self, action: str) -> None:
+        """Raise RequestRefusedError if this node is a witness without the CA key."""
+        state, node = self.state(), self.backend.live().node
+        if is_restricted_witness(state, node):
+            text = f"{node} is a witness and may not {action}"
+            raise not_safe(text, "run the command on another node")
 
     async def commit(self, command: Command, left: int = 1) -> Accepted:
         """Propose a command and wait until it is applied.

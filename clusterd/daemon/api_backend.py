@@ -13,6 +13,7 @@ from clusterd.api.backend import (
     ClusterMembership,
     IssuedToken,
     JoinOptions,
+    Rotation,
     TokenOptions,
     UserCredentials,
 )
@@ -300,9 +301,17 @@ class DaemonBackend:
         """Store a secret on every member; return those that missed it."""
         return await self._lifecycle.set_secret(name, value)
 
-    async def rotate_ca(self) -> str:
-        """Rotate the cluster CA and return its fingerprint."""
-        return await self._lifecycle.rotate_ca()
+    async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
+        """Rotate the cluster CA."""
+        return await self._lifecycle.rotate_ca(leaves_out_online=leaves_out_online)
+
+    async def convert(self, node: NodeName, author: str) -> None:
+        """Convert a non-voter to a remote member, and wait until it runs as one."""
+        await self._lifecycle.convert(node, author)
+
+    def secret_names(self) -> tuple[str, ...]:
+        """Return the names of the secrets that this node stores."""
+        return self._lifecycle.secret_names()
 
     async def issue_token(self, options: TokenOptions) -> IssuedToken:
         """Create a join token."""

@@ -1,4 +1,7 @@
-"""Renew this node's certificate and rotate the cluster CA.
+"""Renew this node's certificate, and run its part of a CA rotation.
+
+A full member signs its own certificate. A witness or remote member has no CA key and
+sends a signing request to a member that does.
 
 A rotation has four stages, and every member completes one before the next begins:
 
@@ -12,36 +15,50 @@ Members trust each other throughout, and an interrupted rotation can be repeated
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from enum import Enum
 from pathlib import Path
+from typing import Protocol
 
-from clusterd.api.errors import RequestRefusedError, request_error
-from clusterd.daemon.engine import Engine
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net import tls
-from clusterd.net.certificate_checks import add_trusted_ca, needs_renewal, trust_only_ca
+from clusterd.net.certificate_checks import (
+    add_trusted_ca,
+    check_credentials,
+    issuing_ca,
+    needs_renewal,
+    trust_only_ca,
+)
 from clusterd.net.certificate_files import (
+    delete_ca_key,
     has_ca_key,
     load_ca,
     load_credentials,
     save_ca_key,
     save_credentials,
 )
-from clusterd.net.errors import CertificateError, PeerUnreachableError
-from clusterd.wire.codec import decode, encode
+from clusterd.net.errors import CertificateError, NetworkError
+from clusterd.state.enrolment import may_hold_ca_key
+from clusterd.state.replicated import Replicated
+from clusterd.wire.codec import decode
 
 PREFIX = b"keys:"
+SIGN = b"sign:"
+"""Followed by a PEM signing request. The response is a certificate or an error text."""
 DONE = b"done"
 STAGE_TIMEOUT = 5.0
 """Seconds allowed for each member to complete a stage."""
 ROTATION_LOCKOUT = 30.0
-"""Seconds during which a second rotation is refused; longer than a rotation takes."""
+"""Seconds during which a second rotation is refused, counted from the last stage."""
 RENEWAL_CHECK_INTERVAL = 86_400.0
+RENEWAL_RETRY_INTERVAL = 1.0
+"""Seconds; it doubles with each failure, up to an hour."""
+_RETRY_INTERVAL_MAX = 3600.0
+_SIGNING_TIMEOUT = 4.0
 RENEW_BEFORE = tls.NODE_CERTIFICATE_LIFETIME / 2
 
 
@@ -64,7 +81,10 @@ _STAGE_ACTIONS = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Exchange:
-    """The peer request for one rotation stage, with the new CA as PEM."""
+    """The peer request for one rotation stage, with the new CA as PEM.
+
+    `key` is set only for SHOW, and only for a member that may hold it.
+    """
 
     stage: Stage
     certificate: str
@@ -83,6 +103,13 @@ def sign_for(
     return tls.issue_restricted_certificate(authority, request, subject, wall_time())
 
 
+class Signers(Protocol):
+    """The connections over which a node without the CA key reaches one that has it."""
+
+    async def request(self, to: NodeName, body: bytes, seconds: float, /) -> bytes:
+        """Send a request and return the response. Raises PeerUnreachableError."""
+
+
 class CertificateManager:
     """Manages this node's certificate and trusted CAs, on disk and in use."""
 
@@ -94,68 +121,130 @@ class CertificateManager:
         self._log = log
         self._addresses = addresses
         self._listeners: tuple[Callable[[tls.Credentials], None], ...] = ()
+        self._network: Signers | None = None
         self._reconnect: Callable[[], Awaitable[None]] | None = None
         self._rotation = ("", 0.0)
+        self._changing = asyncio.Lock()
 
     def subscribe(
         self,
         *listeners: Callable[[tls.Credentials], None],
-        reconnect: Callable[[], Awaitable[None]],
+        network: Signers,
+        reconnect: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         """Register callbacks for new credentials, and one to reconnect to peers."""
-        self._listeners, self._reconnect = listeners, reconnect
+        self._listeners, self._network, self._reconnect = listeners, network, reconnect
 
-    async def renew_periodically(self) -> None:
+    async def renew_periodically(self, state: Callable[[], Replicated]) -> None:
         """Renew the certificate whenever it is due, until cancelled."""
+        pause = RENEWAL_RETRY_INTERVAL
         while True:
-            await asyncio.sleep(RENEWAL_CHECK_INTERVAL)
+            await asyncio.sleep(pause)
             try:
-                self.renew()
-            except (OSError, CertificateError) as error:
+                if has_ca_key(self._directory):
+                    self.renew()
+                else:
+                    await self._renew_through_voter(state())
+            except (OSError, NetworkError) as error:
                 text = f"cannot renew the node certificate: {error}"
                 self._log(Note(name="not-renewed", level=Level.ERROR, text=text))
+                pause = min(2 * pause, _RETRY_INTERVAL_MAX)
+            else:
+                pause = RENEWAL_CHECK_INTERVAL
 
     def renew(self, before: timedelta = RENEW_BEFORE) -> None:
-        """Renew the certificate if it expires soon or is not yet valid."""
+        """Sign a new certificate if one is due and this node has the CA key."""
         if not has_ca_key(self._directory):
             return
-        credentials, authority = load_credentials(self._directory), self.authority
-        now = wall_time()
+        credentials = load_credentials(self._directory)
+        authority, now = load_ca(self._directory), wall_time()
         if needs_renewal(credentials, authority.certificate, now, before):
             self._install(
                 tls.renew_credentials(credentials, authority, self._addresses, now)
             )
 
-    @property
-    def authority(self) -> tls.CertificateAuthority:
-        """The current signing CA."""
-        return load_ca(self._directory)
+    async def _renew_through_voter(self, state: Replicated) -> None:
+        """Have a voter sign a new certificate if one is due. Raises NetworkError."""
+        credentials = load_credentials(self._directory)
+        ca = issuing_ca(credentials)
+        if not needs_renewal(credentials, ca, wall_time(), RENEW_BEFORE):
+            return
+        failure = NetworkError("no voter is known yet")
+        for voter in (e for e in state.full_members if e.has_vote and not e.is_witness):
+            try:
+                async with self._changing:
+                    current = issuing_ca(load_credentials(self._directory))
+                    await self._install_signed(voter.name, current)
+            except NetworkError as error:
+                failure = error
+            else:
+                return
+        raise failure
+
+    async def _install_signed(self, signer: NodeName, ca: bytes) -> None:
+        """Install a certificate that `signer` issues with `ca`. Raises NetworkError."""
+        assert self._network is not None, "set by `subscribe`"
+        old = load_credentials(self._directory)
+        name = tls.common_name(old.certificate)
+        request = SIGN + tls.signing_request(old.key, name)
+        response = await self._network.request(signer, request, _SIGNING_TIMEOUT)
+        if not response.startswith(b"-----BEGIN"):
+            reason = response.decode(errors="replace")
+            raise CertificateError(f"{signer} did not sign the certificate: {reason}")
+        new = replace(add_trusted_ca(old, ca), certificate=response)
+        check_credentials(trust_only_ca(new, ca), name, wall_time())
+        self._install(new)
+
+    async def serve_signing(
+        self, state: Replicated, sender: NodeName, request: bytes
+    ) -> bytes:
+        """Sign a certificate for the sender's own name, kind and ID."""
+        member = state.member(sender)
+        if member is None or may_hold_ca_key(member, state):
+            return b"only witnesses and remote members have their certificates signed"
+        if not has_ca_key(self._directory):
+            return b"it has no CA key"
+        try:
+            return sign_for(
+                member, request.removeprefix(SIGN), load_ca(self._directory)
+            )
+        except CertificateError as error:
+            return error.text.encode()
 
     async def serve(self, sender: NodeName, request: bytes) -> bytes:
         """Run a stage for a peer; return DONE or an error message."""
         exchange = decode(Exchange, request.removeprefix(PREFIX))
-        refusal = await self._run_stage(exchange)
+        refusal = await self.run_stage(sender, exchange)
         if not refusal:
             done = _STAGE_ACTIONS[exchange.stage]
             text = f"CA rotation: {done} at the request of {sender}"
             self._log(Note(name="audit", level=Level.NOTICE, text=text))
         return refusal.encode() or DONE
 
-    async def _run_stage(self, exchange: Exchange) -> str:
-        """Run one stage locally; return an error message, or "" on success."""
+    async def run_stage(self, driver: NodeName, exchange: Exchange) -> str:
+        """Run one stage of the rotation that `driver` runs; return an error, or ""."""
+        other, at = self._rotation
+        is_other = other not in ("", exchange.certificate)
+        is_recent = boot_time() - at < ROTATION_LOCKOUT
+        if exchange.stage is Stage.BELIEVE and is_other and is_recent:
+            return f"another CA rotation began less than {ROTATION_LOCKOUT:.0f} s ago"
+        self._rotation = (exchange.certificate, boot_time())
+        try:
+            async with self._changing:
+                await self._change_credentials(driver, exchange)
+        except NetworkError as error:
+            return error.text
+        return ""
+
+    async def _change_credentials(self, driver: NodeName, exchange: Exchange) -> None:
         new = exchange.certificate.encode()
         credentials = load_credentials(self._directory)
         match exchange.stage:
             case Stage.BELIEVE:
-                other, at = self._rotation
-                is_same = other in ("", exchange.certificate)
-                if not is_same and boot_time() - at < ROTATION_LOCKOUT:
-                    return (
-                        "another CA rotation began less than"
-                        f" {ROTATION_LOCKOUT:.0f} s ago"
-                    )
-                self._rotation = (exchange.certificate, boot_time())
                 self._install(add_trusted_ca(credentials, new))
+            case Stage.SHOW if not exchange.key:
+                await self._install_signed(driver, new)
+                delete_ca_key(self._directory)
             case Stage.SHOW:
                 authority = tls.CertificateAuthority(
                     certificate=new, key=exchange.key.encode()
@@ -166,61 +255,13 @@ class CertificateManager:
                     tls.renew_credentials(both, authority, self._addresses, now)
                 )
             case Stage.MEET:
-                assert self._reconnect is not None, "set by `subscribe`"
-                await self._reconnect()
+                if self._reconnect is not None:
+                    await self._reconnect()
             case Stage.FORGET:
                 self._install(trust_only_ca(credentials, new))
                 self._rotation = ("", 0.0)
-        return ""
 
     def _install(self, credentials: tls.Credentials) -> None:
         save_credentials(self._directory, credentials)
         for listener in self._listeners:
             listener(credentials)
-
-    async def rotate_ca(self, engine: Engine) -> str:
-        """Rotate the cluster CA and return its fingerprint."""
-        authority = tls.create_ca(engine.identity.cluster, wall_time())
-        for stage in Stage:
-            wanted = Exchange(
-                stage=stage,
-                certificate=authority.certificate.decode(),
-                key=authority.key.decode() if stage is Stage.SHOW else "",
-            )
-            await self._run_stage_everywhere(engine, wanted)
-        return tls.fingerprint(authority.certificate)
-
-    async def _run_stage_everywhere(self, engine: Engine, exchange: Exchange) -> None:
-        """Run one stage on every member. Raises RequestRefusedError."""
-        request = PREFIX + encode(exchange, Exchange)
-        peers = [each.name for each in engine.peers()]
-        results = await asyncio.gather(
-            *(_request_stage(engine, e, request) for e in peers)
-        )
-        own = (engine.identity.name, await self._run_stage(exchange))
-        done = [own, *zip(peers, results, strict=True)]
-        errors = [f"{node}: {why}" for node, why in done if why]
-        if errors:
-            raise _rotation_error(exchange.stage, errors)
-
-
-async def _request_stage(engine: Engine, node: NodeName, request: bytes) -> str:
-    """Run one stage on a peer; return an error message, or "" on success."""
-    try:
-        response = await engine.network.request(node, request, STAGE_TIMEOUT)
-    except PeerUnreachableError as error:
-        return error.cause
-    if response == b"{}":
-        return "that node's clusterd version does not support CA rotation"
-    return "" if response == DONE else response.decode()
-
-
-def _rotation_error(stage: Stage, errors: list[str]) -> RequestRefusedError:
-    is_harmless = stage is Stage.BELIEVE
-    state = "the old CA remains in use" if is_harmless else "both CAs remain trusted"
-    hint = (
-        "retry when all members respond; to remove a dead member: clusterctl node"
-        " remove NAME"
-    )
-    text = f"CA rotation incomplete, {state}: {'; '.join(errors)}"
-    return request_error("E-KEYS", text, hint)

@@ -29,6 +29,7 @@ from clusterd.net.certificate_files import load_credentials
 from clusterd.net.peer_network import PeerNetwork
 from clusterd.net.remote_streams import RemoteHandlers
 from clusterd.net.statistics import LinkStatistics
+from clusterd.net.witness_limits import witness_may_send
 from clusterd.node.effects import Stop
 from clusterd.node.inputs import (
     Batch,
@@ -44,6 +45,7 @@ from clusterd.node.machine import NodeMachine
 from clusterd.node.remote.messages import ToVoter
 from clusterd.raft.message import Message
 from clusterd.safety.timing import parse_timing
+from clusterd.state.enrolment import is_restricted_witness
 from clusterd.state.reply import Accepted, Reply
 
 
@@ -178,6 +180,8 @@ class Engine(BaseEngine[NodeMachine]):
 
     def store_secret(self, name: str, value: str | None) -> None:
         """Store or delete a secret, and pass it on to the remote members concerned."""
+        if self.identity.is_witness and value is not None:
+            return
         write_secret(self._paths.secrets, name, value)
         self.remotes.resend_secret(name, is_deleted=value is None)
 
@@ -186,6 +190,8 @@ class Engine(BaseEngine[NodeMachine]):
         self.runtime.feed(LeadershipRequested())
 
     def _on_raft(self, sender: NodeName, messages: tuple[Message, ...]) -> None:
+        if is_restricted_witness(self.state(), sender):
+            messages = tuple(filter(witness_may_send, messages))
         inputs = tuple(RaftReceived(sender=sender, message=each) for each in messages)
         self.runtime.feed(inputs[0] if len(inputs) == 1 else Batch(inputs))
 

@@ -1,5 +1,8 @@
 """Create join tokens, and join a cluster with one: store the keys and the identity."""
 
+import contextlib
+import shutil
+
 from clusterd import __version__
 from clusterd.api.backend import IssuedToken, TokenOptions
 from clusterd.api.errors import request_error
@@ -16,9 +19,11 @@ from clusterd.net.certificate_files import (
     delete_ca_key,
     joining_key,
     load_ca,
+    load_credentials,
     save_ca_key,
     save_credentials,
 )
+from clusterd.net.errors import JoinError
 from clusterd.net.join import JoinResult, join
 from clusterd.net.token import Token, create_secret, secret_digest, token_text
 from clusterd.state.command import IssueToken
@@ -86,6 +91,53 @@ async def enrol(
         create_log(paths.log, None)
     save_identity(paths.identity, identity)
     return identity
+
+
+async def enrol_again(paths: Paths, token: Token, old: NodeIdentity) -> JoinResult:
+    """Ask for a remote member's certificate under this member's own name, ID and key.
+
+    Nothing is stored. Raises NetworkError.
+    """
+    joined = await join(
+        token,
+        old.name,
+        old.address,
+        now_wall=wall_time(),
+        version=__version__,
+        key=load_credentials(paths.keys).key,
+        raft_id=old.raft_id,
+    )
+    if (
+        tls.certified_member(joined.credentials.certificate).kind
+        is not MemberKind.REMOTE
+    ):
+        raise JoinError("the token is not for remote members")
+    return joined
+
+
+def save_remote_membership(
+    paths: Paths, joined: JoinResult, address: str
+) -> NodeIdentity:
+    """Store the result of `enrol_again`, while no engine is running."""
+    identity = _identity(joined, address, is_witness=False)
+    save_credentials(paths.keys, joined.credentials)
+    paths.view.unlink(missing_ok=True)  # The voters in it may have been replaced.
+    save_identity(paths.identity, identity)
+    return identity
+
+
+def delete_full_member_data(paths: Paths) -> None:
+    """Delete what a converted member must not keep. Raises OSError.
+
+    This runs whenever a remote member starts, so it also completes after a crash. The
+    first view deletes the secrets that it does not name.
+    """
+    delete_ca_key(paths.keys)
+    for file in paths.log.parent.glob(paths.log.name + "*"):
+        file.unlink()
+    for directory in (paths.transitions, paths.balancers):
+        with contextlib.suppress(FileNotFoundError):
+            shutil.rmtree(directory)
 
 
 def _identity(joined: JoinResult, address: str, *, is_witness: bool) -> NodeIdentity:

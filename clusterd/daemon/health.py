@@ -142,7 +142,10 @@ async def _member_vitals(engine: AnyEngine, paths: Paths) -> Vitals:
         enabled_units=await asyncio.to_thread(enabled_units, state.configuration),
         missing_agents=tuple(sorted(missing)),
         missing_secrets=missing_secrets(
-            paths.secrets, possible_secret_references(state.configuration)
+            paths.secrets,
+            ()
+            if engine.identity.is_witness
+            else possible_secret_references(state.configuration),
         ),
     )
 

@@ -12,12 +12,14 @@ from clusterd.api.backend import (
     ClusterMembership,
     IssuedToken,
     JoinOptions,
+    Rotation,
     TokenOptions,
     UserCredentials,
 )
-from clusterd.api.errors import from_refusal, not_safe, request_error
+from clusterd.api.errors import from_refusal, no_cluster, not_safe, request_error
+from clusterd.api.protocol import Exit
 from clusterd.api.remote_server import RemoteServer
-from clusterd.daemon import enrolment, peer_commands
+from clusterd.daemon import conversion, enrolment, peer_commands
 from clusterd.daemon.advertised_address import (
     AddressError,
     advertised_address,
@@ -25,6 +27,7 @@ from clusterd.daemon.advertised_address import (
 )
 from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.boot_blocks import keep_boot_blocks
+from clusterd.daemon.ca_rotation import CaRotation
 from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.destroy import DestroyProtocol
@@ -39,6 +42,7 @@ from clusterd.daemon.proxy_calls import ProxyCalls
 from clusterd.daemon.raft_storage import FIRST_RAFT_ID, create_log
 from clusterd.daemon.remote_membership import RemoteMembership
 from clusterd.daemon.retry_trigger import trigger_retries
+from clusterd.daemon.witness import discard_keys
 from clusterd.host.clock import wall_time
 from clusterd.host.storage_errors import CorruptedLogError, MissingLogError
 from clusterd.model.membership import MemberState
@@ -121,6 +125,8 @@ class Lifecycle:
         self._remote: RemoteServer | None = None
         self._certificates: CertificateManager | None = None
         self._renewal: asyncio.Task[None] | None = None
+        self._witness_cleanup: asyncio.Task[None] | None = None
+        self._joins: set[asyncio.Task[ClusterMembership]] = set()
         self._boot_blocks: asyncio.Task[None] | None = None
         self._retries: asyncio.Task[None] | None = None
         self._destruction: DestroyProtocol | None = None
@@ -170,12 +176,9 @@ class Lifecycle:
             await self._remote_membership.stop()
         if self.engine is not None and not self.engine.state().destroyed_by:
             await step_down(self.engine)
-        if self._renewal is not None:
-            self._renewal.cancel()
-        if self._boot_blocks is not None:
-            self._boot_blocks.cancel()
-        if self._retries is not None:
-            self._retries.cancel()
+        tasks = (self._renewal, self._witness_cleanup, self._boot_blocks, self._retries)
+        for task in filter(None, tasks):
+            task.cancel()
         if self._join_server is not None:
             await self._join_server.stop()
             self._join_server = None
@@ -222,6 +225,8 @@ class Lifecycle:
 
     async def join(self, options: JoinOptions) -> ClusterMembership:
         """Join an existing cluster with a token and start the engine."""
+        if self.any_engine is not None:
+            return await asyncio.shield(self._start_joining_again(options.token))
         async with self._busy:
             self._require_no_cluster()
             try:
@@ -238,6 +243,60 @@ class Lifecycle:
         )
         await self._start_membership(identity)
         return self._membership(identity, tuple(node for _, node, _ in identity.seeds))
+
+    def _start_joining_again(self, token: str) -> asyncio.Task[ClusterMembership]:
+        """Run `_join_again` in a task: it must not be cancelled between two engines."""
+        task = asyncio.create_task(self._join_again(token))
+        self._joins.add(task)
+        task.add_done_callback(self._on_joined_again)
+        return task
+
+    def _on_joined_again(self, task: asyncio.Task[ClusterMembership]) -> None:
+        self._joins.discard(task)
+        if not task.cancelled() and (error := task.exception()) is not None:
+            text = f"cannot join as a remote member: {error}"
+            self._log(Note(name="not-joined", level=Level.ERROR, text=text))
+
+    async def _join_again(self, token: str) -> ClusterMembership:
+        """Get a remote member's certificate, and restart the engine with it."""
+        async with self._busy:
+            engine = self.any_engine
+            if engine is None:
+                raise no_cluster()
+            old, paths = engine.identity, self._paths
+            engine.is_leaving = True  # The voters report a converted node as removed.
+            try:
+                joined = await enrolment.enrol_again(paths, parse_token(token), old)
+            except NetworkError as error:
+                engine.is_leaving = False
+                text = f"this node is already a member of {old.cluster}: {error}"
+                raise request_error("E-IN-CLUSTER", text, "", Exit.CONFLICT) from error
+            await self._stop_membership()
+            try:
+                identity = enrolment.save_remote_membership(paths, joined, old.address)
+                await self._start_membership(identity)
+            except OSError as error:
+                self._on_stop(
+                    Stop(reason=f"cannot restart as a remote member: {error}")
+                )
+                raise
+            return self._membership(identity, tuple(n for _, n, _ in identity.seeds))
+
+    async def convert(self, node: NodeName, author: str) -> None:
+        """Convert a non-voter to a remote member. Raises RequestRefusedError."""
+        await conversion.convert(self.member_engine, self._paths, node, author)
+
+    async def _serve_conversion(self, sender: NodeName, request: bytes) -> bytes:
+        text = f"converting this node to a remote member at the request of {sender}"
+        self._log(Note(name="audit", level=Level.NOTICE, text=text))
+        token = request.removeprefix(conversion.CONVERT).decode()
+        _ = self._start_joining_again(token)
+        return peer_commands.DONE
+
+    def secret_names(self) -> tuple[str, ...]:
+        """Return the names of the secrets that this node stores."""
+        files = _all_files(self._paths.secrets)
+        return tuple(sorted(e.name for e in files if not e.name.startswith(".")))
 
     async def leave(self, author: str, *, is_alone: bool) -> Reply:
         """Drain this node, remove it from the cluster and delete its local data.
@@ -339,6 +398,7 @@ class Lifecycle:
             endpoints=tuple(
                 (each.name, remote_api_address(each.address))
                 for each in engine.state().full_members
+                if not each.is_witness
             ),
         )
 
@@ -347,6 +407,7 @@ class Lifecycle:
         if not identity.is_remote:
             await self._start_full_membership(identity)
             return
+        enrolment.delete_full_member_data(self._paths)
         remote = RemoteMembership(self._paths, identity, self._log, self._on_stop)
         remote.start()
         self._remote_membership = remote
@@ -373,6 +434,7 @@ class Lifecycle:
         dispatcher = PeerRpcDispatcher(
             engine, self._paths, certificates, destruction, self._log
         )
+        dispatcher.register(conversion.CONVERT, self._serve_conversion)
         await engine.start()
         self.engine, self.proxy_calls = engine, dispatcher.proxy_calls
         join_handler = JoinHandler(engine, self._paths.keys)
@@ -390,9 +452,16 @@ class Lifecycle:
             self._join_server.set_credentials,
             lambda _: reload_context(context, self._paths.keys),
             lambda _: engine.proxies.on_ca_changed(),
+            network=engine.network,
             reconnect=engine.network.reconnect_all,
         )
-        self._renewal = asyncio.create_task(certificates.renew_periodically())
+        self._renewal = asyncio.create_task(
+            certificates.renew_periodically(engine.state)
+        )
+        if identity.is_witness:
+            self._witness_cleanup = asyncio.create_task(
+                discard_keys(engine, self._paths, self._log)
+            )
         self._boot_blocks = asyncio.create_task(
             keep_boot_blocks(engine, self._paths.boot_blocks, self._log)
         )
@@ -415,20 +484,26 @@ class Lifecycle:
             self._log(Note(name="no-remote", level=Level.WARNING, text=text))
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
-        """Store a secret on every member; return those that missed it."""
+        """Store a secret on every full member; return those that missed it."""
         engine = self.member_engine
         engine.store_secret(name, value)
         secret = peer_commands.Secret(name=name, value=value)
         request = peer_commands.SECRET + encode(secret, peer_commands.Secret)
+        # A witness may hold secrets from an older version, so it gets the deletions.
         return await peer_commands.broadcast(
-            engine, request, peer_commands.SECRET_TIMEOUT
+            engine, request, peer_commands.SECRET_TIMEOUT, to_witnesses=value is None
         )
 
-    async def rotate_ca(self) -> str:
-        """Rotate the cluster CA and return its fingerprint."""
+    async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
+        """Rotate the cluster CA. Raises RequestRefusedError."""
         async with self._busy:
             assert self._certificates is not None, "created with the engine"
-            return await self._certificates.rotate_ca(self.member_engine)
+            rotation = CaRotation(
+                self.member_engine,
+                self._certificates,
+                leaves_out_online=leaves_out_online,
+            )
+            return await rotation.run()
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from all members, or only this node if it has none."""

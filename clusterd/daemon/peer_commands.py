@@ -46,10 +46,16 @@ async def send(engine: Engine, node: NodeName, request: bytes) -> None:
 
 
 async def broadcast(
-    engine: Engine, request: bytes, peer_timeout: float = PEER_TIMEOUT
+    engine: Engine,
+    request: bytes,
+    peer_timeout: float = PEER_TIMEOUT,
+    *,
+    to_witnesses: bool = True,
 ) -> tuple[NodeName, ...]:
     """Send a command to the other full members; return those that did not confirm."""
-    others = [each.name for each in engine.peers()]
+    others = [
+        each.name for each in engine.peers() if to_witnesses or not each.is_witness
+    ]
 
     async def is_missed(node: NodeName) -> bool:
         try:

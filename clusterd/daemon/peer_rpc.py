@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from clusterd.daemon import (
     balancers,
     certificates,
+    conversion,
     destroy,
     fence_calls,
     health,
@@ -28,6 +29,7 @@ from clusterd.daemon.paths import Paths
 from clusterd.host.clock import boot_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
+from clusterd.state.enrolment import is_restricted_witness
 from clusterd.wire.codec import decode
 
 Handler = Callable[[NodeName, bytes], Awaitable[bytes]]
@@ -44,11 +46,21 @@ _SERVED_WITHOUT_LEADER = (
     peer_commands.CANCEL,
     fence_calls.PREFIX,
 )
+_REFUSED_FROM_WITNESSES = (
+    certificates.PREFIX,
+    conversion.CONVERT,
+    peer_commands.SECRET,
+    # These run a program with parameters that the sender chose.
+    fence_calls.PREFIX,
+    proxy_calls.CHECK,
+)
 _PURPOSES = {
     proxy_calls.CHECK: "validate an HAProxy configuration",
     peer_commands.SECRET: "set or delete a secret",
     peer_commands.LEGACY_DESTROY: "destroy the cluster",
     certificates.PREFIX: "rotate the cluster CA",
+    certificates.SIGN: "sign its certificate",
+    conversion.CONVERT: "convert this node to a remote member",
 }
 """Log wording for the requests that need a leader."""
 FORBIDDEN = b"remote members may not make this request"
@@ -73,6 +85,10 @@ class PeerRpcDispatcher:
         self._paths = paths
         self._log = log
         self.proxy_calls = proxies = proxy_calls.ProxyCalls(engine, paths)
+
+        def sign(sender: NodeName, request: bytes) -> Awaitable[bytes]:
+            return certificate_manager.serve_signing(engine.state(), sender, request)
+
         self._handlers: dict[bytes, Handler] = {
             usage.PREFIX: lambda *_: usage.serve(engine),
             machine_facts.PREFIX: lambda *_: machine_facts.serve(),
@@ -87,8 +103,13 @@ class PeerRpcDispatcher:
             peer_commands.LEGACY_DESTROY: destroy_protocol.serve_legacy_destroy,
             destroy.APPLIED: lambda sender, _: destroy_protocol.serve_applied(sender),
             certificates.PREFIX: certificate_manager.serve,
+            certificates.SIGN: sign,
         }
-        self._remote_handlers: dict[bytes, Handler] = {}
+        self._remote_handlers: dict[bytes, Handler] = {certificates.SIGN: sign}
+
+    def register(self, prefix: bytes, handler: Handler) -> None:
+        """Serve the requests of full members that start with `prefix`."""
+        self._handlers[prefix] = handler
 
     @property
     def prefixes(self) -> tuple[bytes, ...]:
@@ -100,6 +121,12 @@ class PeerRpcDispatcher:
         prefix = next((e for e in self._handlers if request.startswith(e)), None)
         if prefix is None:
             return UNKNOWN_REQUEST
+        state = self._engine.state()
+        if prefix in _REFUSED_FROM_WITNESSES and is_restricted_witness(state, sender):
+            name = prefix.decode().strip(" :")
+            text = f"refused the request `{name}` of witness {sender}"
+            self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
+            return b"a witness may not make this request"
         if prefix not in _SERVED_WITHOUT_LEADER and not await self._has_leader():
             purpose = _PURPOSES.get(prefix, f"run `{prefix.decode().strip(' :')}`")
             text = (

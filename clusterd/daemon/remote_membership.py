@@ -4,8 +4,17 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 
-from clusterd.daemon import balancers, destroy, health, peer_commands, usage
+from clusterd.daemon import (
+    balancers,
+    certificates,
+    conversion,
+    destroy,
+    health,
+    peer_commands,
+    usage,
+)
 from clusterd.daemon.boot_blocks import keep_boot_blocks
+from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.leave import POLL_INTERVAL, drain
 from clusterd.daemon.paths import Paths
@@ -36,11 +45,15 @@ class RemoteMembership:
         self._log = log
         self.engine = engine = RemoteEngine(paths, identity, log, on_stop, self._serve)
         self._tasks: list[asyncio.Task[None]] = []
+        self._certificates = manager = CertificateManager(paths.keys, (), log)
+        manager.subscribe(engine.network.set_credentials, network=engine.network)
         self._handlers: dict[bytes, Handler] = {
             usage.PREFIX: lambda *_: usage.serve(engine),
             health.PREFIX: lambda _, body: health.serve(engine, paths, body),
             balancers.PREFIX: lambda _, body: balancers.serve(engine, body),
             peer_commands.CANCEL: lambda _, body: self._kill_agent(body),
+            certificates.PREFIX: manager.serve,
+            conversion.CONFIRM: lambda *_: self._confirm_conversion(),
             destroy.APPLIED: lambda *_: self._confirm_destruction(),
         }
 
@@ -48,7 +61,8 @@ class RemoteMembership:
         """Start the engine and the background tasks."""
         self.engine.start()
         blocks = keep_boot_blocks(self.engine, self._paths.boot_blocks, self._log)
-        self._tasks.append(asyncio.create_task(blocks))
+        renewal = self._certificates.renew_periodically(self.engine.state)
+        self._tasks += map(asyncio.create_task, (blocks, renewal))
 
     async def stop(self) -> None:
         """Stop them; resources, the runner and the guard keep running."""
@@ -98,6 +112,10 @@ class RemoteMembership:
     async def _kill_agent(self, request: bytes) -> bytes:
         self.engine.kill_agent(request.removeprefix(peer_commands.CANCEL).decode())
         return peer_commands.DONE
+
+    async def _confirm_conversion(self) -> bytes:
+        has_view = self.engine.local_member() is not None
+        return peer_commands.DONE if has_view else b"it has no view yet"
 
     async def _confirm_destruction(self) -> bytes:
         await self.engine.wait_until(lambda state: bool(state.destroyed_by))

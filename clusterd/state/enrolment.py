@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import Member, MemberKind, MemberState
+from clusterd.model.names import NodeName
 from clusterd.state.attributes import set_attributes
 from clusterd.state.command import AddMember, IssueToken, RevokeToken, SetAttributes
 from clusterd.state.formats import FORMAT_2, LAST_FORMAT_1_VERSION
@@ -72,6 +73,12 @@ def may_hold_ca_key(member: Member, state: Replicated) -> bool:
     Before the upgrade is finalized a witness does too: 0.1.0 cannot start without it.
     """
     return member.kind is MemberKind.FULL or state.format < FORMAT_2
+
+
+def is_restricted_witness(state: Replicated, node: NodeName) -> bool:
+    """Tell whether `node` is a witness that must not get the CA key or secrets."""
+    member = state.member(node)
+    return member is not None and member.is_witness and state.format >= FORMAT_2
 
 
 def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply]:

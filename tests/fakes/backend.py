@@ -13,6 +13,7 @@ from clusterd.api.backend import (
     ClusterMembership,
     IssuedToken,
     JoinOptions,
+    Rotation,
     TokenOptions,
     UserCredentials,
 )
@@ -28,7 +29,7 @@ from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Para
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.cluster import ClusterState
-from clusterd.model.membership import MemberState, Proof
+from clusterd.model.membership import MemberKind, MemberState, Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.proxy import ProxySpec
 from clusterd.model.result import ExitCode, OperationResult
@@ -465,9 +466,25 @@ class FakeBackend:
         members = self.replicated.members
         return tuple(m.name for m in members if m.state is MemberState.LOST)
 
-    async def rotate_ca(self) -> str:
+    async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
+        """Replace the CA; with `leaves_out_online`, no remote member takes part."""
         self.authority = create_ca("prod", wall_time())
-        return fingerprint(self.authority.certificate)
+        left_out = tuple(
+            each.name
+            for each in self.replicated.remotes
+            if leaves_out_online or each.state is not MemberState.ONLINE
+        )
+        return Rotation(
+            fingerprint=fingerprint(self.authority.certificate), left_out=left_out
+        )
+
+    async def convert(self, node: NodeName, author: str) -> None:
+        token = IssueToken(digest=node, expires_wall=self.wall + 1, author=author)
+        self.commit(replace(token, kind=MemberKind.REMOTE, converts=node))
+        self.commit(AddMember(token_digest=node, node=node, address=""))
+
+    def secret_names(self) -> tuple[str, ...]:
+        return tuple(name for name, value in self.secrets.items() if value is not None)
 
     async def issue_token(self, options: TokenOptions) -> IssuedToken:
         """Register a token whose digest is its number, repeated."""

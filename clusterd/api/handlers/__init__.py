@@ -6,6 +6,7 @@ Importing this package loads the scheduler, so clients must not import it.
 from clusterd.api.handlers import (
     attributes,
     balancers,
+    ca,
     cib,
     cluster,
     config,
@@ -16,6 +17,7 @@ from clusterd.api.handlers import (
     resources,
     status,
     timing,
+    tokens,
     users,
 )
 from clusterd.api.registry import index_methods
@@ -25,6 +27,8 @@ GROUPS = (
     events.methods,
     cluster.methods,
     timing.methods,
+    tokens.methods,
+    ca.methods,
     nodes.methods,
     resources.methods,
     config.methods,

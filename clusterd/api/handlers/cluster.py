@@ -1,4 +1,4 @@
-"""API methods for the cluster lifecycle, its CA, secrets and upgrades."""
+"""API methods for the cluster lifecycle, secrets and upgrades."""
 
 import asyncio
 
@@ -7,14 +7,11 @@ from clusterd.api.backend import (
     BootstrapOptions,
     ClusterMembership,
     JoinOptions,
-    TokenOptions,
 )
-from clusterd.api.change import Change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     from_refusal,
     no_quorum,
-    not_finalized,
     not_safe,
     request_error,
     require_accepted,
@@ -25,26 +22,20 @@ from clusterd.api.preconditions import (
     require_other_eligible_node,
     require_quorum_after_leave,
 )
-from clusterd.api.protocol import Exit, Json, Request
+from clusterd.api.protocol import Exit, Json
 from clusterd.api.registry import MethodGroup
 from clusterd.api.secret_checks import check_secret
-from clusterd.model.membership import MemberKind, MemberState
-from clusterd.model.names import NodeName, is_valid_name
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
 from clusterd.model.user import Role
-from clusterd.state.command import Audit, Finalize, RevokeToken
+from clusterd.state.command import Audit, Finalize
 from clusterd.state.destroy import destroy_refusal
-from clusterd.state.enrolment import TOKEN_ID_LENGTH, token_id, uses_left
 from clusterd.state.formats import FORMAT, FORMAT_2
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
 
 methods = MethodGroup("Cluster")
 
-TOKEN_SECONDS = 3600.0
-TOKEN_SECONDS_MAX = 7 * 86_400.0
-TOKEN_USES_MAX = 10_000
-LABELS_MAX = 16
-LABEL_VALUE_MAX = 255
 _BEHIND_LISTED = 10
 _POLL_INTERVAL = 0.05
 
@@ -71,113 +62,19 @@ async def bootstrap(context: RequestContext) -> Json:
 
 
 @methods.request(
-    "cluster-token",
-    Role.ADMIN,
-    args="valid_for? kind? uses? labels?",
-    result="token expires_wall id",
-)
-async def create_token(context: RequestContext) -> Json:
-    """Create a join token, by default for one node and valid for one hour.
-
-    `kind` is `full` (the default), `witness` or `remote`. A token for remote members
-    can enrol `uses` nodes, and gives them `labels`, a list of `NAME=VALUE`.
-    """
-    state, arguments = context.state(), context.arguments
-    context.require_quorum()
-    valid_for = arguments.number("valid_for") or TOKEN_SECONDS
-    if not 0 < valid_for <= TOKEN_SECONDS_MAX:
-        raise usage_error("a join token can be valid for at most 7 days")
-    try:
-        kind = MemberKind(arguments.optional_text("kind") or "full")
-    except ValueError:
-        raise usage_error("`kind` must be full, witness or remote") from None
-    uses, labels = arguments.integer("uses"), _parse_labels(arguments)
-    if uses is not None and not 0 < uses <= TOKEN_USES_MAX:
-        raise usage_error(f"a join token can enrol 1 to {TOKEN_USES_MAX} nodes")
-    if kind is not MemberKind.REMOTE and (labels or uses not in (None, 1)):
-        raise usage_error(
-            "only a token for remote members can have labels or several uses",
-            "clusterctl cluster token --remote",
-        )
-    if kind is not MemberKind.FULL and state.format < FORMAT_2:
-        raise not_finalized()
-    options = TokenOptions(
-        valid_for=valid_for,
-        author=context.request.author,
-        kind=kind,
-        uses=uses or 1,
-        labels=labels,
-    )
-    result = await context.await_change(context.backend.issue_token(options))
-    return {
-        "token": result.text,
-        "expires_wall": result.expires_wall,
-        "id": result.digest[:TOKEN_ID_LENGTH],
-    }
-
-
-def _parse_labels(arguments: Arguments) -> tuple[tuple[str, str], ...]:
-    labels: dict[str, str] = {}
-    for text in arguments.texts("labels"):
-        name, _, value = text.partition("=")
-        is_value = 0 < len(value) <= LABEL_VALUE_MAX and value.isprintable()
-        if not is_valid_name(name) or not is_value:
-            raise usage_error(
-                f'invalid label "{text[:LABEL_VALUE_MAX]}"',
-                f"use NAME=VALUE, with a value of at most {LABEL_VALUE_MAX} characters",
-            )
-        if name in labels:
-            raise usage_error(f"label {name} is given twice")
-        labels[name] = value
-    if len(labels) > LABELS_MAX:
-        raise usage_error(f"a join token can have at most {LABELS_MAX} labels")
-    return tuple(labels.items())
-
-
-@methods.request("cluster-tokens", Role.ADMIN, result="tokens")
-async def list_tokens(context: RequestContext) -> Json:
-    """List the join tokens that have not expired, without their secrets."""
-    now = context.backend.now_wall()
-    return {
-        "tokens": [
-            {
-                "id": token_id(each),
-                "kind": each.kind.value,
-                "uses": each.uses,
-                "uses_left": uses_left(each),
-                "labels": dict(each.labels),
-                "author": each.author,
-                "expires_wall": each.expires_wall,
-            }
-            for each in context.state().tokens
-            if each.expires_wall >= now
-        ]
-    }
-
-
-@methods.change("cluster-token-revoke", Role.ADMIN, args="id")
-def revoke_token(request: Request, state: Replicated, now_wall: float) -> Change:
-    """Revoke a join token; the nodes that have joined with it remain members."""
-    wanted = Arguments(request.args).text("id")
-    token = next((each for each in state.tokens if token_id(each) == wanted), None)
-    if token is None:
-        text, hint = "no join token has this ID", "clusterctl cluster token --list"
-        raise request_error("E-TOKEN", text, hint)
-    if state.format < FORMAT_2:
-        raise not_finalized()
-    command = RevokeToken(digest=token.digest, author=request.author, wall=now_wall)
-    return Change(commands=(command,), summary=(f"join token {wanted} is revoked",))
-
-
-@methods.request(
     "cluster-join",
     Role.ADMIN,
     args="token name? address? witness?",
     result="cluster node fingerprint members remote?",
 )
 async def join(context: RequestContext) -> Json:
-    """Join the cluster that issued the token."""
-    _require_no_cluster(context)
+    """Join the cluster that issued the token.
+
+    On a remote member, with a token for remote members of the same cluster, get a new
+    certificate instead. This is the way back after a missed CA rotation.
+    """
+    if not _may_join_again(context):
+        _require_no_cluster(context)
     arguments = context.arguments
     options = JoinOptions(
         token=arguments.text("token").strip(),
@@ -226,7 +123,7 @@ async def recover(context: RequestContext) -> Json:
     Refused while any other member is reachable.
     """
     state, live = context.state(), context.backend.live()
-    others = [each.name for each in state.members if each.name != live.node]
+    others = [each.name for each in state.full_members if each.name != live.node]
     if live.removal:  # The cluster still exists: resources would run twice.
         raise no_quorum(live)
     if live.has_quorum:
@@ -271,33 +168,22 @@ async def destroy(context: RequestContext) -> Json:
     "secret-set", Role.ADMIN, args="name value?", result="name missed warnings?"
 )
 async def set_secret(context: RequestContext) -> Json:
-    """Store the value of `secret:NAME` on every member; a null value deletes it.
+    """Store the value of `secret:NAME` on every full member; a null value deletes it.
 
     Requires quorum. `missed` lists the members that did not confirm. A secret that a
     load balancer uses cannot be deleted, and must remain a usable certificate.
     """
     configuration = context.state().configuration
+    context.refuse_on_witness("set or delete a secret")
     name = context.arguments.name("name")
     if name is None:
         raise usage_error("`name` is missing")
     value = context.arguments.optional_text("value")
     warnings = check_secret(configuration, name, value, context.backend.now_wall())
-    await _audit(context, f"secret {'delete' if value is None else 'set'} {name}")
+    await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
     missed = await context.await_change(context.backend.set_secret(name, value))
     result: dict[str, Json] = {"name": name, "missed": [str(each) for each in missed]}
     return {**result, "warnings": [*warnings]} if warnings else result
-
-
-@methods.request("rotate-keys", Role.ADMIN, result="fingerprint users")
-async def rotate_ca(context: RequestContext) -> Json:
-    """Rotate the cluster CA.
-
-    Returns the fingerprint of the new CA and the users who need a new access file.
-    """
-    state = context.state()
-    await _audit(context, "CA rotation")
-    result = await context.await_change(context.backend.rotate_ca())
-    return {"fingerprint": result, "users": [each.name for each in state.users]}
 
 
 @methods.request(
@@ -404,7 +290,7 @@ async def _member_versions(context: RequestContext) -> dict[str, str]:
     return {str(e.node): e.vitals.version if e.vitals else "" for e in found}
 
 
-async def _audit(context: RequestContext, action: str) -> None:
+async def audit(context: RequestContext, action: str) -> None:
     """Require a quorum for an operation outside the log, and record it in the log.
 
     Older daemons cannot read the entry, so before format 2 only journals record it.
@@ -429,6 +315,16 @@ async def _wait_for_election(context: RequestContext) -> None:
             await asyncio.sleep(_POLL_INTERVAL)
 
     await context.await_read(wait(), "no coordinator was elected")
+
+
+def _may_join_again(context: RequestContext) -> bool:
+    """Tell whether this is a remote member, or its conversion may have broken off."""
+    if context.backend.remote_name() is not None:
+        return True
+    state, live = context.backend.state(), context.backend.live()
+    own = state.member(live.node)
+    is_non_voter = own is not None and not own.has_vote
+    return is_non_voter and state.format >= FORMAT_2 and not live.has_quorum
 
 
 def _require_no_cluster(context: RequestContext) -> None:

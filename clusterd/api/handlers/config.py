@@ -241,6 +241,7 @@ async def _load_request(context: RequestContext) -> Loaded:
 
 
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
+    context.refuse_on_witness("load a configuration")
     reading = context.backend.load_configuration(text, file)
     loaded = await context.await_read(reading, f"{file} was not loaded")
     backend = context.backend

@@ -112,6 +112,7 @@ async def test_devices(context: RequestContext) -> Json:
     alive = frozenset(
         each.name for each in state.members if each.state is MemberState.ONLINE
     )
+    context.refuse_on_witness("test fence devices")
     is_dry = context.arguments.flag("dry_run")
     calls = () if is_dry else check_calls(registry, view, alive, f"test-{node}")
     results: dict[str, Answer] = {}

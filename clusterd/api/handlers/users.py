@@ -28,6 +28,7 @@ async def create_user(context: RequestContext) -> Json:
     user's access file.
     """
     state, arguments = context.state(), context.arguments
+    context.refuse_on_witness("create a user")
     name, validity = arguments.name("name"), arguments.number("valid_for") or VALIDITY
     if name is None:
         raise usage_error("`name` is missing")

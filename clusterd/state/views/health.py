@@ -51,6 +51,7 @@ def health_document(
         ]
     if asked := [each for each in found if each.node in remotes]:
         checks.append(_document("remotes", *_remote_responses(asked)))
+    checks += [_document("trust", *each) for each in _non_voters(state)]
     checks += [
         _document("restarts", "warning", f"{e['text']}: {e['cause']}", e["next"])
         for e in restart_loops(state)
@@ -230,6 +231,17 @@ def _votes(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
         word = "one voter" if voters == 1 else f"{voters} voters"
         text = f"only {word}: if one node fails, the cluster loses quorum and stops"
         yield "warning", text, "clusterctl cluster token, then join a third node"
+
+
+def _non_voters(state: Replicated) -> Iterator[Finding]:
+    names = [each.name for each in state.full_members if not each.has_vote]
+    if names:
+        text = (
+            "non-voters that hold the CA key, the Raft log and all secrets, and can"
+            f" control the cluster: {', '.join(names)}"
+        )
+        hint = f"to make them remote members: clusterctl node convert {' '.join(names)}"
+        yield "warning", text, hint
 
 
 def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:

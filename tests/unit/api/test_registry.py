@@ -31,7 +31,7 @@ ROLES = {
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
         cluster-recover cluster-token cluster-tokens cluster-token-revoke
-        config-apply confirm-off constraint-set facts
+        config-apply confirm-off constraint-set facts node-convert
         fail fence fencing-test node-link node-remove rotate-keys secret-set
         timing-set upgrade-finalize user-create user-remove users vote
     """,

@@ -6,12 +6,19 @@ from types import SimpleNamespace
 
 import pytest
 
-from clusterd.daemon import certificates, destroy, peer_commands
+from clusterd.daemon import (
+    certificates,
+    destroy,
+    fence_calls,
+    peer_commands,
+    proxy_calls,
+)
 from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.destroy import DestroyProtocol
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peer_rpc import PeerRpcDispatcher
+from clusterd.model.membership import Member
 from clusterd.state.formats import FORMAT_1, FORMAT_2
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import encode
@@ -60,6 +67,24 @@ def test_node_without_a_leader_refuses_changes(tmp_path, payload):
     answer = _ask(tmp_path, payload, Replicated(format=FORMAT_1), leader=None)
 
     assert answer == (b"it has no quorum", False)
+    assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    "payload",
+    [
+        SECRET,
+        certificates.PREFIX,
+        fence_calls.PREFIX,
+        proxy_calls.CHECK,
+    ],
+)
+def test_witness_may_not_change_keys_or_run_programs(tmp_path, payload):
+    witness = Member(name="n2", raft_id=2, address="a:1", is_witness=True)
+
+    answer = _ask(tmp_path, payload, Replicated(format=FORMAT_2, members=(witness,)))
+
+    assert answer == (b"a witness may not make this request", False)
     assert list(tmp_path.iterdir()) == []
 
 

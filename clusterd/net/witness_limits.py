@@ -1,0 +1,29 @@
+"""Drop the proposals with which a witness could get the CA key or run a program.
+
+`daemon.peer_rpc` does the same for requests. A witness remains a Raft voter, and Raft
+trusts its voters: docs/explanation/trust.md says what that leaves open.
+"""
+
+from clusterd.raft.entry import EntryKind
+from clusterd.raft.message import Message, MessageKind
+from clusterd.state.command import AddMember, Configure, Intend, IssueToken, SetUser
+from clusterd.wire.command import command_from_bytes
+from clusterd.wire.errors import DecodingError
+
+_FORBIDDEN_COMMANDS = (AddMember, Configure, Intend, IssueToken, SetUser)
+
+
+def witness_may_send(message: Message) -> bool:
+    """Tell whether a witness may send this Raft message; only proposals are limited."""
+    if message.kind is not MessageKind.PROP:
+        return True
+    try:
+        return all(
+            each.kind is EntryKind.NORMAL
+            and not isinstance(
+                command_from_bytes(each.data).command, _FORBIDDEN_COMMANDS
+            )
+            for each in message.entries
+        )
+    except DecodingError:
+        return False

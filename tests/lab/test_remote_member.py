@@ -11,7 +11,7 @@ import yaml
 
 from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import BIN, ROOT, Cluster
-from scripts.lab.host import Host
+from scripts.lab.host import Host, LabError
 from scripts.lab.power_switch import PowerSwitch
 from scripts.lab.topology import NETWORK, VIP, lab
 from tests.lab.systemd_host import (
@@ -70,7 +70,9 @@ class SystemdNode(Host):
         self.pid = None
 
     def systemctl(self, *words: str) -> str:
-        return self.run(["systemctl", *words], timeout=TIMEOUT).stdout.strip()
+        code, output = self.system.run("systemctl", *words)
+        assert code == 0, output + self.system.run("journalctl", "-n", "40")[1]
+        return output.strip()
 
     def worker(self) -> int:
         """Return the PID of the clone's instance, or 0."""
@@ -84,7 +86,12 @@ class Site:
     holders: AddressObserver
 
     def wait(self, what, condition):
-        self.cluster.wait(what, condition, TIMEOUT)
+        try:
+            self.cluster.wait(what, condition, TIMEOUT)
+        except LabError as error:
+            if self.remote.is_up:
+                error.add_note(self.remote.system.run("journalctl", "-n", "40")[1])
+            raise
 
     def wait_until_remote_runs_all(self):
         self.wait("the address on r1", lambda: self.holders.now == ("r1",))

@@ -5,6 +5,7 @@ import asyncio
 import errno
 import gc
 import os
+import resource
 import signal
 import socket
 import sys
@@ -40,6 +41,8 @@ class NotAWitnessError(Exception):
 CANNOT_RUN = 78
 """Exit status for errors that a restart cannot fix (EX_CONFIG in sysexits.h)."""
 MUST_RESTART = 1
+OPEN_FILES = 65536
+"""As in the packaged unit. A shell's limit of 1,024 would admit 256 connections."""
 GC_THRESHOLD = 20_000
 """Allocations between garbage collections.
 
@@ -55,6 +58,7 @@ def main() -> None:
     options = _parse_arguments(sys.argv[1:])
     listening = wait_for_predecessor()
     journal.configure(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
+    _raise_open_file_limit()
     cgroup = _cgroup(options.cgroup)
     paths = Paths(
         data=options.data,
@@ -152,6 +156,11 @@ async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> N
 def _token_text(given: str) -> str:
     name = given.removeprefix("@")
     return given if name == given else Path(name).read_text(encoding="utf-8").strip()
+
+
+def _raise_open_file_limit() -> None:
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, OPEN_FILES)), hard))
 
 
 def _cgroup(given: str | None) -> Path | None:

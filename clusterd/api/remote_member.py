@@ -11,7 +11,7 @@ from clusterd.api.errors import needs_full_member
 from clusterd.api.protocol import Request
 from clusterd.model.names import NodeName
 
-_READS = ("status", "state", "names", "version", "health", "metrics", "usage", "facts")
+_READS = ("status", "names", "version", "health", "metrics", "usage", "facts")
 _AGENT_CALLS = ("members", "attributes", "attribute-set", "settings")
 _LOCAL = (
     "links",

@@ -56,6 +56,9 @@ SILENCE = SILENCE_HEARTBEATS * REMOTE.heartbeat
 QUEUE_MAX = 1024
 """Frames that wait for one remote member; further ones are dropped."""
 
+RENEWAL_BATCH = 0.05
+"""Seconds for which heartbeats are collected, so that they share the loop's wakeups."""
+
 _SERVING_MAX = 2
 _TEXT_MAX = 200
 """Characters of a text that a remote member chose, in a heartbeat or a log line."""
@@ -145,6 +148,7 @@ class RemoteStreams:
         self._counts = RemoteStatistics()
         self._log = LimitedLog(local.log, _now)
         self._encoding = asyncio.Lock()
+        self._renewals: list[tuple[_Stream, Renew]] = []
         self._sweep_timer: asyncio.TimerHandle | None = None
 
     def send(self, to: NodeName, message: RenewAck | ToRemote) -> None:
@@ -308,8 +312,6 @@ class RemoteStreams:
     async def _read(
         self, context: ServerContext, stream: _Stream, bucket: TokenBucket
     ) -> None:
-        node, member_id = stream.node, stream.member_id
-        deliver = self._handlers.on_message
         while isinstance(data := await context.read(), bytes):
             stream.received_at = _now()
             frame = await self._decode(data, bucket)
@@ -318,7 +320,7 @@ class RemoteStreams:
             self._require_member(stream)
             match frame:
                 case Renew():
-                    deliver(node, member_id, _own_renewal(stream, frame))
+                    self._collect_renewal(stream, _own_renewal(stream, frame))
                 case Ping(stamp):
                     stream.put(Pong(stamp))
                 case Request() | Response():
@@ -328,7 +330,18 @@ class RemoteStreams:
                 case _:
                     if isinstance(frame, Unsubscribe):
                         stream.secrets = ()
-                    deliver(node, member_id, frame)
+                    self._deliver_renewals()  # Keep the order.
+                    self._handlers.on_message(stream.node, stream.member_id, frame)
+
+    def _collect_renewal(self, stream: _Stream, renew: Renew) -> None:
+        if not self._renewals:
+            asyncio.get_running_loop().call_later(RENEWAL_BATCH, self._deliver_renewals)
+        self._renewals.append((stream, renew))
+
+    def _deliver_renewals(self) -> None:
+        renewals, self._renewals = self._renewals, []
+        for stream, renew in renewals:
+            self._handlers.on_message(stream.node, stream.member_id, renew)
 
     async def _decode(self, data: bytes, bucket: TokenBucket) -> FromRemote:
         """Apply the limits, then decode. Waiting makes flow control stop the sender."""

@@ -228,7 +228,9 @@ BAD_FRAMES = {
 
 
 @pytest.mark.parametrize(("frame", "reason"), BAD_FRAMES.values(), ids=list(BAD_FRAMES))
-def test_bad_frame_closes_the_stream_and_delays_the_next(frame, reason):
+def test_bad_frame_closes_the_stream_and_delays_the_next(frame, reason, monkeypatch):
+    monkeypatch.setattr(remote_limits, "RATE", 1.0)
+
     async def scenario():
         voter = Voter()
         async with running(voter):
@@ -254,14 +256,15 @@ def test_stream_needs_a_remote_certificate_for_the_name_in_the_handshake():
 
 def test_flood_is_throttled(monkeypatch):
     monkeypatch.setattr(remote_limits, "BURST", remote_limits.CONNECT_COST + 10)
+    monkeypatch.setattr(remote_limits, "RATE", 0.1)
 
     async def scenario():
         async with attached() as (voter, remote):
             for _ in range(1000):
                 remote.client.send(N1, Subscribe())
-            await voter.until(lambda: voter.remotes.statistics().throttled > 1)
+            await voter.until(lambda: voter.remotes.statistics().throttled > 0)
 
-            assert len(voter.messages) < 1000
+            assert len(voter.messages) < 20
 
     run(scenario)
 

@@ -94,6 +94,8 @@ def show(session: Session, name: str) -> None:
     if here:
         shown = render_resources({**document, "resources": here}, session.width)
         session.print_lines((BLANK_LINE, *shown))
+    if "full_members" in document:  # A remote member has no history.
+        return
     entries = session.query_list("history", "entries", {"node": name, "limit": 10})
     history = render_history(entries, time.localtime, session.width)
     session.print_lines((BLANK_LINE, line("Recent history"), *history))

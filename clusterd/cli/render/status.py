@@ -279,6 +279,8 @@ def _nodes(document: StatusDocument, layout: StatusLayout) -> Lines:
     remotes = _counted_remotes(document, layout)
     listed = [e for e in document["nodes"] if not (remotes and e.get("remote"))]
     summary = _remotes(remotes, document, layout.width) if remotes else ()
+    if not listed:  # The status of a remote member.
+        return summary
     if layout.is_wide or len(listed) > 6:
         return (*render_nodes(listed, document, layout.width), *summary)
     nodes = [_node(each, document) for each in listed]

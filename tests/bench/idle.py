@@ -16,7 +16,7 @@ from scripts.lab.topology import lab
 
 SECONDS = 20.0
 SETTLE = 3.0
-"""Seconds for the startup and the first monitors to end."""
+"""Seconds for earlier agents to exit: their CPU time counts when they are reaped."""
 OWN_PARTS = ("clusterd", "guard", "runner", "planner")
 TICKS = os.sysconf("SC_CLK_TCK")
 PROC = Path("/proc")
@@ -63,7 +63,6 @@ def main() -> None:
 
 
 def _report(cluster: Cluster, title: str) -> None:
-    time.sleep(SETTLE)
     costs = observe(cluster.lab.nodes, SECONDS).costs
     coordinator = cluster.status_of(cluster.lab.nodes[0])["coordinator"]
     lines = [f"{title}: percent of one core over {SECONDS:g} s, agents included"]
@@ -81,6 +80,7 @@ def _report(cluster: Cluster, title: str) -> None:
 
 def observe(nodes: list[Host], seconds: float) -> Idle:
     """Leave the nodes idle for `seconds` and return their usage."""
+    time.sleep(SETTLE)
     found = {node.name: processes(node) for node in nodes}
     before = {pid: sum(cpu_seconds(pid)) for pids in found.values() for pid in pids}
     bytes_before = {node.name: _bytes(node) for node in nodes}

@@ -33,6 +33,7 @@ pytestmark = [
 TIMEOUT = 60.0
 CONFIGURATION = f"""\
 cluster: {{name: demo, properties: {{fencing-action: "off"}}}}
+nodes: {{r1: {{kind: remote}}}}
 resources:
   vip:
     agent: clusterd:VIP
@@ -45,7 +46,8 @@ constraints:
   location:
     - {{resource: vip, prefers: r1, score: 10000}}
     - {{resource: workers, when: {{attribute: role, value: compute}}, score: 0}}
-    - resource: workers
+    - name: only-compute
+      resource: workers
       when: {{attribute: role, test: not_defined}}
       score: -INFINITY
       discovery: never

@@ -19,12 +19,15 @@ from clusterd.api.client import ApiError
 from clusterd.api.handlers import METHODS
 from clusterd.api.remote_client import RemoteClient as ApiClient
 from clusterd.api.remote_member import SERVED
-from clusterd.daemon.certificates import CertificateManager
+from clusterd.daemon.certificates import SIGN, CertificateManager
+from clusterd.daemon.conversion import CONFIRM, CONVERT
 from clusterd.daemon.destroy import DestroyProtocol
 from clusterd.daemon.identity import load_identity
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peer_rpc import FORBIDDEN, PeerRpcDispatcher
 from clusterd.host.clock import wall_time
+from clusterd.model.membership import MemberKind
+from clusterd.net import tls
 from clusterd.net.addresses import join_service_address, remote_api_address
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.channels import open_channel
@@ -156,7 +159,7 @@ def test_its_own_socket_refuses_or_answers_from_its_own_part(nodes):
     assert {outcomes[name] for name in METHODS.keys() - SERVED} == {"E-REMOTE"}
     assert {name: outcomes[name] for name in SERVED & outcomes.keys()} == {
         "attribute-set": "E-REMOTE",
-        "cluster-join": "E-IN-CLUSTER",
+        "cluster-join": "E-USAGE",
         "online": "E-REMOTE",
         "standby": "E-REMOTE",
         "wait": "E-USAGE",
@@ -228,8 +231,11 @@ def test_every_peer_request_and_command_is_refused_on_its_stream(nodes, tmp_path
             engine, paths, certificates, DestroyProtocol(engine), print
         ).prefixes
         async with own_stream(voter, remote) as (stream, replies):
-            for prefix in prefixes:
+            for prefix in {*prefixes, CONVERT, CONFIRM} - {SIGN}:
                 assert await stream.request("n1", prefix, 10) == FORBIDDEN, prefix
+            csr = tls.signing_request(tls.create_key(), "n1")
+            signed = tls.certified_member(await stream.request("n1", SIGN + csr, 10))
+            assert (signed.name, signed.kind) == ("r1", MemberKind.REMOTE)
             for kind in typing.get_args(Command):
                 submit = Submit(request=kind.__name__, command=example(kind))
                 why = Refusal.BUSY

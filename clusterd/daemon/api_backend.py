@@ -30,6 +30,7 @@ from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.machine_facts import collect_facts
 from clusterd.daemon.metrics import Metrics
 from clusterd.daemon.proxy_metrics import proxy_metrics
+from clusterd.daemon.remote_units import remote_unit_metadata, unchecked_unit_warning
 from clusterd.daemon.usage import collect_usage
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
@@ -183,14 +184,23 @@ class DaemonBackend:
             return load(text, file=file, metadata=None, stored=stored)
         plain = await engine.planner.load(text, file)
         described = await engine.agents.read(plain.agents)
-        return await engine.planner.load(
+        assumed: dict[str, AgentMetadata] = {}
+        if plain.configuration is not None:
+            known = {*described.agents, *described.unusable}
+            missing = {each for each in plain.agents if str(each) not in known}
+            assumed = remote_unit_metadata(missing, plain.configuration, engine.state())
+        loaded = await engine.planner.load(
             text,
             file,
-            metadata=described.agents,
+            metadata={**described.agents, **assumed},
             installed=map(str, engine.agents.installed()),
             unusable=described.unusable,
             stored=stored,
         )
+        warnings = (
+            unchecked_unit_warning(each, text, file) for each in sorted(assumed)
+        )
+        return replace(loaded, diagnostics=(*loaded.diagnostics, *warnings))
 
     async def agents(self) -> tuple[AgentMetadata, ...]:
         """Return the metadata of the agents installed on this node."""

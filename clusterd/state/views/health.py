@@ -4,11 +4,13 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
 
 from clusterd.model.names import NodeName
+from clusterd.model.resource import primitives_of
 from clusterd.state.documents import HealthCheckDocument, HealthDocument, Verdict
 from clusterd.state.formats import FORMAT
 from clusterd.state.local_view import REMOVED_HINT, removed_text
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated, voting
+from clusterd.state.views.bans import is_banned
 from clusterd.state.views.failures import restart_loops
 from clusterd.state.views.protection import protection_documents
 from clusterd.state.views.protection_text import summaries
@@ -180,9 +182,12 @@ def _agents(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
         for agent in each.missing_agents:
             users = ", ".join(
                 part.name
-                for part in state.configuration.primitives()
-                if str(part.agent) == agent
+                for top in state.configuration.resources
+                for part in primitives_of(top)
+                if str(part.agent) == agent and not is_banned(top, each.node, state)
             )
+            if not users:
+                continue
             text = f"agent {agent} is not installed on {each.node} (used by {users})"
             yield (
                 "error",

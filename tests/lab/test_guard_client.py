@@ -28,6 +28,7 @@ class Daemon:
 
     released: list[int] = field(default_factory=list)
     attached: list[tuple[bool, int]] = field(default_factory=list)
+    watchdogs: list[float] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
     stalls: int = 0
     changed: asyncio.Event = field(default_factory=asyncio.Event)
@@ -39,7 +40,7 @@ class Daemon:
         self.changed.set()
 
     def on_attached(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
-        assert watchdog == 0
+        self.watchdogs.append(watchdog)
         self.attached.append((has_filter, forfeited))
         self.changed.set()
 
@@ -104,7 +105,7 @@ def test_client_starts_a_guard_and_delivers_the_pending_lease(tmp_path: Path) ->
     with TwoHosts() as hosts, inside(hosts.server):
         daemon = asyncio.run(scenario())
 
-    assert daemon.attached == [(True, 0)]
+    assert (daemon.attached, daemon.watchdogs) == ([(True, 0)], [0])
     assert daemon.released == [3]
 
 
@@ -125,6 +126,34 @@ def test_killed_guard_is_replaced_and_its_loss_is_logged(tmp_path: Path) -> None
         daemon = asyncio.run(scenario())
 
     assert "guard-lost" in [each.name for each in daemon.notes]
+
+
+def test_replaced_guard_keeps_the_watchdog_timeout_of_the_session(
+    tmp_path: Path,
+) -> None:
+    """After a change of the timing profile, the daemon asks for another timeout."""
+    device = tmp_path / "watchdog"
+    device.touch()
+
+    async def scenario() -> list[float]:
+        daemon = Daemon()
+        client = daemon.client(tmp_path / "guard.sock")
+        client.arguments = ("--watchdog", str(device), "--timeout", "2")
+        client.start()
+        try:
+            client.send_lease(boot_time() + 30, 3, {})
+            await daemon.wait_until(lambda: bool(daemon.attached))
+            await asyncio.sleep(1.0)  # No faster than one start per second.
+            client.arguments = ("--watchdog", str(device), "--timeout", "24")
+            os.kill(daemon.guard(), signal.SIGKILL)
+            await daemon.wait_until(lambda: len(daemon.attached) == 2)
+        finally:
+            await client.close()
+            daemon.kill_guard()
+        return daemon.watchdogs
+
+    with TwoHosts() as hosts, inside(hosts.server):
+        assert asyncio.run(scenario()) == [2.0, 2.0]
 
 
 def test_restarted_daemon_attaches_to_the_running_guard(tmp_path: Path) -> None:

@@ -311,7 +311,11 @@ class NodeMachine:
         self._host.set_time(now, wall)
         self._ticker.run_quiet_ticks(now)
         effects = self._dispatch(event)
-        is_done = self._proposer.is_idle and not self._driver.has_ready
+        is_done = (
+            self._proposer.is_idle
+            and not self._driver.has_ready
+            and self._relay.deadline() is None
+        )
         while not is_done:
             if self._driver.has_ready:  # First, so a deposed leader proposes nothing.
                 effects.extend(self._process_raft_output(self._driver.drain()))

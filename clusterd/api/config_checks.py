@@ -31,11 +31,15 @@ from clusterd.model.names import NodeName, ResourceName, short_name
 from clusterd.model.resource import Bundle, Clone, Group, Primitive
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
+from clusterd.policy.remotes.hosting import coupling_resources
 from clusterd.state.activity import may_be_active
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.replicated import Replicated
 
 _QUOTED = re.compile(r"`([^`]+)`")
+
+COUPLED_REMOTES_MAX = 32
+"""Remote members in the main plan above which `config apply` warns."""
 
 
 def check_fencing(
@@ -269,6 +273,25 @@ def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:
     if loaded.configuration is None:
         return loaded
     return _warn(loaded, _unsupported_features(loaded.configuration), text, file)
+
+
+def warn_large_main_plan(
+    loaded: Loaded, text: str, file: str, state: Replicated
+) -> Loaded:
+    """Warn about resources that put many remote members into the main plan."""
+    if (new := loaded.configuration) is None:
+        return loaded
+    remotes = {each.name for each in new.nodes if each.kind is NodeKind.REMOTE}
+    remotes |= {each.name for each in state.remotes}
+    messages = (
+        f"`{name}` is not an independent clone, so its {count} remote members are in"
+        " every plan and slow down failover; see docs/explanation/remote-scheduling.md"
+        for name, count in sorted(
+            coupling_resources(new, state.status, remotes).items()
+        )
+        if count > COUPLED_REMOTES_MAX
+    )
+    return _warn(loaded, messages, text, file)
 
 
 def _warn(loaded: Loaded, messages: Iterable[str], text: str, file: str) -> Loaded:

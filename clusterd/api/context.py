@@ -19,6 +19,7 @@ from clusterd.api.errors import (
 from clusterd.api.protocol import Exit, Request
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
+from clusterd.policy.remotes.sampling import sampled
 from clusterd.state.command import Command
 from clusterd.state.deduplication import cached_reply, idempotency_id
 from clusterd.state.enrolment import is_restricted_witness
@@ -108,8 +109,11 @@ class RequestContext:
         return state.view(has_quorum=has_quorum, now_wall=self.backend.now_wall())
 
     async def plan(self, state: Replicated) -> Transition:
-        """Compute the transition for a real or simulated state, by the deadline."""
-        planning = self.backend.plan(self.view(state))
+        """Compute the transition for a real or simulated state, by the deadline.
+
+        Of many remote members, only a sample is planned.
+        """
+        planning = self.backend.plan(sampled(self.view(state)))
         return await self.await_read(planning, "the scheduler process did not respond")
 
     async def await_read(self, work: Awaitable[T], failed: str) -> T:

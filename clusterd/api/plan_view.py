@@ -19,7 +19,12 @@ def plan_lines(transition: Transition) -> list[str]:
 
     The later steps of rollouts follow.
     """
-    return [summary_line(e) for e in (*transition.summary, *_later_steps(transition))]
+    lines = [summary_line(e) for e in (*transition.summary, *_later_steps(transition))]
+    if more := max(
+        [transition.represented, *(e.unlisted for e in transition.rollouts)]
+    ):
+        lines.append(f"and likewise on {more} more remote members")
+    return lines
 
 
 def _later_steps(transition: Transition) -> Iterator[Summary]:
@@ -30,7 +35,7 @@ def _later_steps(transition: Transition) -> Iterator[Summary]:
         if each.verb not in (Verb.PROMOTE, Verb.DEMOTE)
     }
     for rollout in transition.rollouts:
-        total = len(rollout.outdated)
+        total = len(rollout.outdated) + rollout.unlisted
         for number, each in enumerate(rollout.outdated, 1):
             if each is rollout.current or each.place in stopping:
                 continue

@@ -52,7 +52,8 @@ def forecast(scenario: LiveScenario) -> Iterator[Stage]:
         assert state is not None, "the scenario is a live one"
         transition = to_transition(state, simulation.decision)
         skipped = tuple(map(_middle, transition.rollouts))
-        yield Stage(simulation, transition, _repeated_steps(transition, skipped))
+        repeated = _repeated_steps(transition, skipped, is_first=number == 1)
+        yield Stage(simulation, transition, repeated)
         if not (state.has_quorum and _has_successor(transition)):
             return
         outdated = sum(len(each.outdated) for each in transition.rollouts)
@@ -67,9 +68,11 @@ def _middle(rollout: Rollout) -> Rollout:
     return replace(rollout, waiting=waiting)
 
 
-def _repeated_steps(transition: Transition, skipped: tuple[Rollout, ...]) -> int:
+def _repeated_steps(
+    transition: Transition, skipped: tuple[Rollout, ...], *, is_first: bool
+) -> int:
     return sum(
-        len(each.waiting)
+        len(each.waiting) + (each.unlisted if is_first else 0)
         for each in skipped
         for action in transition.actions
         if each.current is not None

@@ -71,7 +71,7 @@ def _preview(scenario: LiveScenario) -> OutlookDocument:
     steps = 0
     interruptions: dict[str, BreakDocument] = {}
     rollouts: dict[str, RolloutDocument] = {}
-    for simulation, transition, repeated_steps in forecast(scenario):
+    for simulation, transition, repeated_steps in forecast(scenario.with_sample()):
         document = simulation_document(simulation)
         steps += len(document["steps"]) + repeated_steps
         for each in document["interruptions"]:
@@ -101,7 +101,8 @@ def _merge(first: BreakDocument, then: BreakDocument) -> BreakDocument:
 
 
 def _rollout_document(rollout: Rollout) -> RolloutDocument:
-    return {
+    document: RolloutDocument = {
         "resource": rollout.clone,
         "instances": [[each.instance, each.node] for each in rollout.outdated],
     }
+    return {**document, "unlisted": rollout.unlisted} if rollout.unlisted else document

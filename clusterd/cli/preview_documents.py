@@ -28,10 +28,14 @@ class BreakDocument(TypedDict):
 
 
 class RolloutDocument(TypedDict):
-    """The outdated instances of a clone as [instance, node], in order of update."""
+    """The outdated instances of a clone as [instance, node], in order of update.
+
+    `unlisted`: the number of further instances on remote members.
+    """
 
     resource: str
     instances: list[list[str]]
+    unlisted: NotRequired[int]
 
 
 class OutlookDocument(TypedDict):

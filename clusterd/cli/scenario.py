@@ -3,7 +3,7 @@
 The input is the live state, a saved one or a CIB file.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from clusterd.cli.cib_files import read_cib_file
@@ -35,6 +35,7 @@ from clusterd.policy.inject import inject
 from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.retries import due_retries, without_bans
 from clusterd.policy.live.rollouts import advance_rollouts
+from clusterd.policy.remotes.sampling import sampled
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import parse_timing
 from clusterd.state.held_resources import leased_resources, release_bound
@@ -92,6 +93,17 @@ class LiveScenario:
     witnesses: tuple[Member, ...] = ()
     conditions: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """See `failover_conditions`."""
+
+    def with_sample(self, nodes: Iterable[str] = ()) -> "LiveScenario":
+        """Return the scenario with `nodes` and a sample of the other remote members."""
+        state = sampled(self.state, nodes)
+        if state is self.state or state.scope is None or not state.scope.omitted:
+            return replace(self, state=state)
+        note = (
+            f"{state.scope.omitted} remote members are not shown; those that are"
+            " represent them"
+        )
+        return replace(self, state=state, warnings=(*self.warnings, note))
 
     @property
     def durations(self) -> Durations:

@@ -14,6 +14,7 @@ from clusterd.cli.simulation_steps import (
     format_blocked_step,
     is_step,
 )
+from clusterd.model.names import NodeName
 from clusterd.policy.decide import Decision
 from clusterd.policy.events import Event, OperationEvent
 from clusterd.policy.explain.describer import Describer
@@ -163,7 +164,7 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
         interruptions=[]
         if execution.failed
         else [
-            _interruption(each, describer)
+            _with_omitted(_interruption(each, describer), each, simulation, done)
             for each in interruptions(times, before, after)
         ],
         stuck=[
@@ -214,6 +215,33 @@ def _interruption(found: Interruption, describer: Describer) -> BreakDocument:
         promoted=found.counts_promoted,
         outage=found.is_outage,
     )
+
+
+def _with_omitted(
+    document: BreakDocument,
+    found: Interruption,
+    simulation: Simulation,
+    done: Sequence[Action],
+) -> BreakDocument:
+    """Count a clone's instances on the remote members that the sample represents."""
+    state = simulation.result.state
+    if state is None or state.scope is None or not found.copies:
+        return document
+    leaves = set(found.resource.leaves())
+    counts = {
+        node: state.scope.represented.get(NodeName(node.name), 0)
+        for leaf in leaves
+        for node in leaf.active
+    }
+    stopped = {e.node for e in done if e.task == "stop" and e.resource in leaves}
+    # In a rollout, only the member that is shown restarts now.
+    is_rolling = any(each.current for each in state.status.rollouts)
+    staying = sum(n for node, n in counts.items() if is_rolling or node not in stopped)
+    return {
+        **document,
+        "copies": found.copies + sum(counts.values()),
+        "staying": found.staying + staying,
+    }
 
 
 def _node(node: Node, done: Sequence[Action], after: Locations) -> NodeStateDocument:

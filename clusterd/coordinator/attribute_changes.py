@@ -1,11 +1,12 @@
 """Decide when attribute changes rerun the scheduler; debounce promotion scores."""
 
+from dataclasses import replace
+
 from clusterd.model.attribute import NodeAttribute
+from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import MemberState
 from clusterd.model.names import history_name
 from clusterd.state.activity import is_promoted
-from clusterd.state.attributes import with_attributes
-from clusterd.state.replicated import Replicated
 
 DEBOUNCE = 1.0
 """Seconds without further changes after which an agent's updates are planned."""
@@ -16,24 +17,34 @@ class AttributeDebouncer:
 
     Such an agent sets the promotion scores of all instances one after another. A
     partial update must not cause a switchover, and there is no hurry while an instance
-    is promoted.
+    is promoted. Each `state` is the input of the main plan.
     """
 
     def __init__(self) -> None:
         self._known: tuple[NodeAttribute, ...] = ()
+        self._nodes: set[str] = set()
+        """The nodes of the last plan; "" stands for the cluster."""
         self._changing: set[str] = set()
         self.due_at: float | None = None
         """When the delayed changes take effect."""
 
-    def state_for_planning(self, state: Replicated) -> Replicated:
+    def state_for_planning(self, state: ClusterState) -> ClusterState:
         """Return the state to plan with, without the changes that are still delayed."""
         if self.due_at is not None and self._may_wait(state):
-            return with_attributes(state, self._known)
+            # A remote member that enters the plan now needs its labels.
+            added = (e for e in state.status.attributes if e.node not in self._nodes)
+            attributes = tuple(sorted((*self._known, *added), key=lambda e: e.node))
+            return replace(state, status=replace(state.status, attributes=attributes))
         self._reset()
         self._known = _scheduler_attributes(state)
+        self._nodes = {
+            "",
+            *(e.name for e in state.members),
+            *(e.node for e in self._known),
+        }
         return state
 
-    def needs_plan(self, state: Replicated, agent: str, now: float) -> bool:
+    def needs_plan(self, state: ClusterState, agent: str, now: float) -> bool:
         """Tell whether a change by `agent` (empty: a user) needs a new plan now."""
         if _scheduler_attributes(state) == self._known:
             return False
@@ -43,14 +54,16 @@ class AttributeDebouncer:
         self.due_at = now + DEBOUNCE
         return False
 
-    def is_due(self, state: Replicated, now: float) -> bool:
-        """Tell whether the delay has ended and the changes need a new plan."""
-        if self.due_at is None or now < self.due_at:
-            return False
+    def is_due(self, now: float) -> bool:
+        """Tell whether the delay has ended."""
+        return self.due_at is not None and now >= self.due_at
+
+    def end_delay(self, state: ClusterState) -> bool:
+        """End the delay; tell whether the changes need a new plan."""
         self._reset()
         return _scheduler_attributes(state) != self._known
 
-    def _may_wait(self, state: Replicated) -> bool:
+    def _may_wait(self, state: ClusterState) -> bool:
         return all(_has_promoted(state, each) for each in self._changing)
 
     def _reset(self) -> None:
@@ -58,12 +71,12 @@ class AttributeDebouncer:
         self.due_at = None
 
 
-def _scheduler_attributes(state: Replicated) -> tuple[NodeAttribute, ...]:
+def _scheduler_attributes(state: ClusterState) -> tuple[NodeAttribute, ...]:
     """Return the attributes that can change a plan."""
     return tuple(e for e in state.status.attributes if e.kind.affects_scheduling)
 
 
-def _has_promoted(state: Replicated, resource: str) -> bool:
+def _has_promoted(state: ClusterState, resource: str) -> bool:
     here = {e.name for e in state.members if e.state is MemberState.ONLINE}
     return any(
         each.node in here and is_promoted(each)

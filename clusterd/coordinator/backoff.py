@@ -8,6 +8,9 @@ from clusterd.state.command import Backoff
 
 RESEND_AFTER = 2.0
 """Seconds after which an uncommitted end of a pause or streak is proposed again."""
+POLL_DELAY_PER_COUNT = 0.001
+FEW_COUNTS = 50
+"""With more fail counts, polls are spaced so that their total cost stays constant."""
 
 
 class BackoffTimers:
@@ -15,6 +18,7 @@ class BackoffTimers:
 
     def __init__(self) -> None:
         self._due: dict[FailCount, float] = {}
+        self._not_before = 0.0
 
     def take_over(self, status: Status, now: float, wall: float) -> None:
         """Continue the pauses that began under the previous coordinator."""
@@ -26,6 +30,10 @@ class BackoffTimers:
 
     def poll(self, status: Status, now: float) -> Backoff | None:
         """Update the timers, and return the command for those that have expired."""
+        if len(status.fail_counts) > FEW_COUNTS:
+            if now < self._not_before:
+                return None
+            self._not_before = now + POLL_DELAY_PER_COUNT * len(status.fail_counts)
         previous, self._due = self._due, {}
         expired: list[FailCount] = []
         for count in status.fail_counts:

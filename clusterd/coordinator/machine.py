@@ -3,10 +3,14 @@
 It keeps no state that a successor needs. A new coordinator plans from the replicated
 state alone, and plans take pending operations into account instead of waiting for the
 previous transition to finish.
+
+The main plan covers the full members. Most remote members are planned in batches beside
+it (`remote_scheduling`), and their changes neither delay nor interrupt it.
 """
 
 from collections.abc import Iterable
 from dataclasses import replace
+from math import inf
 
 from clusterd.coordinator.attribute_changes import AttributeDebouncer
 from clusterd.coordinator.backoff import BackoffTimers
@@ -19,8 +23,10 @@ from clusterd.coordinator.membership import (
 )
 from clusterd.coordinator.notifications import PostNotifications, PreNotifications
 from clusterd.coordinator.progress import TransitionProgress, summary_lines
+from clusterd.coordinator.remote_scheduling import RemoteScheduler, next_hold_expiry
 from clusterd.coordinator.rollouts import RolloutTracker
 from clusterd.model.clone_timeouts import is_clone_timeout
+from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.note import Level, Note
@@ -59,6 +65,9 @@ REFUSED_MAX = 3
 """Consecutive dispatches with rejected operations before planning backs off."""
 REFUSED_BACKOFF = 1.0
 """Seconds to back off; a rejected plan would otherwise repeat in a busy loop."""
+LOGGED_CHANGES_MAX = 50
+MAIN_PLAN_PRIORITY = 2.0
+"""Seconds for which a busy main plan keeps batches of remote members from planning."""
 
 
 class CoordinatorMachine:
@@ -86,6 +95,8 @@ class CoordinatorMachine:
         self._attributes = AttributeDebouncer()
         self._backoff = BackoffTimers()
         self._rollouts = RolloutTracker()
+        self._remotes = RemoteScheduler()
+        self._busy_since: float | None = None
 
     @property
     def is_in_charge(self) -> bool:
@@ -95,12 +106,11 @@ class CoordinatorMachine:
     @property
     def is_settled(self) -> bool:
         """Tell whether the cluster has converged: the latest plan was empty."""
-        return (
-            self._in_charge
-            and not self._dirty
-            and self._planning is None
-            and self._progress is None
-        )
+        return self._in_charge and self._is_main_idle and self._remotes.is_idle
+
+    @property
+    def _is_main_idle(self) -> bool:
+        return not self._dirty and self._planning is None and self._progress is None
 
     def lead(self, term: int, wall: float) -> list[Effect]:
         """Start a term as leader; coordination begins once `TakeOver` is committed."""
@@ -122,12 +132,14 @@ class CoordinatorMachine:
         self._wake = None
         self._refused = 0
         self._rollouts = RolloutTracker()
+        self._remotes = RemoteScheduler()
+        self._busy_since = None
 
     def deadline(self) -> float | None:
         """Return when `tick` must be called next, or None."""
         if not self._in_charge or self._wake is None:
             return None
-        dues = [self._wake, self._attributes.due_at]
+        dues = [self._wake, self._attributes.due_at, self._remotes.transitions.due_at]
         if self._progress is not None and not self._dirty:
             dues.append(self._progress.due_at)
         return min(each for each in dues if each is not None)
@@ -143,6 +155,26 @@ class CoordinatorMachine:
             return []
         self._proposed.pop(_proposal_key(command), None)
         effects: list[Effect] = []
+        if isinstance(command, Intend) and self._remotes.transitions.is_own(command):
+            effects = self._batch_committed(command, context)
+        elif own := self._remotes.applied(command, context.state, context.wall):
+            effects = self._applied_to_main(own, context)
+        return [*effects, *self._advance(context)]
+
+    def _batch_committed(self, command: Intend, context: Context) -> list[Effect]:
+        refused = [e for e in command.operations if not _was_accepted(context.state, e)]
+        self._remotes.retry_later((each.node for each in refused), context.wall)
+        self._remotes.replan(self._remotes.transitions.committed())
+        # A member that was lost meanwhile is the usual reason, and not worth a note.
+        return [
+            _refusal_note(context.state, each)
+            for each in refused[:1]
+            if (member := context.state.member(each.node))
+            and (member.state, member.session) == (MemberState.ONLINE, each.session)
+        ]
+
+    def _applied_to_main(self, command: Command, context: Context) -> list[Effect]:
+        effects: list[Effect] = []
         if isinstance(command, Intend) and self._progress is not None:
             self._progress.committed(command.transition)
         if isinstance(command, Intend) and command.operations:
@@ -157,7 +189,7 @@ class CoordinatorMachine:
         self._dirty |= self._rollouts.needs_plan(is_idle=is_idle)
         if self._needs_new_plan(command, context):
             self._dirty = True
-        return [*effects, *self._advance(context)]
+        return effects
 
     def _count_refusals(self, command: Intend, context: Context) -> list[Effect]:
         refused = [e for e in command.operations if not _was_accepted(context.state, e)]
@@ -165,27 +197,35 @@ class CoordinatorMachine:
         if self._refused < REFUSED_MAX:
             return []
         self._not_before = context.now + REFUSED_BACKOFF
-        first = refused[0]
-        why = (
-            rejection_reason(context.state, first)
-            or "the cluster state changed after the operation was scheduled"
-        )
-        text = f"{first.operation} of {first.instance} on {first.node} rejected: {why}"
-        return [LogNote(note=Note(name="refused", level=Level.WARNING, text=text))]
+        return [_refusal_note(context.state, refused[0])]
 
     def planned(
         self, correlation_id: int, transition: Transition, context: Context
     ) -> list[Effect]:
         """Start executing a plan, unless the state has changed meanwhile."""
+        if self._remotes.is_requested(correlation_id):
+            return self._batch_planned(correlation_id, transition, context)
         if correlation_id != self._planning:
             return []
         self._planning = None
         self._dirty |= self._rollouts.is_outdated(transition)
         if self._dirty:
             return self._advance(context)
+        transition = self._remotes.main_planned(transition, context.state)
         committed = self._rollouts.adopt(transition, context.state, context.wall)
         effects: list[Effect] = [Propose(command=committed)] if committed else []
-        return [*effects, *self._execute(correlation_id, transition, context)]
+        effects += self._execute(correlation_id, transition, context)
+        return [*effects, *self._advance_remotes(context)]
+
+    def _batch_planned(
+        self, correlation_id: int, transition: Transition, context: Context
+    ) -> list[Effect]:
+        name = f"{self._term}-{correlation_id}"
+        transition = self._remotes.batch_planned(name, transition, context.state)
+        effects = self._dispatch_retries(transition, context)
+        if transition.actions:
+            effects.append(_transition_note(name, transition))
+        return [*effects, *self._advance(context)]
 
     def _execute(
         self, correlation_id: int, transition: Transition, context: Context
@@ -194,19 +234,35 @@ class CoordinatorMachine:
         progress = TransitionProgress(f"{self._term}-{correlation_id}", transition)
         for action in self._pre_notifications.already_delivered(transition):
             progress.finish(action)
-        unplanned = self._dispatch_unplanned(verifications(context.state), context)
-        if context.state.format >= FORMAT_2:
-            unplanned += self._dispatch_unplanned(transition.probes, context)
-            if transition.retries:
-                unplanned.append(Propose(command=Backoff(retried=transition.retries)))
+        main = self._main_state(context)
+        if main.scope is not None:
+            expiry = next_hold_expiry(context.state, context.wall)
+            self._recheck_wall = min(transition.recheck_wall or inf, expiry)
+        outdated = verifications(replace(context.state, status=main.status))
+        unplanned = self._dispatch_unplanned(outdated, context)
+        unplanned += self._dispatch_retries(transition, context)
         if progress.is_finished:
             self._progress = None
-            if unplanned or _has_pending_operations(context.state):
+            if unplanned or transition.waiting or _has_pending_operations(main):
                 return unplanned
             return self._end_moves_and_holds(context)
         self._progress = progress
-        note = self._log_transition(transition)
+        note = _transition_note(progress.name, transition)
         return [note, *unplanned, *self._dispatch_ready(progress, context)]
+
+    def _main_state(self, context: Context) -> ClusterState:
+        view = context.state.view(has_quorum=True, now_wall=context.wall)
+        return self._remotes.partition.main_state(view)
+
+    def _dispatch_retries(
+        self, transition: Transition, context: Context
+    ) -> list[Effect]:
+        if context.state.format < FORMAT_2:
+            return []
+        effects = self._dispatch_unplanned(transition.probes, context)
+        if transition.retries:
+            effects.append(Propose(command=Backoff(retried=transition.retries)))
+        return effects
 
     def _dispatch_unplanned(
         self, operations: Iterable[Operation], context: Context
@@ -219,10 +275,13 @@ class CoordinatorMachine:
 
     def plan_failed(self, correlation_id: int, error: str) -> list[Effect]:
         """Log a planner failure; the next tick requests a new plan."""
-        if correlation_id != self._planning:
+        if self._remotes.is_requested(correlation_id):
+            self._remotes.batch_failed()
+        elif correlation_id == self._planning:
+            self._planning = None
+            self._dirty = True
+        else:
             return []
-        self._planning = None
-        self._dirty = True
         lines = error.strip().splitlines() or ["no reason given"]
         note = Note(name="planner-failed", level=Level.ERROR, text=lines[-1])
         return [LogNote(note=note)]
@@ -243,6 +302,7 @@ class CoordinatorMachine:
         if self._recheck_wall is not None and context.wall >= self._recheck_wall:
             self._recheck_wall = None
             self._dirty = True
+        self._remotes.poll(context.state, context.now, context.wall)
         self._wake = self._next_wake(context)
         return [*effects, *self._advance(context)]
 
@@ -271,7 +331,8 @@ class CoordinatorMachine:
             case SetRollouts():
                 return False
             case SetAttributes(agent=agent):
-                return self._attributes.needs_plan(context.state, agent, context.now)
+                main = self._main_state(context)
+                return self._attributes.needs_plan(main, agent, context.now)
             case Forget() | IssueToken() | TakeOver() | AddMember() | StartFencing():
                 return False
             case ReportProxy() | SetDrain() | SetTiming() | ConfirmTiming():
@@ -299,8 +360,41 @@ class CoordinatorMachine:
         return not all(taken)
 
     def _advance(self, context: Context) -> list[Effect]:
+        """Continue the main plan's transition, and then those of remote members."""
+        self._dirty |= self._remotes.pop_main_plan_request()
+        return [*self._advance_main(context), *self._advance_remotes(context)]
+
+    def _advance_remotes(self, context: Context) -> list[Effect]:
+        """Dispatch their ready actions; plan a batch unless the main plan is busy."""
+        remotes, state = self._remotes, context.state
+        if not remotes.partition.remotes:
+            return []
+        effects: list[Effect] = []
+        if remotes.pop_main_plan_request():
+            self._dirty = True
+            effects += self._advance_main(context)
+        effects += remotes.transitions.dispatch(
+            context.now,
+            state.configuration.properties,
+            lambda progress, actions: self._dispatch(progress, actions, context),
+        )
+        if self._is_main_idle and self._attributes.due_at is None:
+            self._busy_since = None
+        elif self._busy_since is None:
+            self._busy_since = context.now
+        since = self._busy_since
+        if since is not None and context.now < since + MAIN_PLAN_PRIORITY:
+            return effects
+        number = self._plan_id + 1
+        if batch := remotes.request_batch(number, state, context.wall):
+            self._plan_id, name = number, f"{self._term}-{number}"
+            effects.append(Plan(correlation_id=number, state=batch, transition=name))
+        return effects
+
+    def _advance_main(self, context: Context) -> list[Effect]:
         """Continue the transition, or request a new plan if it is out of date."""
-        self._dirty |= self._attributes.is_due(context.state, context.now)
+        if self._attributes.is_due(context.now):
+            self._dirty |= self._attributes.end_delay(self._main_state(context))
         if self._dirty:
             if self._planning is not None or self._is_backing_off(context):
                 return []
@@ -336,9 +430,9 @@ class CoordinatorMachine:
         self._plan_id += 1
         self._planning = self._plan_id
         self._rollouts.plan_requested()
-        view = self._attributes.state_for_planning(context.state).view(
-            has_quorum=True, now_wall=context.wall
-        )
+        view = context.state.view(has_quorum=True, now_wall=context.wall)
+        view = self._remotes.main_input(context.state, view)
+        view = self._attributes.state_for_planning(view)
         name = f"{self._term}-{self._plan_id}"
         return Plan(correlation_id=self._plan_id, state=view, transition=name)
 
@@ -350,6 +444,17 @@ class CoordinatorMachine:
         actions = progress.ready(
             context.now, per_node=limits.node_action_limit, batch=limits.batch_limit
         )
+        effects, intend = self._dispatch(progress, actions, context)
+        if intend.operations or intend.cancels or first:
+            summary = tuple(summary_lines(progress.transition)) if first else ()
+            progress.proposed(context.now)
+            effects.append(Propose(command=replace(intend, summary=summary)))
+        return effects
+
+    def _dispatch(
+        self, progress: TransitionProgress, actions: list[Action], context: Context
+    ) -> tuple[list[Effect], Intend]:
+        """Mark actions as dispatched; return other proposals, and their operations."""
         effects: list[Effect] = []
         operations: list[Operation] = []
         cancels: list[Operation] = []
@@ -370,18 +475,13 @@ class CoordinatorMachine:
                     cancels.append(progress.cancel(action))
                 case _:
                     operations.append(self._dispatch_action(progress, action, context))
-        if operations or cancels or first:
-            intend = Intend(
-                operations=tuple(operations),
-                cancels=tuple(cancels),
-                planned_at=progress.transition.index,
-                transition=progress.name,
-                summary=tuple(summary_lines(progress.transition)) if first else (),
-                wall=context.wall,
-            )
-            progress.proposed(context.now)
-            effects.append(Propose(command=intend))
-        return effects
+        return effects, Intend(
+            operations=tuple(operations),
+            cancels=tuple(cancels),
+            planned_at=progress.transition.index,
+            transition=progress.name,
+            wall=context.wall,
+        )
 
     def _dispatch_action(
         self, progress: TransitionProgress, action: Action, context: Context
@@ -418,24 +518,44 @@ class CoordinatorMachine:
             effects.append(LogNote(note=note))
         return effects
 
-    def _log_transition(self, transition: Transition) -> LogNote:
-        lines = "; ".join(summary_lines(transition))
-        note = Note(
-            name="transition",
-            level=Level.NOTICE if lines else Level.INFO,
-            text=lines or f"{len(transition.actions)} actions",
-            fields={"transition": f"{self._term}-{self._plan_id}"},
-        )
-        return LogNote(note=note)
+
+def _transition_note(name: str, transition: Transition) -> LogNote:
+    changes = list(summary_lines(transition))
+    if len(changes) > LOGGED_CHANGES_MAX:
+        changes[LOGGED_CHANGES_MAX:] = [f"and {len(changes) - LOGGED_CHANGES_MAX} more"]
+    lines = "; ".join(changes)
+    note = Note(
+        name="transition",
+        level=Level.NOTICE if lines else Level.INFO,
+        text=lines or f"{len(transition.actions)} actions",
+        fields={"transition": name},
+    )
+    return LogNote(note=note)
 
 
-def _has_pending_operations(state: Replicated) -> bool:
-    """Tell whether an online node has pending operations."""
+def _refusal_note(state: Replicated, refused: Operation) -> LogNote:
+    why = (
+        rejection_reason(state, refused)
+        or "the cluster state changed after the operation was scheduled"
+    )
+    text = (
+        f"{refused.operation} of {refused.instance} on {refused.node} rejected: {why}"
+    )
+    return LogNote(note=Note(name="refused", level=Level.WARNING, text=text))
+
+
+def _has_pending_operations(state: ClusterState) -> bool:
+    """Tell whether an online node has pending operations.
+
+    A remote member could withhold a result, so there only a moving resource counts.
+    """
+    online = {e.name: e for e in state.members if e.state is MemberState.ONLINE}
+    moving = {each.resource for each in state.status.moves}
     return any(
-        history.pending
-        for history in state.status.history.values()
-        if (member := state.member(history.node)) is not None
-        and member.state is MemberState.ONLINE
+        not online[each.node].is_remote or (top is not None and top.name in moving)
+        for each in state.status.history.values()
+        if each.pending and each.node in online
+        for top in [state.configuration.top_of(history_name(each.instance))]
     )
 
 

@@ -78,6 +78,15 @@ class TransitionProgress:
                 return []
         return chosen
 
+    @property
+    def in_flight(self) -> int:
+        """The number of dispatched operations without a result."""
+        return len(self._dispatched)
+
+    def runnable(self, per_node: int, limit: int) -> list[Action]:
+        """Return at most `limit` actions that could be dispatched, without batching."""
+        return list(islice(self._possible(per_node, 0), limit))
+
     def _possible(self, per_node: int, batch: int) -> Iterator[Action]:
         limit = per_node or IN_FLIGHT_PER_NODE
         load = Counter(each.node for each in self._dispatched.values())

@@ -20,10 +20,14 @@ class Scope:
     """The nodes that are only context: another plan has their actions."""
     is_batch: bool = False
     """The plan is for some remote members; all other nodes are observed."""
+    omitted: int = 0
+    """The number of omitted members."""
+    omitted_outdated: Mapping[ResourceName, int] = field(default_factory=dict)
+    """The number of them that are known to wait for the rollout of each clone."""
     omitted_hosts: Mapping[ResourceName, int] = field(default_factory=dict)
-    """The number of omitted members that may run each clone."""
+    """The number of them that may run each clone."""
     represented: Mapping[NodeName, int] = field(default_factory=dict)
-    """The number of omitted members in the same condition as this one."""
+    """The number of them that are in the same condition as this member."""
     deferred: frozenset[tuple[NodeName, ResourceName]] = frozenset()
     """The timed-out instances whose restart waits; see `clone_timeouts`."""
 

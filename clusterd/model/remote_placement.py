@@ -168,12 +168,29 @@ def attribute_refusal(
     if name.startswith(_HEALTH):
         if value.lower() not in (*_COLOURS, "0") and not value.startswith("-"):
             return f"{name} must be red, yellow, green or a score of at most 0"
-    elif _INTERPRETED.fullmatch(name):
+    elif is_interpreted(name):
         return f"{name} is reserved for the scheduler"
     if name in _permanent_names(status.attributes):
         return f"{name} is a node label"
     use = _reserved_names(configuration).get(name)
     return use and f"{name} is {use}"
+
+
+def is_interpreted(name: str) -> bool:
+    """Tell whether the scheduler reads this attribute even if no rule names it."""
+    return _INTERPRETED.fullmatch(name) is not None
+
+
+def attribute_tests(configuration: Configuration) -> Iterator[Expression]:
+    """Yield the tests of node attributes in all locations and rules."""
+    for rule in _rules(configuration):
+        yield from _expressions(rule.when)
+    for each in configuration.constraints:
+        if not isinstance(each, RuledLocation):
+            continue
+        yield from _expressions(each.when)
+        if each.score_attribute:
+            yield Expression(attribute=each.score_attribute, operation="defined")
 
 
 def _selects(selector: _Selector, node: NodeName, labels: Mapping[str, str]) -> bool:
@@ -275,17 +292,23 @@ def _positive_locations(
     configuration: Configuration,
 ) -> Iterator[tuple[Location | RuledLocation, ResourceName, tuple[str, ...]]]:
     """Yield each location that can attract a top-level resource, with submatches."""
-    tags = {each.name: each.members for each in configuration.tags}
     for location in configuration.constraints:
         if not isinstance(location, Location | RuledLocation):
             continue
-        for name, score, role, submatches in _targets(configuration, location):
-            if (score or 0) < 0 or role is Role.STOPPED:
-                continue
-            is_tag = configuration.top_of(name) is None
-            for member in tags.get(name, ()) if is_tag else (name,):
-                if top := configuration.top_of(ResourceName(member)):
-                    yield location, top.name, submatches
+        for name, score, role, submatches in location_targets(configuration, location):
+            top = configuration.top_of(name)
+            if top is not None and (score or 0) >= 0 and role is not Role.STOPPED:
+                yield location, top.name, submatches
+
+
+def location_targets(
+    configuration: Configuration, location: Location | RuledLocation
+) -> Iterator[tuple[ResourceName, int | None, Role | None, tuple[str, ...]]]:
+    """Yield the resources of a location, each with score, role and submatches."""
+    for name, score, role, submatches in _targets(configuration, location):
+        tags = () if configuration.top_of(name) else configuration.tags
+        members = next((each.members for each in tags if each.name == name), (name,))
+        yield from ((ResourceName(each), score, role, submatches) for each in members)
 
 
 def _targets(
@@ -366,8 +389,13 @@ def _rules(configuration: Configuration) -> Iterator[Ruled]:
 
 def _tested(condition: Condition | None, submatches: tuple[str, ...]) -> Iterator[str]:
     """Yield the names of the attributes that a condition tests."""
-    if isinstance(condition, Expression) and condition.attribute:
-        yield with_submatches(condition.attribute, submatches)
+    for each in _expressions(condition):
+        yield with_submatches(each.attribute or "", submatches)
+
+
+def _expressions(condition: Condition | None) -> Iterator[Expression]:
+    if isinstance(condition, Expression):
+        yield condition
     elif isinstance(condition, Rule):
         for each in condition.conditions:
-            yield from _tested(each, submatches)
+            yield from _expressions(each)

@@ -75,6 +75,12 @@ class Rollout:
     earlier_failures: tuple[EarlierFailure, ...] = ()
     base_version: int = 0
     """The configuration version before it began; corrections do not change it."""
+    unlisted: int = 0
+    """The number of remote members that wait too, but are not in `waiting` yet."""
+    previous: NodeName | None = None
+    """The remote member that was updated last; its health decides the next turn."""
+    since_wall: float = 0.0
+    """When `target` was first planned; only set if there are remote members."""
 
     @property
     def outdated(self) -> tuple[OutdatedInstance, ...]:

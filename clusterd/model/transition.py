@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum
 
-from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.reason import Placement, Reason
 from clusterd.model.result import FailCount
 from clusterd.model.rollout import Rollout
@@ -103,3 +103,9 @@ class Transition:
     """Probes to repeat where software was missing; no action waits for them."""
     rollouts: tuple[Rollout, ...] = ()
     """The rollouts that the actions are based on, to be committed before them."""
+    waiting: tuple[NodeName, ...] = ()
+    """With a `Scope`: the nodes with actions that wait for something outside it."""
+    outdated: tuple[tuple[ResourceName, NodeName], ...] = ()
+    """With a `Scope`: the remote members that a clone's rollout can update."""
+    represented: int = 0
+    """The number of omitted remote members that would change like those shown."""

@@ -23,9 +23,10 @@ from clusterd.host.planner_frames import (
     Request,
 )
 from clusterd.host.transition_store import TransitionStore
-from clusterd.model.transition import Transition
+from clusterd.model.transition import ActionKind, Transition
 from clusterd.planner.compatibility import read_request, response_frame
 from clusterd.policy.live.incremental import Planned, plan_incrementally
+from clusterd.policy.plan import plan
 
 NICENESS = 5
 SUMMARY_MAX = 8
@@ -64,11 +65,17 @@ def _handle_request(
     try:
         if isinstance(request, LoadRequest):
             return PlanAnswer(number=request.number, result=_load(request)), before
+        if _is_batch(request):  # Unlike any other input, so it is not worth caching.
+            return PlanAnswer(number=request.number, result=plan(request.state)), before
         planned = plan_incrementally(request.state, before)
     except Exception:  # noqa: BLE001  # A scheduler bug must not kill the planner.
         error = traceback.format_exc()
         return PlanAnswer(number=request.number, result=None, fault=error), None
     return PlanAnswer(number=request.number, result=planned.transition), planned
+
+
+def _is_batch(request: PlanRequest) -> bool:
+    return request.state.scope is not None and request.state.scope.is_batch
 
 
 def _load(request: LoadRequest) -> Loaded:
@@ -86,6 +93,10 @@ def _save(store: TransitionStore, request: Request, transition: Transition) -> N
     """Save the input of a transition that has actions; only log a failure."""
     assert isinstance(request, PlanRequest), "only plans yield a transition"
     if not request.transition or not transition.actions:
+        return
+    # Otherwise the start of many remote members would displace all other inputs.
+    disruptive = (ActionKind.STOP, ActionKind.FENCE)
+    if _is_batch(request) and all(e.kind not in disruptive for e in transition.actions):
         return
     summary = tuple(
         f"{each.verb.value} {each.subject}" for each in transition.summary[:SUMMARY_MAX]

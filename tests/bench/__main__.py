@@ -18,6 +18,7 @@ from tests.bench import (
     loading,
     policy,
     recovery,
+    remote_planning,
     status,
 )
 from tests.bench.idle import OWN_PARTS, Idle, observe
@@ -36,6 +37,7 @@ BENCHMARKS = {
         killing,
         loading,
         recovery,
+        remote_planning,
         status,
     )
 }

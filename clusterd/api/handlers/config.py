@@ -11,6 +11,7 @@ from clusterd.api.config_checks import (
     check_agent_names,
     check_fencing,
     check_load_balancers,
+    warn_large_main_plan,
     warn_non_members,
     warn_unsupported,
     with_live_clones,
@@ -262,6 +263,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
         checked = check_load_balancers(checked, text, file, backend.state().format)
     checked = warn_non_members(checked, text, file, nodes)
     checked = with_live_clones(checked, text, file, backend.state())
+    checked = warn_large_main_plan(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)
 
 

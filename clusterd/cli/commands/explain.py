@@ -155,7 +155,8 @@ def _load_scenario(session: Session, options: ExplainOptions) -> Scenario:
         return replay(options["transition"], options["saved"]).scenario
     if options["file"] is not None:
         return _read_cib(options["file"], at)
-    return live_scenario(session, at)
+    named = filter(None, (options["node"], options["why_not_node"]))
+    return live_scenario(session, at).with_sample(named)
 
 
 def _read_cib(file: str, at: float | None) -> Scenario:

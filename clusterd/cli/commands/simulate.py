@@ -26,7 +26,12 @@ from clusterd.cli.replay import (
     render_saved_inputs,
     replay,
 )
-from clusterd.cli.scenario import Scenario, live_scenario, read_cib_scenario
+from clusterd.cli.scenario import (
+    LiveScenario,
+    Scenario,
+    live_scenario,
+    read_cib_scenario,
+)
 from clusterd.cli.session import Session, inform, now_wall
 from clusterd.cli.simulation import (
     Simulation,
@@ -44,7 +49,7 @@ from clusterd.cli.simulation_events import (
 )
 from clusterd.config.cib.errors import CibError
 from clusterd.policy.decide import Decision
-from clusterd.policy.events import Event, OperationEvent, UnknownObjectError
+from clusterd.policy.events import Event, NodeEvent, OperationEvent, UnknownObjectError
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
 
@@ -159,11 +164,14 @@ def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
         clock = now_wall()
         found = [run.run_file(path, at, clock) for path in paths]
     else:
-        found = [run.run_scenario(_live_scenario(session, at, options["config"]))]
+        live = _live_scenario(session, at, options["config"])
+        found = [run.run_scenario(live.with_sample(run.named_nodes))]
     return _output_results(session, options, found, replayed)
 
 
-def _live_scenario(session: Session, at: float | None, file: str | None) -> Scenario:
+def _live_scenario(
+    session: Session, at: float | None, file: str | None
+) -> LiveScenario:
     scenario = live_scenario(session, at)
     if file is None:
         return scenario
@@ -178,6 +186,12 @@ class _Simulator:
     events: tuple[Event, ...]
     failures: tuple[OperationEvent, ...]
     output_format: str
+
+    @property
+    def named_nodes(self) -> list[str]:
+        """The nodes that the events and failures concern."""
+        events = (*self.events, *self.failures)
+        return [e.node for e in events if isinstance(e, NodeEvent | OperationEvent)]
 
     def run_scenario(self, scenario: Scenario) -> list[Simulation]:
         """Simulate one scenario. Raises CommandLineError."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from clusterd.model.backoff import is_missing_software
 from clusterd.model.cluster import ClusterState
 from clusterd.model.digest import digest
+from clusterd.model.inheritance import ancestry
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, primitives_of
@@ -49,10 +50,22 @@ def advance_rollouts(state: ClusterState, decision: Decision) -> ClusterState:
         return state
     known = {each.clone: each for each in state.status.rollouts}
     rollouts = [_continued(context, e, clones[e], known.get(e)) for e in clones]
-    if any(each.phase is not RolloutPhase.PAUSED for each in rollouts):
+    if state.scope is not None and state.scope.is_batch:
+        rollouts = [_as_committed(each, known.get(each.clone)) for each in rollouts]
+    elif any(each.phase is not RolloutPhase.PAUSED for each in rollouts):
         rollouts = _take_turns(state, rollouts, clones)
     advanced = _with_rollouts(state, rollouts)
     return state if advanced.status.rollouts == state.status.rollouts else advanced
+
+
+def _as_committed(rollout: Rollout, committed: Rollout | None) -> Rollout:
+    """Let only the committed `current` instance proceed: a batch gives no turns."""
+    place = committed.current.place if committed and committed.current else None
+    return replace(
+        rollout,
+        current=next((each for each in rollout.waiting if each.place == place), None),
+        waiting=tuple(each for each in rollout.waiting if each.place != place),
+    )
 
 
 def _run_scheduler(state: ClusterState) -> DecisionContext:
@@ -73,7 +86,7 @@ def _continued(
     """Return the clone's rollout with every outdated instance waiting."""
     target = _target(context, clone)
     is_paused = all(each.obstacle for each in candidates)
-    return Rollout(
+    rollout = Rollout(
         clone=clone,
         target=target,
         phase=RolloutPhase.PAUSED if is_paused else RolloutPhase.WAITING,
@@ -81,6 +94,29 @@ def _continued(
         waiting=tuple(each.outdated for each in candidates),
         earlier_failures=_earlier_failures(context, candidates, before, target),
         base_version=before.base_version if before else context.state.version - 1,
+    )
+    return _with_omitted_members(context, rollout, before)
+
+
+def _with_omitted_members(
+    context: DecisionContext, rollout: Rollout, before: Rollout | None
+) -> Rollout:
+    """Add what a plan needs to know about remote members outside of its input."""
+    state = context.state
+    if state.scope is None:
+        return rollout
+    previous = before.previous if before else None
+    current = before.current if before else None
+    is_updated = current and current.place not in {e.place for e in rollout.waiting}
+    if current and is_updated and current.node in context.remotes.selected:
+        previous = current.node
+    alike = sum(state.scope.represented.get(each.node, 0) for each in rollout.waiting)
+    is_same = before is not None and before.target == rollout.target
+    return replace(
+        rollout,
+        unlisted=state.scope.omitted_outdated.get(rollout.clone, 0) + alike,
+        previous=previous,
+        since_wall=before.since_wall if before and is_same else state.now_wall,
     )
 
 
@@ -90,8 +126,16 @@ def _target(context: DecisionContext, clone: ResourceName) -> str:
         digest_of(resolved): ""
         for leaf in context.world.by_id[clone].leaves()
         for node in context.world.nodes
+        if node.name not in context.remotes.selected
         if (resolved := context.resolved(leaf, node)) is not None
     }
+    # The remote members in the input vary, so their rules count instead of the results.
+    configuration = context.state.configuration
+    top = configuration.top_of(clone)
+    if top is not None and (context.remotes.selected or context.state.scope):
+        for part in primitives_of(top):
+            rules = (e for each in ancestry(configuration, part) for e in each.rules)
+            digests |= {repr((e.when, sorted(e.params.items()))): "" for e in rules}
     return digest(clone, digests)
 
 

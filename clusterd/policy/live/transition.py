@@ -15,6 +15,7 @@ from clusterd.policy.live.failure_expiry import expired_fail_counts, next_rechec
 from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.live.placements import place_instances
 from clusterd.policy.live.retries import due_probes, due_retries
+from clusterd.policy.live.scoping import within_scope
 from clusterd.policy.live.summary import fencing_reason, summarize
 from clusterd.policy.world.action import Action as Decided
 from clusterd.policy.world.node import Node
@@ -40,16 +41,21 @@ def to_transition(state: ClusterState, decision: Decision) -> Transition:
 def build_transition(context: DecisionContext) -> Transition:
     """Return the transition for the decision in `context`."""
     action_order, causes = order_actions(context), ActionReasons(context)
-    return Transition(
+    scope = context.state.scope
+    is_batch = scope is not None and scope.is_batch
+    transition = Transition(
         index=context.state.index,
         actions=tuple(_actions(context, action_order, causes)),
-        placements=place_instances(context, action_order, causes),
+        placements=() if is_batch else place_instances(context, action_order, causes),
         summary=summarize(context, action_order, causes),
         recheck_wall=_recheck(context),
         retries=due_retries(context),
         probes=due_probes(context),
         rollouts=context.state.status.rollouts,
     )
+    if scope is None:
+        return transition
+    return within_scope(transition, context, action_order, scope)
 
 
 def _recheck(context: DecisionContext) -> float | None:

@@ -1,10 +1,14 @@
 """List the resources that the scheduler must consider on a remote member."""
 
+from collections import Counter
+from collections.abc import Iterable
+
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.remote_placement import RemotePlacement
 from clusterd.model.status import Status
 from clusterd.policy.live.fencing import is_surely_stopped
+from clusterd.policy.remotes.independence import dependencies_of
 
 
 class Hosting:
@@ -32,3 +36,12 @@ class Hosting:
             if name not in found and not is_surely_stopped(history):
                 found |= {name}
         return found
+
+
+def coupling_resources(
+    configuration: Configuration, status: Status, remotes: Iterable[NodeName]
+) -> Counter[ResourceName]:
+    """Count the remote members that each resource keeps from being planned apart."""
+    selected = RemotePlacement(configuration, status).resources_on
+    independent = dependencies_of(configuration).independent
+    return Counter(top for node in remotes for top in selected(node) - independent)

@@ -18,6 +18,8 @@ def rollout_problems(state: Replicated) -> Iterator[ProblemDocument]:
             )
         phase = "halted" if each.is_halted else "is not finished"
         outdated = describe_instances(each.outdated)
+        if each.unlisted:
+            outdated += f" and {each.unlisted} more on remote members"
         yield {
             "severity": "error" if each.is_halted else "warning",
             "what": each.clone,

@@ -142,7 +142,8 @@ META = Shape(
         Field(
             "remote-node",
             Kind.NODE,
-            "The name of the guest node that this resource provides.",
+            "The name of the Pacemaker guest node that this resource provides. Only"
+            " simulated; in a live cluster, the guest joins as a remote member.",
             unset="none",
         ),
         Field(

@@ -11,6 +11,7 @@ from clusterd.config.cib.convert_coverage import report_unused
 from clusterd.config.cib.convert_fencing import convert_fencing_levels
 from clusterd.config.cib.convert_live import adapt
 from clusterd.config.cib.convert_references import references_of
+from clusterd.config.cib.convert_remotes import convert_remote_nodes
 from clusterd.config.cib.convert_report import Disposition, ImportNote, ImportReport
 from clusterd.config.cib.convert_resources import convert_resources
 from clusterd.config.cib.convert_settings import (
@@ -48,12 +49,14 @@ def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
     levels = convert_fencing_levels(
         document.root,
         {each.name for each in configuration.primitives()},
-        {each.name for each in configuration.nodes},
+        set(_node_names(configuration)),
         report,
     )
     configuration = replace(configuration, fencing_levels=tuple(levels))
     report_unused(document.root, set(_kept_ids(cib, configuration)), report)
-    configuration = adapt(configuration, _lines(document.root), report)
+    lines = _lines(document.root)
+    configuration = convert_remote_nodes(configuration, lines, report)
+    configuration = adapt(configuration, lines, report)
     configuration = add_alerts(configuration, document, report)
     for line, message in document.diagnostics.omissions:
         report.left_behind(line, message)
@@ -81,6 +84,14 @@ def _convert(cib: Cib, report: ImportReport) -> Configuration:
         constraints=constraints,
         tags=references.all_tags(),
     )
+
+
+def _node_names(configuration: Configuration) -> Iterator[str]:
+    """Yield the nodes, including the remote and guest nodes that resources define."""
+    yield from (each.name for each in configuration.nodes)
+    for each in configuration.primitives():
+        if each.agent.is_remote_node or each.meta.remote_node:
+            yield each.meta.remote_node or each.name
 
 
 def _validated(

@@ -297,7 +297,8 @@ def _unsupported(configuration: Configuration) -> Iterator[tuple[str, str]]:
         if each.agent.is_remote_node or each.meta.remote_node:
             yield (
                 each.name,
-                ("defines a remote or guest node, which can only be simulated"),
+                "defines a remote or guest node that cannot become a remote member: the"
+                " name is taken, or the resource is in a clone or group",
             )
     for top in configuration.resources:
         if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):

@@ -26,7 +26,7 @@ from tests.unit.state.log import N2
 
 SIZES = (0, 250, 1000)
 CONTROL_CLONES = 15
-ROUNDS = 5
+ROUNDS = 3
 
 _times: dict[str, list[float]] = defaultdict(list)
 

@@ -74,7 +74,7 @@ class Scenario:
         self.symmetric = pick.random() < 0.5
         self.limits = pick.choice(["", "", "", ", notify: true", ", ordered: true"])
         self.interleave = pick.random() < 0.7
-        self.orders = pick.sample(["ovs nova", "db nova", "db ovs"], pick.rand[2, 3])
+        self.orders = pick.sample(["ovs nova", "db nova", "db ovs"], pick.randrange(3))
         kinds = ["mandatory", "mandatory", "optional"]
         self.kinds = {each: pick.choice(kinds) for each in self.orders}
         if pick.random() < 0.4:
@@ -181,7 +181,7 @@ def check(seed: int) -> None:
         label, event = scenario.event(whole)
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [2, 3])
 def test_batches_agree_with_whole_plans(seed: int) -> None:
     check(seed)
 

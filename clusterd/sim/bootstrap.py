@@ -1,6 +1,8 @@
 """Bootstrap a simulated cluster: initial state, node settings and join commands."""
 
-from clusterd.model.membership import Member
+from dataclasses import replace
+
+from clusterd.model.membership import Member, MemberKind
 from clusterd.model.names import NodeName
 from clusterd.node.settings import NodeSettings
 from clusterd.sim.clocks import WALL_EPOCH
@@ -30,6 +32,15 @@ def initial_state(scenario: Scenario) -> Replicated:
     for node in others:
         for each in (token(node), join_command(scenario.witness, node, node)):
             state, _ = apply(state, 1, Proposal(request="", command=each))
+    for number, node in enumerate(scenario.remotes, start=1):
+        issue = replace(token(node), kind=MemberKind.REMOTE)
+        add = replace(
+            join_command(None, node, node),
+            address=f"192.0.2.{number}:7400",
+            key_digest=f"key-{node}",
+        )
+        for each in (issue, add):
+            state, _ = apply(state, 1, Proposal(request="", command=each))
     return state
 
 
@@ -42,7 +53,11 @@ def joiner_settings(
     scenario: Scenario, node: NodeName, raft_id: int, members: tuple[Member, ...]
 ) -> NodeSettings:
     """Return the settings of a node that has just joined."""
-    seeds = {each.raft_id: (each.name, each.address) for each in members}
+    seeds = {
+        each.raft_id: (each.name, each.address)
+        for each in members
+        if not each.is_remote
+    }
     return _settings(scenario, node, raft_id, seeds)
 
 

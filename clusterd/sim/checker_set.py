@@ -3,10 +3,20 @@
 import traceback
 from collections.abc import Callable, Mapping
 
+from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Release
-from clusterd.node.effects import Effect, Persist, SendLink, SendRaft
+from clusterd.node.effects import (
+    Effect,
+    Persist,
+    SendLink,
+    SendRaft,
+    SendRemote,
+    SendVoter,
+)
+from clusterd.node.interface import Machine
 from clusterd.node.machine import NodeMachine
+from clusterd.node.remote.messages import View
 from clusterd.raft.entry import Entry, EntryKind, Snapshot
 from clusterd.sim.checkers import (
     Acknowledged,
@@ -22,7 +32,8 @@ from clusterd.sim.environment import NodeView
 from clusterd.sim.eviction_checker import EvictionChecker
 from clusterd.sim.exemptions import Exemptions
 from clusterd.sim.ground_truth import GroundTruth
-from clusterd.state.command import Command, Evict
+from clusterd.sim.view_checker import check_view
+from clusterd.state.command import Command, Evict, single_commands
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 
@@ -53,18 +64,26 @@ class CheckerSet:
             truth, {**exclusive, **promoted_roles}, self._exemptions
         )
         self.acknowledged = Acknowledged(self.log)
-        self._seen: dict[NodeName, tuple[NodeMachine, int]] = {}
+        self._seen: dict[NodeName, tuple[Machine, int]] = {}
         truth.watch(self._appeared)
 
-    def stepped(
-        self, node: NodeView, machine: NodeMachine, effects: list[Effect]
-    ) -> None:
+    def stepped(self, node: NodeView, machine: Machine, effects: list[Effect]) -> None:
         """Check one step of a node. Raises InvariantError."""
+        if not isinstance(machine, NodeMachine):
+            self._seen[node.name] = (machine, 0)
+            for each in effects:
+                if isinstance(each, SendVoter) and isinstance(each.message, Renew):
+                    self._evictions.sent(node.name, each.to, each.message)
+            return
         unsaved = 0
         for effect in effects:
             match effect:
                 case SendLink(to=to, message=message):
                     self._evictions.sent(node.name, to, message)
+                case SendRemote(to=to, message=RenewAck() as ack):
+                    self._evictions.sent(node.name, to, ack)
+                case SendRemote(to=to, message=View(state=view)):
+                    check_view(to, view, machine.state)
                 case SendRaft():
                     self._leaders.sent(node.name, effect)
                 case Persist(snapshot=Snapshot(data=data), compact_to=None):
@@ -143,10 +162,11 @@ class CheckerSet:
         self._maintenance.committed(state)
         self.on_committed(state)
         if entry.kind is EntryKind.NORMAL and entry.data:
-            command = self._codec.proposal_from_bytes(entry.data).command
-            self._exemptions.committed(command, state)
-            self._proof.committed(command)
-            self.evictions += isinstance(command, Evict)
+            proposal = self._codec.proposal_from_bytes(entry.data)
+            for command in single_commands(proposal.command):
+                self._exemptions.committed(command, state)
+                self._proof.committed(command)
+                self.evictions += isinstance(command, Evict)
 
     def _appeared(self, name: ResourceName, node: NodeName) -> None:
         self._at_most_one.appeared(name, node)

@@ -43,11 +43,14 @@ from clusterd.node.inputs import (
     PlanFailed,
     Planned,
     RaftReceived,
+    RemoteReceived,
+    VoterReceived,
 )
+from clusterd.node.interface import Machine
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.policy.plan import plan
-from clusterd.safety.timing import BOUNDS
+from clusterd.safety.timing import BOUNDS, Timing, remote_timing
 from clusterd.sim.clocks import Clock
 from clusterd.sim.daemon import Daemon
 from clusterd.sim.disk import Disk
@@ -63,6 +66,7 @@ from clusterd.sim.rng import SeededRandom
 from clusterd.sim.runner import Runner
 from clusterd.sim.scenario import STOP_TIMEOUTS
 from clusterd.sim.watchdog import Watchdog
+from clusterd.state.replicated import Replicated
 
 MAX_PLAN_TIME = 0.03
 """Maximum simulated seconds for a plan."""
@@ -129,10 +133,14 @@ class Computer:
         *,
         has_filter: bool,
         serial: int,
+        is_remote: bool = False,
     ) -> None:
         """Create it powered off; `serial` distinguishes machines of the same name."""
         self.name: NodeName = settings.name
         self.settings = settings
+        self.is_remote = is_remote
+        self._views: list[Replicated | None] = [None]
+        """The last few views that a remote member has stored, without syncing them."""
         self._env = env
         self.has_filter = has_filter
         self._serial = serial
@@ -179,8 +187,15 @@ class Computer:
 
     @property
     def machine(self) -> NodeMachine | None:
-        """The node machine of the running daemon, if it runs."""
-        return self.daemon.machine if self.daemon is not None else None
+        """The node machine of a full member whose daemon runs."""
+        machine = self.daemon.machine if self.daemon is not None else None
+        return machine if isinstance(machine, NodeMachine) else None
+
+    @property
+    def timing(self) -> Timing:
+        """The timing of this machine's heartbeats and lease."""
+        cluster = self.settings.timing
+        return remote_timing(cluster) if self.is_remote else cluster
 
     # Faults and their healing.
 
@@ -222,6 +237,8 @@ class Computer:
     def power_off(self) -> None:
         """Cut the power: processes, addresses and unsynced writes are gone."""
         self.kill_daemon()
+        if self.is_remote:
+            self._views = [self._rng.pick([None, *self._views])]
         if self.guard is not None:
             self.guard.power_off()
         if self.host is not None:
@@ -257,7 +274,11 @@ class Computer:
         now = self.clock.boot_time(env.loop.now)
         settings = replace(self.settings, instance=instance)
         rng = SeededRandom(env.seed, f"node-{self.name}-{instance}")
-        machine = env.build(settings, env.codec, self.disk.restored(), rng, now)
+        machine: Machine = (
+            env.build_remote(settings, self._views[-1], now)
+            if self.is_remote
+            else env.build(settings, env.codec, self.disk.restored(), rng, now)
+        )
         daemon = Daemon(machine, env.loop, self.clock, self._perform, self._stepped)
         self.daemon = daemon
         daemon.start()
@@ -374,7 +395,7 @@ class Computer:
 
     # Effects.
 
-    def _stepped(self, machine: NodeMachine, effects: list[Effect]) -> None:
+    def _stepped(self, machine: Machine, effects: list[Effect]) -> None:
         self._env.observer.stepped(self, machine, effects)
 
     def _perform(self, effect: Effect) -> None:
@@ -426,11 +447,27 @@ class Computer:
                 self.log(f"the daemon stops: {reason}")
                 self.kill_daemon()
             case SendRemote() | SendVoter() | StoreView():
-                raise NotImplementedError("the simulator has no remote members")
+                self._perform_remote(effect)
             case SyncProxy() | CallGate() | RemoveProxySpec():
                 raise NotImplementedError("the simulator has no load balancers")
             case _:
                 assert_never(effect)
+
+    def _perform_remote(self, effect: SendRemote | SendVoter | StoreView) -> None:
+        name, network = self.name, self._env.network
+        match effect:
+            case SendRemote(to=to, message=answer):
+                network.send(name, to, VoterReceived(sender=name, message=answer))
+            case SendVoter(to=to, message=message):
+                own = self.settings.raft_id
+                event = RemoteReceived(sender=name, member_id=own, message=message)
+                if to in self._peers:
+                    network.send(name, to, event)
+            case StoreView(state=state) if not self.disk.is_full:
+                self._views = [*self._views[-3:], state]
+            case _:
+                self.log("the daemon stops: it cannot store its view")
+                self.kill_daemon()
 
     def _send_to_runner(
         self, effect: RunAgent | KillAgent | CollectedAgent | Unwatch

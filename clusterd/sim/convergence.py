@@ -1,9 +1,11 @@
 """End-of-run checks: convergence, replica equality and a harmless daemon restart."""
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.remote_placement import may_run_on
 from clusterd.model.resource import Clone, Primitive
 from clusterd.node.machine import NodeMachine
 from clusterd.policy.plan import plan
@@ -14,6 +16,7 @@ from clusterd.sim.computer import Computer
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.ground_truth import GroundTruth, promoted_role
 from clusterd.sim.scenario import Scenario
+from clusterd.state.remotes.projection import project
 from clusterd.state.replicated import Replicated
 
 
@@ -22,12 +25,14 @@ def convergence_problems(
     machines: dict[NodeName, NodeMachine],
     truth: GroundTruth,
     walls: Mapping[NodeName, float],
+    views: Mapping[NodeName, Replicated],
 ) -> list[str]:
     """Return what keeps the cluster from being converged; empty if nothing.
 
-    `walls` maps each node to its wall clock time.
+    `walls` maps each node to its wall clock time, and `views` each running remote
+    member to its view.
     """
-    missing = [each for each in scenario.nodes if each not in machines]
+    missing = [each for each in scenario.members if each not in (*machines, *views)]
     if missing:
         return [f"{' '.join(missing)} is not running"]
     newest = max(machines.values(), key=lambda m: m.state.index).state
@@ -38,6 +43,7 @@ def convergence_problems(
     ]
     found.extend(_members(scenario, newest))
     found.extend(_operations(newest))
+    found.extend(_views(views, newest))
     if not found:
         # The coordinator plans with its own wall clock.
         own = newest.coordinator
@@ -47,11 +53,18 @@ def convergence_problems(
 
 
 def _members(scenario: Scenario, state: Replicated) -> Iterator[str]:
-    if len(state.members) != len(scenario.nodes):
-        yield f"{len(state.members)} of {len(scenario.nodes)} nodes are members"
+    if len(state.members) != len(scenario.members):
+        yield f"{len(state.members)} of {len(scenario.members)} nodes are members"
     for member in state.members:
         if member.state is not MemberState.ONLINE:
             yield f"{member.name} is {member.state.value}"
+
+
+def _views(views: Mapping[NodeName, Replicated], state: Replicated) -> Iterator[str]:
+    for member in state.remotes:
+        view = replace(views[member.name], index=state.index, term=state.term)
+        if view != project(state, member.name, member.raft_id):
+            yield f"the view of {member.name} is out of date"
 
 
 def _operations(state: Replicated) -> Iterator[str]:
@@ -77,7 +90,11 @@ def _resources(
     for top in state.configuration.resources:
         if isinstance(top, Primitive) and top.agent.is_fence:
             continue  # A fence device runs nothing.
-        copies = len(scenario.hosts) if isinstance(top, Clone) else 1
+        remotes = sum(
+            may_run_on(state.configuration, state.status, each, top.name)
+            for each in scenario.remotes
+        )
+        copies = len(scenario.hosts) + remotes if isinstance(top, Clone) else 1
         name = top.child.name if isinstance(top, Clone) else top.name
         where = truth.where(ResourceName(name))
         if len(where) != copies:

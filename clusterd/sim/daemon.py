@@ -10,7 +10,7 @@ from typing import Protocol
 
 from clusterd.node.effects import Effect
 from clusterd.node.inputs import Input, Tick
-from clusterd.node.machine import NodeMachine
+from clusterd.node.interface import Machine
 from clusterd.sim.clocks import Clock
 from clusterd.sim.event_loop import EventLoop
 
@@ -29,17 +29,17 @@ class BusyLoopError(Exception):
 class StepObserver(Protocol):
     """Called after each step of a daemon."""
 
-    def __call__(self, machine: NodeMachine, effects: list[Effect]) -> None:
+    def __call__(self, machine: Machine, effects: list[Effect]) -> None:
         """Observe `effects` before they are performed."""
         ...
 
 
 class Daemon:
-    """Runs one NodeMachine from its start to its crash."""
+    """Runs one machine from its start to its crash."""
 
     def __init__(
         self,
-        machine: NodeMachine,
+        machine: Machine,
         loop: EventLoop,
         clock: Clock,
         perform: Callable[[Effect], None],

@@ -13,7 +13,9 @@ from clusterd.model.random_source import RandomSource
 from clusterd.model.resource import Release
 from clusterd.node.codec import Codec
 from clusterd.node.effects import Effect, Respond
+from clusterd.node.interface import Machine
 from clusterd.node.machine import NodeMachine
+from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.raft.machine import Restored
 from clusterd.sim.agents import Agents, Kind
@@ -59,9 +61,7 @@ class NodeFactory(Protocol):
 class Observer(Protocol):
     """Observes each step of a machine before its effects are performed."""
 
-    def stepped(
-        self, node: NodeView, machine: NodeMachine, effects: list[Effect]
-    ) -> None:
+    def stepped(self, node: NodeView, machine: Machine, effects: list[Effect]) -> None:
         """Check one step. Raises InvariantError."""
         ...
 
@@ -105,6 +105,7 @@ class Environment:
     trace: Trace
     codec: Codec
     build: NodeFactory
+    build_remote: type[RemoteMachine]
     guard: GuardBuild
     kinds: Mapping[ResourceName, Kind]
     watchdog: int

@@ -4,16 +4,16 @@ Each renewal acknowledgement shows that its sender has heard a node. The checker
 these and checks each eviction when it is first appended.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from dataclasses import dataclass
 
 from clusterd.membership.heartbeat import LinkMessage, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.safety.lease import majority
-from clusterd.safety.timing import Timing
+from clusterd.safety.timing import REMOTE, Timing
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.event_loop import EventLoop
-from clusterd.state.command import Evict, Proposal, Record
+from clusterd.state.command import Evict, Proposal, Record, single_commands
 from clusterd.state.replicated import Replicated
 
 REPORT_DELAY = 4.0
@@ -34,13 +34,16 @@ class _Contact:
 class EvictionChecker:
     """An eviction for silence needs a majority that has not heard the node."""
 
-    def __init__(self, loop: EventLoop, timing: Timing) -> None:
+    def __init__(
+        self, loop: EventLoop, timing: Timing, remotes: Container[NodeName] = ()
+    ) -> None:
         self._loop = loop
         self.loss_timeout: Callable[[NodeName], float] = lambda _: timing.loss
         """Returns the shortest silence for which a node may be evicted now."""
         # Clocks run differently, and a heartbeat takes a moment.
         self._tolerance = 0.99 - 2 * timing.drift
         self._report_delay = REPORT_DELAY * timing.loss
+        self._remotes = remotes
         self._contacts: dict[tuple[NodeName, NodeName], _Contact] = {}
         self._forfeited: dict[int, int] = {}
         """The newest forfeited session of each member, by Raft ID."""
@@ -60,7 +63,7 @@ class EvictionChecker:
         if contact is None:
             self._contacts[node, to] = _Contact(heard_at=now, silent_until=now)
             return
-        if now - contact.heard_at > self._tolerance * self.loss_timeout(to):
+        if now - contact.heard_at > self._shortest_silence(to):
             contact.silent_until = now
         contact.heard_at = now
 
@@ -78,9 +81,16 @@ class EvictionChecker:
         command = proposal.command
         if isinstance(command, Record):
             self._note_failed_stops(command, state)
-        if not isinstance(command, Evict) or proposal.request in self._checked:
-            return  # Not an eviction, or a retry or replica of a checked one.
-        self._checked.add(proposal.request)
+        if proposal.request in self._checked:
+            return  # A retry or replica of a checked one.
+        for each in single_commands(command):
+            if isinstance(each, Evict):
+                self._checked.add(proposal.request)
+                self._check_eviction(node, each, state, voters)
+
+    def _check_eviction(
+        self, node: NodeName, command: Evict, state: Replicated, voters: frozenset[int]
+    ) -> None:
         target = command.node
         member = state.member(target)
         given_up = self._forfeited.get(member.raft_id, 0) if member else 0
@@ -111,5 +121,11 @@ class EvictionChecker:
         if contact is None:
             return observer != target
         now = self._loop.now
-        is_silent = now - contact.heard_at > self._tolerance * self.loss_timeout(target)
-        return is_silent or now - contact.silent_until < self._report_delay
+        is_silent = now - contact.heard_at > self._shortest_silence(target)
+        is_remote = target in self._remotes
+        report_delay = REPORT_DELAY * REMOTE.loss if is_remote else self._report_delay
+        return is_silent or now - contact.silent_until < report_delay
+
+    def _shortest_silence(self, node: NodeName) -> float:
+        loss = REMOTE.loss if node in self._remotes else self.loss_timeout(node)
+        return self._tolerance * loss

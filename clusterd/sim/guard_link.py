@@ -7,6 +7,8 @@ from clusterd.host.guard_protocol import Attach, Enforcement, JsonObject, Lease
 from clusterd.model.protection import StopStep
 from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
+from clusterd.node.machine import NodeMachine
+from clusterd.safety.timing import REMOTE
 from clusterd.sim.daemon import Daemon
 from clusterd.sim.guard import Guard
 from clusterd.sim.host import Host
@@ -44,7 +46,9 @@ class GuardLink:
     def hold_lease(self, lease: HoldLease) -> None:
         """Send a lease, now or after connecting."""
         self._lease = lease
-        now, timeout = self._host.now(), self._daemon.machine.timing.lease
+        machine = self._daemon.machine
+        timing = machine.timing if isinstance(machine, NodeMachine) else REMOTE
+        now, timeout = self._host.now(), timing.lease
         if self._unanswered_since is None:
             self._unanswered_since = now
         elif now - self._unanswered_since > timeout and not self._is_stalled:

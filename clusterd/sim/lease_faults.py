@@ -34,6 +34,7 @@ class LeaseFaults:
         self._loop = victim.loop
         self._links = between([victim.name], others)
         self._rng = rng
+        self._operator = others[0] if victim.is_remote else victim.name
         self._is_cut = False
         self._is_healed = False
 
@@ -43,7 +44,7 @@ class LeaseFaults:
         A short cut lets the node report its release; a long one lets the wait run out.
         """
         rng, node, scenario = self._rng, self._victim.name, self._scenario
-        lease, behavior = scenario.timing.lease, rng.pick(_BAD_STOPS)
+        lease, behavior = self._victim.timing.lease, rng.pick(_BAD_STOPS)
         for name in scenario.primitives:
             agents.set_behavior(node, name, behavior)
         self._cut()
@@ -66,7 +67,7 @@ class LeaseFaults:
     def cut_in_maintenance(self, workload: Workload) -> Fault:
         """Begin a maintenance that ends before, during or after the cut."""
         rng, node = self._rng, self._victim.name
-        lease = self._scenario.timing.lease
+        lease = self._victim.timing.lease
         wall = WALL_EPOCH + self._loop.now
         resource = rng.pick(self._scenario.movable) if rng.chance(0.5) else None
         hold = Hold(
@@ -77,7 +78,7 @@ class LeaseFaults:
             since_wall=wall,
             until_wall=wall + rng.between(0.5, 5.0) * lease + 2.0,
         )
-        workload.submit(node, SetHold(hold=hold))
+        workload.submit(self._operator, SetHold(hold=hold))
         self._loop.after(rng.between(0.0, 1.5) * lease, self._cut)
         return Fault(
             text=f"{node} is cut off in maintenance of {resource or 'the cluster'}",
@@ -88,7 +89,7 @@ class LeaseFaults:
     def _keep_killing_guard(self) -> None:
         if not self._is_healed:
             self._victim.kill_guard(mid_step=self._rng.chance(0.3))
-            pause = self._rng.between(0.3, 1.2) * self._scenario.timing.lease
+            pause = self._rng.between(0.3, 1.2) * self._victim.timing.lease
             self._loop.after(pause, self._keep_killing_guard)
 
     def _cut(self) -> None:

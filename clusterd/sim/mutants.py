@@ -1,5 +1,6 @@
 """The list of deliberate bugs (mutants) that the simulator must detect."""
 
+from dataclasses import replace
 from typing import Final
 
 from clusterd.guard.enforcer import LeaseEnforcer
@@ -7,6 +8,7 @@ from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
 from clusterd.sim import mutants_raft as raft
+from clusterd.sim import mutants_remote as remote
 from clusterd.sim.agents import Kind
 from clusterd.sim.disk import DiskBehavior
 from clusterd.sim.environment import NodeFactory
@@ -75,6 +77,13 @@ def _of_two(build: NodeFactory) -> Product:
     return Product(build=build, theme=Theme.LEASES, nodes=2)
 
 
+def _with_remotes(product: Product) -> Product:
+    """Return a mutant that shows only with remote members."""
+    return replace(
+        product, theme=Theme.LEASES, needs=_relies_on_lease, needs_remotes=True
+    )
+
+
 MUTANTS: Final = {
     # Leases: holder, guard, voters, coordinator.
     "waits-too-short": _in_leases(node.WaitsTooShort),
@@ -134,6 +143,14 @@ MUTANTS: Final = {
     # Two nodes without a witness.
     "goes-on-with-an-old-log": _of_two(node.GoesOnWithAnOldLog),
     "goes-on-unproven": _of_two(node.GoesOnUnproven),
+    # Remote members.
+    "waits-for-cluster-lease": _with_remotes(
+        Product(build=remote.WaitsForClusterLease)
+    ),
+    "trusts-one-voter": _with_remotes(
+        Product(build_remote=remote.TrustsOneVoter, focus=Focus.REMOTE_IN_MINORITY)
+    ),
+    "sends-all-resources": _with_remotes(Product(build=remote.SendsAllResources)),
     # The status.
     "remembers-its-leader": _in_log(node.RemembersItsLeader),
     "overlooks-deaths": Product(

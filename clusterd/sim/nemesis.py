@@ -1,9 +1,10 @@
 """Inject random faults into a simulated cluster and heal them later (the nemesis)."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from clusterd.model.names import NodeName
+from clusterd.safety.timing import REMOTE
 from clusterd.sim.agents import Agents, Behavior
 from clusterd.sim.computer import Computer
 from clusterd.sim.daemon import Daemon
@@ -61,6 +62,9 @@ class Nemesis:
         """Seconds between the beginnings of two faults."""
         self._length = (0.1 * loss, 5.0 * loss) if is_dense else (0.3 * loss, 10 * loss)
         """Seconds a fault lasts."""
+        if scenario.remotes:
+            self._pause = (loss, max(self._pause[1], 3 * REMOTE.loss))
+            self._length = (loss, max(self._length[1], 5 * REMOTE.loss))
 
     @property
     def count(self) -> int:
@@ -88,7 +92,8 @@ class Nemesis:
     def _inject(self) -> None:
         if self._is_over:
             return
-        if len(self._targets.computers) > 1:  # Wait until a second node has joined.
+        full = len(self._targets.computers) - len(self._scenario.remotes)
+        if full > 1:  # Wait until a second node has joined.
             for _ in range(1 + self._schedule_rng.chance(0.25)):
                 self._begin_one()
         self._targets.replacement.back_up()
@@ -125,6 +130,8 @@ class Nemesis:
         targets, scenario = self._targets, self._scenario
         if focus is Focus.TIMING_CHANGE:
             return self._cut_during_change()
+        if focus is Focus.REMOTE_IN_MINORITY:
+            return self._strand_remotes()
         if focus is Focus.STUCK_DISK:
             sequences = FaultSequences(
                 targets.loop, targets.network, targets.computers, scenario.timing
@@ -190,6 +197,8 @@ class Nemesis:
                 (6, self._bad_teardown),
                 (4, self._cut_in_maintenance),
             ]
+        if self._scenario.remotes:
+            kinds.append((12, self._strand_remotes))
         return self._rng.weighted(kinds)()
 
     def _victim(self) -> Computer:
@@ -200,6 +209,11 @@ class Nemesis:
                 if _coordinates(each):
                     return each
         return self._rng.pick(computers)
+
+    def _full_victim(self) -> Computer:
+        while (victim := self._victim()).is_remote:
+            pass
+        return victim
 
     # The network.
 
@@ -219,6 +233,13 @@ class Nemesis:
         others = [each for each in names if each not in some]
         text = f"split: {' '.join(some)} | {' '.join(others)}"
         return self._cut(text, between(some, others))
+
+    def _strand_remotes(self) -> Fault:
+        """Cut the remote members off together with one full member, beyond a lease."""
+        some = [self._full_victim().name, *self._scenario.remotes]
+        others = [each for each in self._targets.computers if each not in some]
+        fault = self._cut(f"{' '.join(some)} are cut off", between(some, others))
+        return replace(fault, at_least=2 * REMOTE.lease)
 
     def _one_way(self) -> Fault:
         one = self._victim().name
@@ -255,11 +276,12 @@ class Nemesis:
 
     def _silence(self) -> Fault:
         network, rng = self._targets.network, self._rng
-        partitions = PartitionFaults(
-            self._targets.loop, network, self._scenario.timing.lease
-        )
-        kind = rng.pick((partitions.delay_then_cut, partitions.cut_gradually))
-        return kind(*self._holder_and_others(), rng)
+        # The kind is drawn first, and the lease depends on the victim.
+        kind = rng.pick((PartitionFaults.delay_then_cut, PartitionFaults.cut_gradually))
+        one, others = self._holder_and_others()
+        lease = self._targets.computers[one].timing.lease
+        partitions = PartitionFaults(self._targets.loop, network, lease)
+        return kind(partitions, one, others, rng)
 
     def _series(self) -> Fault:
         targets, rng = self._targets, self._rng
@@ -272,12 +294,13 @@ class Nemesis:
         return kind(*self._holder_and_others(), rng)
 
     def _cut_during_change(self) -> Fault:
+        one, others = self._holder_and_others()
         return cut_during_change(
             self._scenario,
             self._targets.loop,
             self._targets.network,
             self._targets.workload,
-            self._holder_and_others(),
+            (one, [each for each in others if each not in self._scenario.remotes]),
             self._rng,
         )
 
@@ -303,7 +326,7 @@ class Nemesis:
         ]
         one = self._rng.pick(holders or list(computers))
         others = [each for each in computers if each != one]
-        return one, sorted(others, key=lambda each: each != leader)
+        return one, sorted(others, key=lambda e: (e != leader, computers[e].is_remote))
 
     def _degrade_network(self) -> Fault:
         network, rng = self._targets.network, self._rng
@@ -416,11 +439,11 @@ class Nemesis:
     # Node replacement.
 
     def _lose(self) -> Fault:
-        text = self._targets.replacement.replace(self._victim().name, self._rng)
+        text = self._targets.replacement.replace(self._full_victim().name, self._rng)
         return Fault(text=text, heal=_nothing)
 
     def _leave(self) -> Fault:
-        victim = self._victim()
+        victim = self._full_victim()
         leaves = self._targets.replacement.leave(victim.name)
         text = f"{victim.name} leaves for good" if leaves else "no node leaves"
         return Fault(text=text, heal=_nothing)

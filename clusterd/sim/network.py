@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from clusterd.membership.heartbeat import RenewAck
+from clusterd.membership.heartbeat import Renew
 from clusterd.model.names import NodeName
-from clusterd.node.inputs import Input, LinkReceived, RaftReceived
+from clusterd.node.inputs import Input, LinkReceived, RaftReceived, RemoteReceived
 from clusterd.raft.message import MessageKind
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.rng import SeededRandom
@@ -119,9 +119,11 @@ class Network:
 
     def _is_from_old_daemon(self, sender: NodeName, to: NodeName, event: Input) -> bool:
         """Return whether `to` has already heard a newer daemon of the sender."""
-        if not isinstance(event, LinkReceived) or isinstance(event.message, RenewAck):
+        if not isinstance(event, LinkReceived | RemoteReceived):
             return False
-        instance = event.message.instance
+        if not isinstance(renew := event.message, Renew):
+            return False
+        instance = renew.instance
         if self._instances.get((sender, to)) == instance:
             return False
         instance_order = [*map(int, instance.split("."))]

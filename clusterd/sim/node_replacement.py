@@ -155,7 +155,7 @@ class NodeReplacement:
     def _recover(self, last: NodeName, lost: list[NodeName]) -> None:
         """Retry the recovery, which is refused while a leader is still known."""
         machine = self._computers[last].machine
-        if machine is not None and len(machine.state.members) == 1:
+        if machine is not None and len(machine.state.full_members) == 1:
             for each in lost:
                 self._removed(each)
             return
@@ -343,7 +343,7 @@ class NodeReplacement:
     def can_spare(self) -> bool:
         """Whether all nodes are running voters, so that losing one keeps quorum."""
         computers = self._computers.values()
-        members = {each.raft_id for each in self._newest().members}
+        members = {each.raft_id for each in self._newest().full_members}
         machines = [each.machine for each in computers if each.machine is not None]
         return (
             not self.are_all_needed

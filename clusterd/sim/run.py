@@ -10,7 +10,9 @@ from dataclasses import dataclass
 from clusterd.model.names import NodeName
 from clusterd.node.inputs import Input, LinkReceived, RaftReceived
 from clusterd.node.machine import NodeMachine
+from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
+from clusterd.safety.timing import REMOTE
 from clusterd.sim.agents import Agents
 from clusterd.sim.bootstrap import (
     initial_member_settings,
@@ -97,6 +99,8 @@ class Product:
     focus: Focus | None = None
     needs: Callable[[Scenario], bool] | None = None
     """Whether the mutant can show in a scenario; other seeds are skipped."""
+    build_remote: type[RemoteMachine] = RemoteMachine
+    needs_remotes: bool = False
 
 
 class Run:
@@ -109,7 +113,7 @@ class Run:
         self._loop = EventLoop()
         self._truth = GroundTruth()
         self._codec = SharedCodec()
-        evictions = EvictionChecker(self._loop, scenario.timing)
+        evictions = EvictionChecker(self._loop, scenario.timing, scenario.remotes)
         self._checkers = CheckerSet(
             self._truth,
             scenario.exclusive,
@@ -118,6 +122,7 @@ class Run:
             evictions,
         )
         self._computers: dict[NodeName, Computer] = {}
+        self._full_members: dict[NodeName, Computer] = {}
         self._network = Network(
             self._loop,
             SeededRandom(scenario.seed, "network"),
@@ -128,11 +133,15 @@ class Run:
         rng = SeededRandom(scenario.seed, "power")
         self._power = PowerSwitch(self._loop, rng, self._computers, self._trace)
         self._workload = Workload(
-            scenario, self._loop, self._computers, self._trace, self._checkers.answered
+            scenario,
+            self._loop,
+            self._full_members,
+            self._trace,
+            self._checkers.answered,
         )
         self._replacement = NodeReplacement(
             self._loop,
-            self._computers,
+            self._full_members,
             self._workload,
             self._trace,
             self._install,
@@ -144,7 +153,7 @@ class Run:
             scenario, self._loop, self._workload, self._replacement
         )
         self._timing_changes = TimingChanges(
-            scenario, self._loop, self._workload, self._computers
+            scenario, self._loop, self._workload, self._full_members
         )
         evictions.loss_timeout = self._timing_changes.loss_timeout
         targets = Targets(
@@ -215,7 +224,10 @@ class Run:
         self._workload.stop_retrying()
         # A monitor that hung before the healing has yet to time out, and a node may
         # still have to report that its lease has ended.
-        self._loop.run(self._loop.now + AGENTS_DONE + self._scenario.timing.loss)
+        report = (
+            self._scenario.timing.loss + bool(self._scenario.remotes) * REMOTE.lease
+        )
+        self._loop.run(self._loop.now + AGENTS_DONE + report)
         self._await_convergence()
         states = [each.state for each in self._machines().values()]
         if not any(state.status.holds for state in states):
@@ -238,10 +250,12 @@ class Run:
         scenario = self._scenario
         state = initial_state(scenario)
         data = self._codec.state_to_bytes(state)
-        voters = tuple(member.raft_id for member in state.members)
-        for member in state.members:
+        voters = tuple(member.raft_id for member in state.full_members)
+        for member in state.full_members:
             computer = self._new(initial_member_settings(scenario, member))
             computer.disk.begin(data, voters)
+        for each in state.remotes:
+            self._new(joiner_settings(scenario, each.name, each.raft_id, state.members))
         for computer in list(self._computers.values()):
             computer.boot()
         for place, node in enumerate(scenario.nodes[scenario.initial_members :]):
@@ -267,6 +281,7 @@ class Run:
             trace=self._trace,
             codec=self._codec,
             build=self._product.build,
+            build_remote=self._product.build_remote,
             guard=self._product.guard,
             kinds=scenario.kinds,
             watchdog=scenario.watchdog,
@@ -279,10 +294,13 @@ class Run:
             settings,
             has_filter=scenario.has_filter,
             serial=self._machines_made,
+            is_remote=settings.name in scenario.remotes,
         )
         if self._product.disk is not None:
             computer.disk.behavior = self._product.disk
         self._computers[settings.name] = computer
+        if not computer.is_remote:
+            self._full_members[settings.name] = computer
         return computer
 
     def _await_convergence(self) -> None:
@@ -298,7 +316,7 @@ class Run:
                 or self._workload.unfinished()
                 or incomplete_changes(m.state for m in self._machines().values())
                 or convergence_problems(
-                    self._scenario, self._machines(), self._truth, walls
+                    self._scenario, self._machines(), self._truth, walls, self._views()
                 )
             )
             took = self._loop.now - began
@@ -317,6 +335,13 @@ class Run:
         pairs = ((name, each.machine) for name, each in self._computers.items())
         return {name: machine for name, machine in pairs if machine is not None}
 
+    def _views(self) -> dict[NodeName, Replicated]:
+        return {
+            name: each.daemon.machine.state
+            for name, each in self._computers.items()
+            if each.is_remote and each.daemon is not None
+        }
+
     def _deliver(self, to: NodeName, event: Input) -> None:
         computer = self._computers.get(to)
         if isinstance(event, (LinkReceived, RaftReceived)):
@@ -332,6 +357,7 @@ def _describe(scenario: Scenario) -> str:
     return (
         f"{scenario.theme.value}, {len(scenario.nodes)} nodes"
         f"{', one a witness' if scenario.witness else ''}"
+        f"{f', {len(scenario.remotes)} remotes' if scenario.remotes else ''}"
         f" ({scenario.initial_members} initial members), timing {scenario.timing.name}"
         f"{f' and {scenario.faster.name}' if scenario.faster else ''},"
         f" {'with' if scenario.has_filter else 'no'} filter, {len(scenario.apps)} apps,"

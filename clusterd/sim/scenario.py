@@ -19,10 +19,18 @@ from clusterd.model.resource import (
     Role,
 )
 from clusterd.model.score import INFINITY
-from clusterd.safety.timing import DEFAULT, FAST, FASTEST, SLOW, ULTRAFAST, Timing
+from clusterd.safety.timing import (
+    DEFAULT,
+    FAST,
+    FASTEST,
+    REMOTE,
+    SLOW,
+    ULTRAFAST,
+    Timing,
+)
 from clusterd.sim.agents import ADDRESS, SERVICE, Kind
 from clusterd.sim.ground_truth import promoted_role
-from clusterd.sim.power_switch import switch
+from clusterd.sim.power_switch import SWITCH, switch
 from clusterd.sim.promotable_clone import (
     DB,
     DBS,
@@ -54,6 +62,7 @@ class Focus(Enum):
     BAD_TEARDOWN = "bad teardown"
     STUCK_DISK = "stuck disk"
     DYING_APP = "dying app"
+    REMOTE_IN_MINORITY = "remote in minority"
     TIMING_CHANGE = "timing change"
 
 
@@ -95,6 +104,8 @@ A node's backoff can reach 80 s, and the agent may hang until its timeout.
 """
 MIN_NODES_FOR_WITNESS = 3
 """With fewer nodes, a witness would leave a single host."""
+REMOTE_SHARE = 0.2
+"""The fraction of seeds with remote members, among those that can have any."""
 VIP = ResourceName("vip")
 PROXY = ResourceName("proxy")
 PROXIES = ResourceName("proxies")
@@ -153,10 +164,17 @@ class Scenario:
     """The profile that an operator switches to and from; None if it never changes."""
     focus: Focus | None = None
     omitted: Omissions = NO_OMISSIONS
+    remotes: tuple[NodeName, ...] = ()
+    """The remote members, which are not in `nodes`."""
+
+    @property
+    def members(self) -> tuple[NodeName, ...]:
+        """The full and the remote members."""
+        return (*self.nodes, *self.remotes)
 
     @property
     def hosts(self) -> tuple[NodeName, ...]:
-        """The nodes that run resources."""
+        """The full members that run resources."""
         return tuple(each for each in self.nodes if each != self.witness)
 
     @property
@@ -199,8 +217,41 @@ class Scenario:
         return (VIP, *self.apps, *((DBS,) if self.has_database else ()))
 
 
-def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
-    """Return the scenario of a seed; the theme is drawn too unless it is given."""
+def draw(
+    seed: int,
+    nodes: int,
+    theme: Theme | None = None,
+    *,
+    has_remotes: bool | None = None,
+) -> Scenario:
+    """Return the scenario of a seed; theme and remotes are drawn unless given."""
+    scenario = _draw_full_members(seed, nodes, theme)
+    rng = SeededRandom(seed, "remotes")
+    is_drawn = rng.chance(REMOTE_SHARE) and scenario.format >= FORMAT_2
+    if has_remotes is None:
+        has_remotes = is_drawn and scenario.theme is not Theme.LOG
+    return _with_remotes(scenario, rng) if has_remotes else scenario
+
+
+def _with_remotes(scenario: Scenario, rng: SeededRandom) -> Scenario:
+    """Add remote members, and time to lose them; their timing is always the same."""
+    timing = rng.weighted(((1, FAST), (3, DEFAULT), (2, SLOW)))
+    timing = replace(timing, drift=scenario.timing.drift)
+    faster = scenario.faster
+    longer = 20.0 * (timing.loss - scenario.timing.loss) + 5 * REMOTE.lease
+    return replace(
+        scenario,
+        remotes=tuple(NodeName(f"r{number}") for number in range(1, 2 + rng(3))),
+        timing=timing,
+        faster=faster if faster is not None and faster.loss < timing.loss else None,
+        format=FORMAT,
+        activity=max(_ACTIVITY[scenario.theme] * timing.loss, 20 * REMOTE.loss),
+        convergence_timeout=scenario.convergence_timeout + longer,
+        watchdog=scenario.watchdog and timing.watchdog,
+    )
+
+
+def _draw_full_members(seed: int, nodes: int, theme: Theme | None) -> Scenario:
     rng = SeededRandom(seed, "scenario")
     drawn = rng.weighted(((2, Theme.SERVICES), (1, Theme.LEASES), (1, Theme.LOG)))
     theme = theme or drawn
@@ -293,9 +344,17 @@ def configuration(
             constraints.append(_colocation(then, first, INFINITY))
     if scenario.has_database:
         resources.append(draw_database(rng, pace))
-        constraints.extend(promotion_preferences(scenario.nodes, rng))
+        constraints.extend(promotion_preferences(scenario.members, rng))
         if rng.chance(0.5):
             constraints.extend(with_promoted(scenario.apps[0]))
+    constraints.extend(
+        replace(
+            _preference(top.name, node, rng), name=ConstraintName(f"{top.name}-{node}")
+        )
+        for node in scenario.remotes
+        for top in resources
+        if top.name != SWITCH and rng.chance(0.6)
+    )
     return Configuration(
         cluster_name="sim",
         properties=Properties(

@@ -24,5 +24,9 @@ def product_of(mutant: str | None) -> Product:
 
 def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
     """Return a seed's scenario; a mutant may fix its theme, size and faults."""
-    scenario = draw(seed, product.nodes or nodes, product.theme)
+    # Remote members would only slow down the search for the other mutants.
+    has_remotes = None if product == Product() else product.needs_remotes
+    scenario = draw(
+        seed, product.nodes or nodes, product.theme, has_remotes=has_remotes
+    )
     return replace(scenario, focus=product.focus)

@@ -8,7 +8,7 @@ from clusterd.model.resource import Clone, Primitive, Role, primitives_of
 from clusterd.model.status import HoldKind
 from clusterd.node.facts import local_view
 from clusterd.node.machine import NodeMachine
-from clusterd.safety.timing import Timing
+from clusterd.safety.timing import REMOTE, Timing
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.computer import Computer
 from clusterd.sim.event_loop import EventLoop
@@ -150,6 +150,8 @@ class StatusChecker:
             if each.interval
         )
         report = REPORT_WITHIN * self._timing.loss
+        if self._newest.remotes:
+            report += 2 * REMOTE.loss  # To find a relay, or to be found lost.
         return (max(STOP_TIMEOUTS) + monitor + report) * (1 + self._timing.drift)
 
     def _is_in_minority(self, node: NodeName) -> bool:
@@ -167,6 +169,9 @@ class StatusChecker:
             daemon = self._computers[name].daemon if name in self._computers else None
             if daemon is None or daemon.is_paused or daemon.running_since >= recently:
                 return False
+            assert isinstance(daemon.machine, NodeMachine), (
+                "only full members are heard"
+            )
             machines.append(daemon.machine)
         ids = {each.settings.raft_id for each in machines}
         for each in machines:  # During a change, they disagree about the voters.
@@ -191,12 +196,12 @@ class StatusChecker:
 
 def _serving(computer: Computer) -> NodeMachine | None:
     """Return the machine of a member whose daemon can answer a request."""
-    daemon = computer.daemon
-    if daemon is None or daemon.is_paused:
+    daemon, machine = computer.daemon, computer.machine
+    if daemon is None or machine is None or daemon.is_paused:
         return None
-    own = daemon.machine.state.member(computer.name)
+    own = machine.state.member(computer.name)
     is_member = own is not None and own.raft_id == computer.settings.raft_id
-    return daemon.machine if is_member else None
+    return machine if is_member else None
 
 
 def _has_maintenance(state: Replicated) -> bool:

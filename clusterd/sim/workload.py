@@ -123,12 +123,12 @@ class Workload:
             self.configuration = with_role(self.configuration, name, None)
         self.submit_until_done(self._configure(self.configuration))
         self.submit_until_done(ClearHold(author="end"))
-        for node in self._scenario.nodes:
+        for node in self._scenario.members:
             self.submit_until_done(ClearHold(node=node, author="end"))
         movable = self._scenario.movable
         for resource in (*movable, PROXIES) if movable else ():
             self.submit_until_done(ClearHold(resource=resource, author="end"))
-            for node in self._scenario.nodes:
+            for node in self._scenario.members:
                 self.submit_until_done(
                     ClearHold(node=node, resource=resource, author="end")
                 )
@@ -312,7 +312,7 @@ class Workload:
         return SetHold(hold=self._hold(HoldKind.STANDBY, None))
 
     def _online(self) -> Command:
-        node = self._rng.pick(self._scenario.nodes)
+        node = self._rng.pick(self._scenario.members)
         return ClearHold(kind=HoldKind.STANDBY, node=node, wall=self._wall())
 
     def _ban(self) -> Command:
@@ -334,7 +334,7 @@ class Workload:
 
     def _forget(self) -> Command:
         return Forget(
-            node=self._rng.pick(self._scenario.nodes),
+            node=self._rng.pick(self._scenario.members),
             instance=InstanceName(self._resource()),
             wall=self._wall(),
         )
@@ -359,7 +359,7 @@ class Workload:
         now = self._wall()
         return Hold(
             kind=kind,
-            node=self._rng.pick(self._scenario.nodes),
+            node=self._rng.pick(self._scenario.members),
             resource=resource,
             author=f"user-{self._count}",
             since_wall=now,
@@ -367,11 +367,11 @@ class Workload:
         )
 
     def _move(self) -> Command:
-        node = self._rng.pick((None, *self._scenario.nodes))
+        node = self._rng.pick((None, *self._scenario.members))
         move = Move(
             resource=self._resource(),
             node=node,
-            source=None if node else self._rng.pick(self._scenario.nodes),
+            source=None if node else self._rng.pick(self._scenario.members),
             author=f"user-{self._count}",
             since_wall=self._wall(),
         )

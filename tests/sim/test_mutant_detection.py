@@ -36,6 +36,7 @@ def _first_conviction(name: str) -> RunResult | None:
         pytest.param("overlooks-deaths", {"status-is-true"}, marks=pytest.mark.long),
         ("guard-forgets-starving", {"at-most-one"}),
         ("confirms-timing-at-once", {"at-most-one"}),
+        ("sends-all-resources", {"view-is-private"}),
     ],
 )
 def test_mutant_violates_the_expected_invariant(mutant: str, laws: set[str]) -> None:

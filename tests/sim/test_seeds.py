@@ -24,7 +24,7 @@ def _some(seeds: Sequence[int], now: int) -> list[object]:
 
 
 def _play(seed: int, nodes: int = 3) -> RunResult:
-    return run_scenario(draw(seed, nodes))
+    return run_scenario(draw(seed, nodes, has_remotes=False))
 
 
 @pytest.mark.parametrize("seed", [0, *FOUND_BUGS])
@@ -78,10 +78,20 @@ def test_five_node_seeds_pass(seed: int) -> None:
 @pytest.mark.sim
 def test_lease_is_shortened_safely_while_its_holder_is_cut_off() -> None:
     """The mutants of the timing change fail in this scenario."""
-    scenario = replace(draw(44, 3, Theme.LEASES), focus=Focus.TIMING_CHANGE)
+    scenario = replace(
+        draw(44, 3, Theme.LEASES, has_remotes=False), focus=Focus.TIMING_CHANGE
+    )
     assert scenario.faster is not None
 
     result = run_scenario(scenario)
 
     assert result.violation is None, "\n".join(result.lines[-60:])
     assert result.faults > 3
+
+
+@pytest.mark.parametrize("seed", _some([87, 79, 80, 110], 0))
+def test_seeds_with_remote_members_pass(seed: int) -> None:
+    result = run_scenario(draw(seed, 3, has_remotes=True))
+
+    assert result.violation is None
+    assert any("node-lost: r" in line for line in result.lines)

@@ -52,11 +52,11 @@ class VoterLinks(Renewals):
         self, voters: Mapping[NodeName, int], session: int, now: float
     ) -> None:
         """Set the voters to contact, with their IDs, and this node's session."""
-        self._answers = {
-            name: each
-            for name, each in self._answers.items()
-            if voters.get(name) == each.ack.raft_id
-        }
+        self._answers = {n: e for n, e in self._answers.items() if n in voters}
+        for name, raft_id in self._ids.items():
+            if voters.get(name) != raft_id:
+                for grants in self._grants.values():
+                    grants.pop(name, None)
         self._ids = voters
         if session != self.session:
             self._set_session(session)
@@ -88,13 +88,17 @@ class VoterLinks(Renewals):
             self._choose_relay(now)
 
     def receive(self, sender: NodeName, ack: RenewAck, now: float) -> bool:
-        """Record an acknowledgement; return whether it is valid."""
-        is_voter = (ack.sender, ack.raft_id) == (sender, self._ids.get(sender))
+        """Record an acknowledgement; return whether it is valid.
+
+        The successor of a listed voter can be the relay, and so correct the list.
+        """
+        listed = self._ids.get(sender, math.inf)
+        is_voter = ack.sender == sender and ack.raft_id >= listed
         if not is_voter or not self._answers_own_renewal(ack):
             return False
         self._answers[sender] = _Answer(ack, now)
         self._down.discard(sender)
-        if ack.granted and ack.session == self.session and ack.voters:
+        if ack.granted and (ack.session, ack.raft_id) == (self.session, listed):
             self._record_grant(ack)
         if self.relay is None or (sender == self.relay and not ack.leader):
             self._choose_relay(now)

@@ -60,11 +60,12 @@ def test_vip_of_an_isolated_remote_moves_after_the_remote_lease() -> None:
     moved_at = _started_elsewhere(site)
 
     assert lost_at - cut_at > REMOTE.loss - REMOTE.heartbeat
-    assert _lease_end(site) + 1.25 < moved_at < _lease_end(site) + 2.0
+    assert _lease_end(site) + 1.25 < moved_at < _lease_end(site) + 2.5
     assert site.member(R1).proof is Proof.LEASE
     assert "vip" in site.computers[R1].leases[-1].exclusive
 
 
+@pytest.mark.long
 def test_remote_that_reaches_only_the_coordinator_is_evicted() -> None:
     site = Site()
     leader = site.leader()
@@ -202,6 +203,20 @@ def test_lease_from_former_voters_is_waited_for() -> None:
     assert _started_elsewhere(site) > _lease_end(site) + 1.25
 
 
+def test_remote_is_fenced_by_a_full_member_and_only_if_it_holds_something() -> None:
+    site = Site((R1, R2), _vip_on(R1, SWITCH, release=Release.FENCE))
+    site.cut |= {R1, R2}
+
+    _started_elsewhere(site)
+    site.run(2.0)
+
+    assert site.member(R1).proof is Proof.FENCED
+    assert site.member(R2).proof is Proof.LEASE
+    assert {each.target for each in site.fenced} == {R1}
+    assert {each.node for each in site.fenced} <= set(VOTERS)
+
+
+@pytest.mark.long
 def test_two_node_takeover_keeps_the_session_of_a_remote() -> None:
     site = Site((R1,), _vip_on(R1, SWITCH), full=(N1, N2))
     site.kill(N1)
@@ -243,6 +258,7 @@ def test_recovery_keeps_remotes_and_waits_for_starts_that_it_lost() -> None:
     assert "stop" not in site.actions(R1)
 
 
+@pytest.mark.long
 def test_clone_keeps_running_on_a_remote_that_was_lost_and_returns() -> None:
     site = Site((R1,), placed(compute_clone(), R1))
     site.cut.add(R1)

@@ -1,8 +1,12 @@
 """Views and commands between remote members and their relays."""
 
 from dataclasses import replace
+from typing import get_args
+
+import pytest
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.effects import SendRaft
@@ -15,15 +19,21 @@ from clusterd.node.inputs import (
 )
 from clusterd.node.remote.messages import Submitted, Subscribe, View
 from clusterd.raft.entry import EntryKind
+from clusterd.safety.timing import DEFAULT, FAST
 from clusterd.state.attributes import attributes_of
 from clusterd.state.command import (
     ChangeSessions,
+    ClearHold,
+    Command,
     Record,
     RemoveMember,
     SetAttributes,
     SetHold,
+    SetTiming,
 )
+from clusterd.state.remotes.authorization import authorize
 from clusterd.state.reply import Accepted, Refusal, Refused
+from tests.compat.samples import example
 from tests.unit.node.harness import CODEC, N1, N2, N3
 from tests.unit.node.remote.site import R1, R2, VOTERS, Site, compute_clone, placed
 
@@ -40,8 +50,32 @@ def _is(event: Input, kind: type) -> bool:
     return isinstance(event, VoterReceived) and isinstance(event.message, kind)
 
 
+def _command(kind: type, turn: int = 0) -> Command:
+    if kind is SetTiming:  # A profile with arbitrary values cannot be constructed.
+        return SetTiming(profile=FAST, initial=DEFAULT)
+    return example(kind, turn)
+
+
 def _viewers(site: Site, since: int) -> list[NodeName]:
     return [e.to for _, e in site.relayed[since:] if isinstance(e.message, View)]
+
+
+def test_clone_and_its_secret_reach_only_the_selected_remote() -> None:
+    site = Site((R1, R2), CLONE)
+
+    assert (site.actions(R1), site.computers[R2].executed) == (["start"], [])
+    views = [site.computers[each].view for each in (R1, R2)]
+    assert [each and each.secrets for each in views] == [("bus",), ()]
+    assert site.remote(R1).facts(site.now).lease_valid
+    assert set(site.connections[R1]) == set(site.connections[N1]) == set(VOTERS)
+    assert site.machine(N1).raft_member_ids == {1, 2, 3}
+
+    site.configure(N1, Configuration())
+    site.run(1.0)
+
+    view = site.computers[R1].view
+    assert view is not None
+    assert (site.actions(R1), view.secrets) == (["start", "stop"], ())
 
 
 def test_view_is_pushed_only_to_the_remote_whose_data_changed() -> None:
@@ -118,6 +152,7 @@ def test_remote_leaves_a_relay_whose_log_lags() -> None:
     assert site.machine(slow).facts(site.now).leader is not None
 
 
+@pytest.mark.long
 def test_witness_grants_the_lease_but_sends_no_view() -> None:
     site = Site(full=(N1, N2))
     site.join(N3, through=N1, is_witness=True)
@@ -181,6 +216,7 @@ def test_flood_of_commands_is_refused_without_affecting_another_remote() -> None
     assert isinstance(site.forge(R2, _count_up(R2)), Accepted)
 
 
+@pytest.mark.long
 def test_admissions_and_results_of_many_remotes_share_log_entries() -> None:
     names = [NodeName(f"r{number}") for number in range(24)]
     site = Site(names, placed(compute_clone(), *names))
@@ -194,3 +230,31 @@ def test_admissions_and_results_of_many_remotes_share_log_entries() -> None:
     assert {site.relay_of(each) for each in names} == set(VOTERS)
     assert 2 <= sum(isinstance(each, ChangeSessions) for each in commands) <= 4
     assert sum(isinstance(each, Record) for each in commands) < len(names)
+
+
+def test_no_command_type_lets_a_remote_change_anything_foreign() -> None:
+    site = Site()
+    before = site.state(N1)
+
+    for kind in get_args(Command):
+        site.run(0.5)  # Stay within the rate limit.
+        reply = site.forge(R1, _command(kind))
+
+        assert isinstance(reply, Refused), kind
+        assert reply.why is Refusal.FORBIDDEN, kind
+    assert site.state(N1) == before
+
+
+def test_five_command_types_are_allowed_when_they_name_the_sender() -> None:
+    state = Site().state(N1)
+    member = replace(state.remotes[0], name=NodeName(example(str)))
+    state = replace(state, members=(*state.full_members, member))
+
+    allowed = {
+        kind
+        for kind in get_args(Command)
+        for turn in range(6)
+        if not isinstance(authorize(state, member, _command(kind, turn), 0.0), Refused)
+    }
+
+    assert allowed == {Record, SetAttributes, SetHold, ClearHold, RemoveMember}

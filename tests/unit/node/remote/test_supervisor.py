@@ -8,9 +8,12 @@ import pytest
 from clusterd.model.configuration import Configuration
 from clusterd.model.resource import OnFail, OperationSpec
 from clusterd.model.status import Hold, HoldKind
+from clusterd.node.facts import local_view
 from clusterd.state.command import SetHold
+from clusterd.state.documents import StatusDocument
 from clusterd.state.reply import Refusal, Refused
-from tests.unit.node.harness import N1
+from clusterd.state.views.status import status_document
+from tests.unit.node.harness import N1, WALL
 from tests.unit.node.remote.site import COMPUTE, R1, Site, compute_clone, placed
 
 CLONE = placed(compute_clone(), R1)
@@ -33,7 +36,7 @@ def _reconnect(site: Site) -> None:
 
 @pytest.mark.parametrize(
     ("outage", "interval"),
-    [(4.5, 5.0), (20.0, 5.0), (4.5, 0.0)],
+    [(4.5, 5.0), (20.0, 5.0), pytest.param(4.5, 0.0, marks=pytest.mark.long)],
     ids=["same-session", "new-session", "only-watched"],
 )
 def test_dead_clone_is_restarted_once(outage: float, interval: float) -> None:
@@ -56,6 +59,7 @@ def test_dead_clone_is_restarted_once(outage: float, interval: float) -> None:
     assert site.state(N1).status.fail_count(R1, COMPUTE) is not None
 
 
+@pytest.mark.long
 def test_failing_start_is_retried_with_backoff_and_then_left_to_the_cluster() -> None:
     site = _isolated()
     site.computers[R1].failing.add("start")
@@ -151,3 +155,20 @@ def test_stop_from_the_cluster_overrides_a_local_restart_in_progress() -> None:
 
     assert "start" not in site.actions(R1)[1:]
     assert not computer.active
+
+
+def test_status_starts_with_the_loss_of_quorum() -> None:
+    site = Site((R1,), CLONE)
+    remote = site.remote(R1)
+
+    def status() -> StatusDocument:
+        local = local_view(remote.facts(site.now), remote.state, remote.settings)
+        local = replace(local, timing="", is_remote=True)
+        return status_document(remote.state, local, WALL + site.now)
+
+    assert status()["problems"] == []
+    site.split = True
+    site.run(9.0)
+
+    assert status()["problems"][0]["what"] == "quorum"
+    assert status()["last_known"]

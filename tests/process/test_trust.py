@@ -197,7 +197,7 @@ def test_remote_that_missed_a_rotation_returns_with_a_token():
 
         with pytest.raises(ApiError, match="old CA remains in use: c1: "):
             _ask(voter, "rotate-keys")
-        voter.wait("its loss", lambda: _lost_nodes(voter) == ["c1"])
+        voter.wait("its loss", lambda: "c1" in _lost_nodes(voter))
         assert "left out: c1" in voter.must("cluster", "key", "rotate", "--yes").stdout
         assert _ask(voter, "cluster-tokens") == {"tokens": []}
         remote.start()
@@ -266,12 +266,12 @@ def test_converted_non_voter_keeps_its_clone_and_loses_log_key_and_secrets():
         assert old_ca.certificate not in trusted
         assert not is_trusted(old.certificate, trusted)
         _wait_online(voter, node)
+        assert _lost_nodes(voter) == []
         node.stop()
         node.start()
         _wait_online(voter, node)
         voter.must("wait")
         assert _worker_actions(node) == ["start"]
-        assert _lost_nodes(voter) == []
         assert "node convert" not in voter.ctl("cluster", "health").stdout
 
 

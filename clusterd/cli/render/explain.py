@@ -37,8 +37,11 @@ def render_explanation(
     instances = report.explanation.instances
     taken = {each.node for each in instances if each.node}
     surplus = [each.instance for each in instances if _is_surplus(each, taken)]
-    for instance in instances:
-        if report.explanation.kind != "clone" or instance.instance not in surplus:
+    if report.explanation.kind == "clone":
+        needed = [each for each in instances if each.instance not in surplus]
+        lines += _clone_instances(needed, node, width)
+    else:
+        for instance in instances:
             lines += [*_instance(instance, node, width), BLANK_LINE]
     if surplus and report.explanation.kind == "clone":
         why = "every node that the constraints allow already has an instance"
@@ -61,6 +64,22 @@ def render_explanation(
         because = f": {entry.cause}" if entry.cause else ""
         lines += [line(f"Last change: {stamp}, {entry.text}{because}"), BLANK_LINE]
     return wrap_lines(lines[:-1], width)
+
+
+def _clone_instances(
+    instances: list[InstanceFinding], only: str | None, width: int
+) -> Iterator[Line]:
+    """Render each instance, but an explanation that several share only once."""
+    alike: dict[tuple[object, ...], list[InstanceFinding]] = {}
+    for each in instances:
+        text = tuple(_instance(each, only, width))[1:]
+        key = (each.agent, _placement_summary(each), text)
+        alike.setdefault(key, []).append(each)
+    for first, *others in alike.values():
+        yield from (*_instance(first, only, width), BLANK_LINE)
+        if others:
+            names = ", ".join(each.instance for each in others)
+            yield from (line(f"The same applies to {names}."), BLANK_LINE)
 
 
 def _is_surplus(finding: InstanceFinding, taken: set[str]) -> bool:

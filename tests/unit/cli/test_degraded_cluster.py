@@ -70,6 +70,17 @@ def test_explain_summarizes_instances_that_can_never_have_a_node(
     assert "will not run anywhere" not in explained.stdout
 
 
+def test_explain_gives_the_reason_once_for_a_clone_without_any_node(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
+    bans = [f"resource ban haproxy-clone n{each} --yes --wait" for each in (1, 2, 3)]
+
+    *_, explained = console(server.path, tmp_path, *bans, "explain haproxy-clone")
+
+    assert explained.stdout.count("will not run anywhere") == 1
+    assert "The same applies to haproxy:1, haproxy:2." in explained.stdout
+
+
 def test_explain_does_not_make_an_operation_wait_for_itself(
     server: ApiServerThread, tmp_path: Path
 ) -> None:

@@ -100,6 +100,7 @@ resources:
     agent: clusterd:ApiService
     # Its workers have one thread each, and all may be waiting for a broker.
     params: {unit: nova-api, url: "http://127.0.0.1:8774/", timeout: 10s}
+    operations: {start: {timeout: 3m}}
   neutron-api:
     agent: clusterd:ApiService
     params: {unit: neutron-api, url: "http://127.0.0.1:9696/healthcheck"}

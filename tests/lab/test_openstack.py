@@ -5,6 +5,7 @@ alone keeps two cores busy while services start.
 """
 
 import shutil
+import signal
 from collections.abc import Iterator
 
 import pytest
@@ -27,6 +28,7 @@ pytestmark = [
     ),
 ]
 
+COMPUTE = "bin/nova-compute"
 HOST = "OS-EXT-SRV-ATTR:host"
 
 
@@ -148,9 +150,19 @@ def test_instance_boots_after_all_controllers_lost_power(
     cloud: Cloud, attempt: int
 ) -> None:
     before = cloud.boot_server()
-    workers = [each.pids("bin/nova-compute") for each in cloud.computes]
+    untouched, crashed = cloud.computes
+    worker = untouched.pids(COMPUTE)
 
-    print(f"blackout {attempt + 1}: {blackout(cloud):.0f} s")  # noqa: T201
+    def crash_a_worker() -> None:
+        old = crashed.pids(COMPUTE)
+        crashed.send_signal(signal.SIGKILL, COMPUTE)
+        cloud.eventually("a restart", lambda: set(crashed.pids(COMPUTE)) - set(old), 60)
+        status = cloud.status_of(crashed)
+        assert status["last_known"]
+        assert "no quorum" in status["problems"][0]["text"]
 
+    seconds = blackout(cloud, crash_a_worker)
+
+    print(f"blackout {attempt + 1}: {seconds:.0f} s")  # noqa: T201
     assert cloud.api.server(before)["status"] == "ACTIVE"
-    assert [each.pids("bin/nova-compute") for each in cloud.computes] == workers
+    assert untouched.pids(COMPUTE) == worker

@@ -128,12 +128,15 @@ def power_cut(cloud: Cloud, host: Host) -> Result:
     return result
 
 
-def blackout(cloud: Cloud) -> float:
+def blackout(cloud: Cloud, while_off: Callable[[], object] = lambda: None) -> float:
     """Cut all controllers' power; return the seconds from power-on to a boot."""
     with running_workload(cloud):  # The databases must have been written to just now.
         time.sleep(WARM_UP)
         for host in cloud.controllers:
+            host.black_hole()  # Killing takes long enough for the others to react.
+        for host in cloud.controllers:
             host.power_cut()
+    while_off()
     began = time.monotonic()
     for host in cloud.controllers:
         cloud.power_on(host)

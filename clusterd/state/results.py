@@ -6,6 +6,7 @@ from clusterd.model.agent import RELOAD
 from clusterd.model.backoff import is_missing_software
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.protection import Suspension
 from clusterd.model.result import NOTICED, ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
 from clusterd.state.activity import is_active, reset_for_probe
@@ -34,6 +35,8 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
     for result in command.results:
         history = state.status.of(result.node, history_name(result.instance))
         if history is None or not _is_awaited(history, result):
+            continue
+        if _ends_suspension_too_late(state, history):
             continue
         if is_refused_reload(history, result, state.format):
             state = _apply_refused_reload(state, history, result)
@@ -105,6 +108,18 @@ def _is_awaited(history: NodeHistory, result: OperationResult) -> bool:
             and history.monitors.get(key) != result
         )
     return is_ordered or (_is_event(history, result) and history.failure != result)
+
+
+def _ends_suspension_too_late(state: Replicated, history: NodeHistory) -> bool:
+    """Tell whether a result could move a resource into a class that is cleared.
+
+    The wait for that class on the lost node did not include this resource.
+    """
+    protection = history.protection
+    if protection is None or protection.suspension is not Suspension.ENDING:
+        return False
+    member = state.member(history.node)
+    return member is not None and bool(member.cleared)
 
 
 def _is_event(history: NodeHistory, result: OperationResult) -> bool:

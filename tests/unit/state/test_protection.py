@@ -13,6 +13,7 @@ from clusterd.node.lease import stops_on
 from clusterd.node.operations import OperationInbox
 from clusterd.state.command import (
     CleanUp,
+    Clear,
     ClearHold,
     Configure,
     Evict,
@@ -286,3 +287,16 @@ def test_removed_resource_keeps_its_stop_timeout():
     renamed(log)
 
     assert stops_on(log.state, N2)[DB].stop_timeout == 300.0
+
+
+def test_late_probe_does_not_move_a_resource_into_a_cleared_class():
+    log = running(Release.STOP)
+    log.accepted(MAINTENANCE)
+    log.accepted(ClearHold(kind=HoldKind.MAINTENANCE))
+    probe = verify(log)
+    log.accepted(Evict(node=probe.node, session=1, reason="silent"))
+    log.accepted(Clear(node=probe.node, session=1, release=Release.STOP))
+
+    log.answer(probe, evidence=Release.STOP)
+
+    assert held_resources(log.state, probe.node)[DB] is Release.FENCE

@@ -181,12 +181,12 @@ def check(seed: int) -> None:
         label, event = scenario.event(whole)
 
 
-@pytest.mark.parametrize("seed", [2, 3])
+@pytest.mark.parametrize("seed", [2])
 def test_batches_agree_with_whole_plans(seed: int) -> None:
     check(seed)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(4, 60))
+@pytest.mark.parametrize("seed", range(3, 60))
 def test_batches_agree_with_whole_plans_for_more_seeds(seed: int) -> None:
     check(seed)

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from clusterd.coordinator.effects import Plan
 from clusterd.coordinator.remote_scheduling import BATCH_SIZE
 from clusterd.host.transition_store import TransitionStore, transition_digest
@@ -187,6 +189,7 @@ def test_failed_update_halts_the_rollout_for_all_members() -> None:
     assert site.log.state.status.rollouts[0].is_halted
 
 
+@pytest.mark.long
 def test_later_failure_of_an_updated_member_halts_the_rollout() -> None:
     site = settled(remotes=6)
     site.configure(NEW)
@@ -196,6 +199,7 @@ def test_later_failure_of_an_updated_member_halts_the_rollout() -> None:
     assert site.settle().log.state.status.rollouts[0].is_halted
 
 
+@pytest.mark.long
 def test_member_in_maintenance_does_not_hold_up_the_rollout() -> None:
     site = settled(remotes=5)
     for node in (C1, C2, C3):

@@ -233,7 +233,7 @@ def test_every_peer_request_and_command_is_refused_on_its_stream(nodes, tmp_path
         async with own_stream(voter, remote) as (stream, replies):
             for prefix in {*prefixes, CONVERT, CONFIRM} - {SIGN}:
                 assert await stream.request("n1", prefix, 10) == FORBIDDEN, prefix
-            csr = tls.signing_request(tls.create_key(), "n1")
+            csr = tls.signing_request(load_credentials(remote.data / "tls").key, "n1")
             signed = tls.certified_member(await stream.request("n1", SIGN + csr, 10))
             assert (signed.name, signed.kind) == ("r1", MemberKind.REMOTE)
             for kind in typing.get_args(Command):

@@ -81,9 +81,9 @@ class Cluster:
         self._await(node, process)
         return process
 
-    def start_all(self) -> None:
-        """Start all daemons in parallel and wait until they respond."""
-        started = [(node, self.launch(node)) for node in self.lab.nodes]
+    def start_all(self, hosts: Sequence[Host] = ()) -> None:
+        """Start the daemons of `hosts`, or of all nodes; wait until they respond."""
+        started = [(node, self.launch(node)) for node in hosts or self.lab.nodes]
         for node, process in started:
             self._await(node, process)
 
@@ -212,7 +212,7 @@ class Cluster:
         if status is None or status["coordinator"] is None:
             return False
         online = {each["name"] for each in status["nodes"] if each["state"] == "online"}
-        return online == {each.name for each in self.lab.nodes}
+        return online >= {each.name for each in self.lab.nodes}
 
     def has_quorum(self) -> bool:
         """Tell whether the cluster has quorum and a coordinator."""

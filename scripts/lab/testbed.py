@@ -3,7 +3,7 @@
 import contextlib
 import signal
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from types import FrameType
 
 import yaml
@@ -112,11 +112,12 @@ def example_testbed(
 
 @contextlib.contextmanager
 def bootstrapped_cluster(
-    screen: Screen, *, keep: bool, timing: str = ""
+    screen: Screen, *, keep: bool, timing: str = "", prefix: Sequence[str] = ()
 ) -> Iterator[Cluster]:
     """Yield an empty cluster, and destroy it on exit, error or signal."""
     with _signals_interrupt(), lab(keep=keep) as built, _uninterrupted_cleanup():
         cluster = Cluster(built)
+        cluster.prefix = prefix
         cluster.prepare_services()
         screen.doing("starting clusterd on each node")
         cluster.start_all()

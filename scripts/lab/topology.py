@@ -29,6 +29,7 @@ class Lab:
         self._count = nodes
         self.nodes: list[Host] = []
         self.client: Host | None = None
+        self._others: list[Host] = []
 
     def start(self) -> None:
         """Build the switch and boot every host."""
@@ -55,6 +56,13 @@ class Lab:
         self.client = self._host("c", 100)
         self.client.boot()
 
+    def add_host(self, name: str) -> Host:
+        """Boot a further host that is not one of `nodes`, such as a remote member."""
+        host = self._host(name, self._count + len(self._others) + 1)
+        self._others.append(host)
+        host.boot()
+        return host
+
     def plug_in(self, port: str, pid: int) -> None:
         """Connect the network namespace of an external process as `eth0`."""
         assert self._switch is not None, "the switch has power"
@@ -65,7 +73,7 @@ class Lab:
 
     def destroy(self) -> None:
         """Kill all hosts and the switch."""
-        hosts = [*self.nodes, *([self.client] if self.client else [])]
+        hosts = [*self.nodes, *self._others, *([self.client] if self.client else [])]
         for host in hosts:
             host.kill()
         if self._switch is not None:
@@ -75,7 +83,7 @@ class Lab:
 
     def cleanup_command(self) -> str:
         """Return the shell command that destroys a lab that was kept."""
-        hosts = [*self.nodes, *([self.client] if self.client else [])]
+        hosts = [*self.nodes, *self._others, *([self.client] if self.client else [])]
         pids = [host.outer_pid for host in hosts if host.outer_pid is not None]
         if self._switch is not None:
             pids.append(self._switch.pid)

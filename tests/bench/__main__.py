@@ -24,6 +24,7 @@ from tests.bench import (
 from tests.bench.idle import OWN_PARTS, Idle, observe
 from tests.bench.load_balancer import command as load_balancer
 from tests.bench.planning import measure
+from tests.bench.remotes import command as remotes
 
 BENCHMARKS = {
     each.__name__.rpartition(".")[2]: each
@@ -55,6 +56,9 @@ def main(arguments: list[str]) -> None:
         return
     if arguments[:1] == ["load-balancer"]:
         load_balancer.main(arguments[1:])
+        return
+    if arguments[:1] == ["remotes"]:
+        remotes.main(arguments[1:])
         return
     if other := _selected_benchmark(arguments):
         BENCHMARKS[other].main()
@@ -89,6 +93,7 @@ def _selected_benchmark(arguments: list[str]) -> str | None:
         kinds.add_parser(name, help=about.partition("\n")[0], description=about)
     kinds.add_parser("policy", help="Compare the scheduler with `crm_simulate`.")
     kinds.add_parser("load-balancer", help="Measure a declared load balancer.")
+    kinds.add_parser("remotes", help="Measure voters with many remote members.")
     other: str | None = parser.parse_args(arguments).other
     return other
 

@@ -1,0 +1,1 @@
+"""The benchmark of a cluster with many remote members."""

@@ -1,0 +1,205 @@
+"""A load generator: many remote members in one process.
+
+Usage: `python generator.py TOKEN FIRST COUNT`. Each member joins with the token, has
+its own certificate and streams, and runs the daemon's `RemoteMachine`. Only the runner
+and the guard are simulated: agents succeed at once.
+"""
+
+import asyncio
+import contextlib
+import gc
+import os
+import resource
+import secrets
+import sys
+from ipaddress import ip_address
+from pathlib import Path
+
+from clusterd import __version__
+from clusterd.daemon.runtime import Runtime
+from clusterd.executor.effects import RunAgent
+from clusterd.executor.inputs import AgentExited, RunnerAttached
+from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.names import NodeName, history_name
+from clusterd.model.note import Level, Note
+from clusterd.model.result import ExitCode
+from clusterd.net.errors import JoinError
+from clusterd.net.join import JoinResult, join
+from clusterd.net.local_node import LocalNode
+from clusterd.net.remote_client import RemoteClient, VoterHandlers, VoterMessage
+from clusterd.net.tls import create_key
+from clusterd.net.token import Token, parse_token
+from clusterd.node.effects import Connect, Effect, HoldLease, LogNote, SendVoter
+from clusterd.node.inputs import (
+    GuardAttached,
+    GuardReleased,
+    VoterLinkChanged,
+    VoterReceived,
+)
+from clusterd.node.remote.machine import RemoteMachine
+from clusterd.node.settings import NodeSettings
+from clusterd.safety.timing import REMOTE, parse_timing
+from clusterd.wire.remote_frame import ViewDelivery
+
+LEASE_EXPIRED = "lease-expired"
+"""Starts the output line for a member whose lease has ended."""
+CONCURRENT_JOINS = 4
+JOIN_ATTEMPTS = 10
+NICENESS = -10
+_ADDRESSES = ip_address("198.18.0.1")
+"""Reserved for benchmarks (RFC 2544). Nothing connects to a remote member."""
+
+
+def member_name(number: int) -> NodeName:
+    """Return the name of a generated member."""
+    return NodeName(f"c{number:04}")
+
+
+class GeneratedMember:
+    """One remote member without a runner, a guard or files."""
+
+    def __init__(self, name: NodeName, joined: JoinResult) -> None:
+        """Connect to the voters."""
+        reply = joined.reply
+        self._name = name
+        self._active: set[str] = set()
+        self._forfeited = 0
+        self._expiry: asyncio.TimerHandle | None = None
+        settings = NodeSettings(
+            name=name,
+            raft_id=reply.raft_id,
+            instance=secrets.token_hex(4),
+            timing=parse_timing(reply.timing),
+            version=__version__,
+            seeds={each.raft_id: (each.node, each.address) for each in reply.members},
+        )
+        local = LocalNode(
+            node=name,
+            instance=settings.instance,
+            credentials=joined.credentials,
+            heartbeat=REMOTE.heartbeat,
+            wall=wall_time,
+            log=self._log,
+            raft_id=reply.raft_id,
+            on_removed=lambda voter: self._print(f"removed by {voter}"),
+        )
+        handlers = VoterHandlers(
+            on_message=self._on_message,
+            on_connection=lambda voter, is_up: self._runtime.feed(
+                VoterLinkChanged(voter=voter, is_up=is_up)
+            ),
+            on_request=_ignore_request,
+        )
+        self._client = RemoteClient(local, handlers)
+        machine = RemoteMachine(settings, None, boot_time())
+        self._runtime = Runtime(machine, self._perform, self._log, sys.exit)
+        self._runtime.start()
+        self._runtime.feed(GuardAttached(has_filter=True, forfeited=0))
+        self._runtime.feed(RunnerAttached(boot=f"{name}.{settings.instance}"))
+
+    def _on_message(self, voter: NodeName, message: VoterMessage) -> None:
+        inner = message.view if isinstance(message, ViewDelivery) else message
+        self._runtime.feed(VoterReceived(sender=voter, message=inner))
+
+    def _perform(self, effect: Effect) -> None:
+        match effect:
+            case SendVoter(to=to, message=message):
+                self._client.send(to, message)
+            case Connect(peers=voters):
+                self._client.set_voters(voters)
+            case RunAgent():
+                self._runtime.feed(self._run(effect))
+            case HoldLease():
+                self._hold(effect)
+            case LogNote(note=note):
+                self._log(note)
+            case _:
+                pass  # Nothing is stored or watched.
+
+    def _run(self, run: RunAgent) -> AgentExited:
+        name, code = history_name(run.instance), ExitCode.SUCCESS
+        if run.action == "start":
+            self._active.add(name)
+        elif run.action == "stop":
+            self._active.discard(name)
+        elif name not in self._active:
+            code = ExitCode.NOT_RUNNING
+        return AgentExited(run=run.run, status=code.value, wall=wall_time())
+
+    def _hold(self, lease: HoldLease) -> None:
+        if self._expiry is not None:
+            self._expiry.cancel()
+        left = max(0.0, lease.until - boot_time())
+        self._expiry = asyncio.get_running_loop().call_later(left, self._release, lease)
+
+    def _release(self, lease: HoldLease) -> None:
+        if lease.session > self._forfeited:
+            self._print(LEASE_EXPIRED)
+        elif not lease.asked:
+            return
+        self._forfeited = lease.session
+        self._runtime.feed(
+            GuardReleased(at=boot_time(), session=lease.session, asked=lease.asked)
+        )
+
+    def _log(self, note: Note) -> None:
+        if note.level in (Level.WARNING, Level.ERROR) and note.name != "stalled":
+            self._print(f"{note.name}: {note.text}")
+
+    def _print(self, text: str) -> None:
+        sys.stdout.write(f"{text} {self._name} {wall_time():.3f}\n")
+        sys.stdout.flush()
+
+
+async def _ignore_request(_voter: NodeName, _body: bytes) -> bytes:
+    return b""
+
+
+async def _join(token: Token, number: int) -> JoinResult:
+    """Join, and try again as an operator would. Raises JoinError."""
+    name, key, attempts = member_name(number), create_key(), 0
+    address = f"{_ADDRESSES + number}:7447"
+    while True:
+        try:
+            return await join(
+                token, name, address, now_wall=wall_time(), version=__version__, key=key
+            )
+        except JoinError as error:
+            attempts += 1
+            if attempts == JOIN_ATTEMPTS:
+                raise
+            sys.stdout.write(f"join-failed: {name}: {error}\n")
+            await asyncio.sleep(1.0)
+
+
+async def _generate(token: Token, numbers: range) -> None:
+    turn = asyncio.Semaphore(CONCURRENT_JOINS)
+
+    async def enrol(number: int) -> GeneratedMember:
+        async with turn:
+            return GeneratedMember(member_name(number), await _join(token, number))
+
+    members = await asyncio.gather(*map(enrol, numbers))
+    gc.freeze()
+    sys.stdout.write(f"{len(members)} members have joined\n")
+    sys.stdout.flush()
+    await asyncio.Event().wait()
+
+
+def _raise_priority() -> None:
+    """Outweigh other programs, because this process stands for many machines.
+
+    Real-time priority would starve the kernel threads that write the voters' logs.
+    """
+    os.nice(NICENESS)
+    with contextlib.suppress(FileNotFoundError):
+        Path("/proc/self/autogroup").write_text(str(NICENESS), encoding="ascii")
+
+
+if __name__ == "__main__":
+    _raise_priority()
+    _, _hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (_hard, _hard))
+    gc.set_threshold(20_000)
+    _first, _count = int(sys.argv[2]), int(sys.argv[3])
+    asyncio.run(_generate(parse_token(sys.argv[1]), range(_first, _first + _count)))

@@ -1,7 +1,8 @@
 """Bring Nova's view of the compute nodes in line with the cluster's.
 
 Every pass starts from the current state of both, so a new process continues where a
-previous one ended. Only timers are kept in memory, and losing them only delays fencing.
+previous one ended. Only observations are kept in memory, and losing them only causes a
+delay.
 """
 
 from collections import Counter
@@ -11,7 +12,7 @@ from enum import Enum
 
 from clusterd.api.client import ApiError
 from clusterd.builtin_agents.nova.api import ComputeService, NovaApi, NovaError
-from clusterd.builtin_agents.nova.cluster import ClusterApi
+from clusterd.builtin_agents.nova.cluster import ClusterApi, Marker
 from clusterd.state.fencing_documents import MemberDocument
 
 RETRY_INTERVAL = 60.0
@@ -51,8 +52,14 @@ class _Compute:
     service: ComputeService
     condition: Condition
     silent_since: float
-    has_reported: bool
-    """Nova has received a heartbeat in this condition."""
+    heartbeats: int
+    """The heartbeats that Nova was seen to receive in this condition."""
+    is_watched: bool
+    """This process saw the condition begin, so it has missed no heartbeat."""
+
+    @property
+    def has_reported(self) -> bool:
+        return self.heartbeats > 0
 
     @property
     def name(self) -> str:
@@ -109,9 +116,10 @@ class Reconciler:
 
     def _reconcile(self) -> Iterator[str]:
         self._observe(self._nova.compute_services())
-        markers = self._cluster.markers()
+        markers = self._cluster.markers(Marker.FORCED_DOWN)
         for name in markers - {each["name"] for each in self._members}:
-            self._cluster.set_marker(name, is_set=False)
+            self._cluster.set_marker(Marker.FORCED_DOWN, name, is_set=False)
+        restarted = self._track_restarts()
         computes = list(self._computes.values())
         away = [each for each in computes if each.condition is not Condition.ONLINE]
         for each in computes:
@@ -137,7 +145,7 @@ class Reconciler:
             unfenced = sum(each.condition is Condition.UNREACHABLE for each in lost)
             for each in away:
                 if each.condition is Condition.FENCED:
-                    yield from self._evacuate(each)
+                    yield from self._evacuate(each, has_run=each.name in restarted)
                 elif not each.member["is_suspended"]:
                     yield from self._fence(each, unfenced)
 
@@ -148,27 +156,40 @@ class Reconciler:
         for member in self._members:
             if (service := by_node.get(member["name"])) is None:
                 continue
-            condition, since, has_reported = _condition(member), self._clock(), False
+            condition, since, heartbeats = _condition(member), self._clock(), 0
             old = previous.get(member["name"])
-            # Setting `forced_down` also changes `updated_at`.
-            if old and (old.condition, old.service.forced_down) == (
-                condition,
-                service.forced_down,
-            ):
-                if old.service.updated_at == service.updated_at:
-                    since, has_reported = old.silent_since, old.has_reported
+            is_watched = old is not None
+            if old and old.condition is condition:
+                is_watched = old.is_watched
+                # Setting `forced_down` also changes `updated_at`.
+                if old.service.forced_down != service.forced_down:
+                    is_watched &= not old.has_reported
+                elif old.service.updated_at == service.updated_at:
+                    since, heartbeats = old.silent_since, old.heartbeats
                 else:
-                    has_reported = True
+                    heartbeats = old.heartbeats + 1
             self._computes[member["name"]] = _Compute(
                 member=member,
                 service=service,
                 condition=condition,
                 silent_since=since,
-                has_reported=has_reported,
+                heartbeats=heartbeats,
+                is_watched=is_watched,
             )
 
+    def _track_restarts(self) -> set[str]:
+        """Return the fenced nodes that have run again, and update their markers."""
+        marked = self._cluster.markers(Marker.RESTARTED)
+        fenced = {e["name"] for e in self._members if _condition(e) is Condition.FENCED}
+        # One heartbeat may have been on its way when the node was fenced.
+        running = {each.name for each in self._computes.values() if each.heartbeats > 1}
+        restarted = fenced & (marked | running)
+        for name in marked ^ restarted:
+            self._cluster.set_marker(Marker.RESTARTED, name, is_set=name in restarted)
+        return restarted
+
     def _force_down(self, compute: _Compute) -> None:
-        self._cluster.set_marker(compute.name, is_set=True)
+        self._cluster.set_marker(Marker.FORCED_DOWN, compute.name, is_set=True)
         self._nova.set_forced_down(compute.service, is_down=True)
         self._log(f"{compute.name} is not online; forced its compute service down")
 
@@ -185,7 +206,7 @@ class Reconciler:
                 yield f"{compute.name} stays forced down: {error}"
                 return
             self._log(f"{compute.name} is back; cleared `forced_down`")
-        self._cluster.set_marker(compute.name, is_set=False)
+        self._cluster.set_marker(Marker.FORCED_DOWN, compute.name, is_set=False)
 
     def _fence(self, compute: _Compute, unfenced: int) -> Iterator[str]:
         name = compute.name
@@ -213,13 +234,23 @@ class Reconciler:
             f" is off, run `clusterctl node confirm-off {name}`"
         )
 
-    def _evacuate(self, compute: _Compute) -> Iterator[str]:
+    def _evacuate(self, compute: _Compute, *, has_run: bool) -> Iterator[str]:
         instances = self._nova.instances(compute.service.host)
         # In other states an instance stays until an operator acts.
         self._is_busy |= any(each.vm_state in _EVACUABLE for each in instances)
-        if instances and compute.has_reported and not self._is_silent(compute):
-            yield f"{compute.name} was fenced but reports to Nova; it is not evacuated"
+        if instances and has_run:
+            yield (
+                f"{compute.name} has run since it was fenced and is not evacuated; let"
+                " it rejoin, or power it off and evacuate it with Nova"
+            )
             return
+        if instances and not self._is_silent(compute):
+            if compute.has_reported:
+                yield (
+                    f"{compute.name} is fenced but reports to Nova; it is not evacuated"
+                )
+            if compute.has_reported or not compute.is_watched:
+                return
         left = []
         for instance in instances:
             # Nova would accept a second evacuation during the first.

@@ -174,6 +174,7 @@ def test_failed_fencing_is_retried_and_only_confirm_off_evacuates(world: World) 
 
 def test_new_process_continues_without_repeating_an_evacuation(world: World) -> None:
     nova = world.nova
+    world.poll(0)
     world.lose("c1")
     world.ask("confirm-off", node="c1")
     world.poll(1)
@@ -289,6 +290,7 @@ def test_forced_down_by_an_operator_stays(world: World) -> None:
 def test_failed_evacuation_is_reported_and_retried_slowly(world: World) -> None:
     nova = world.nova
     nova.instances["paused"] = FakeInstance("c1", "paused")
+    world.poll(0)
     world.lose("c1")
     world.ask("confirm-off", node="c1")
     assert "paused is in state paused" in world.poll(1)
@@ -321,3 +323,53 @@ def test_wrong_account_is_reported(
     world.restart()
 
     assert expected in world.poll(1)
+
+
+def test_new_process_does_not_evacuate_a_fenced_node_that_runs_again(
+    world: World,
+) -> None:
+    world.lose("c1")
+    world.ask("confirm-off", node="c1")  # Long ago; it has booted without clusterd.
+
+    for _ in range(4):
+        world.nova.report("c1")
+        world.poll(DELAY / 2)
+
+    assert not world.nova.evacuations
+
+
+def test_fencing_proves_nothing_once_the_node_has_run_again(world: World) -> None:
+    del world.nova.instances["vm-c1"]
+    world.poll(0)
+    world.lose("c1")
+    world.ask("confirm-off", node="c1")
+    for _ in range(4):
+        world.nova.report("c1")
+        world.poll(DELAY / 2)
+    world.nova.instances["new"] = FakeInstance("c1")
+
+    world.restart()
+    assert "has run since it was fenced" in world.outlast_delay()
+    assert not world.nova.evacuations
+
+    world.readmit("c1")
+    world.poll(1)
+    world.lose("c1")
+    world.ask("confirm-off", node="c1")
+    world.poll(1)
+    assert world.nova.evacuations == ["new"]
+
+
+def test_one_late_heartbeat_only_delays_the_evacuation(world: World) -> None:
+    del world.nova.instances["vm-c1"]
+    world.poll(0)
+    world.lose("c1")
+    world.ask("confirm-off", node="c1")
+    world.poll(1, DELAY)
+    world.nova.report("c1")
+    world.nova.instances["vm"] = FakeInstance("c1")
+
+    world.poll(DELAY)
+    assert not world.nova.evacuations
+    world.poll(DELAY)
+    assert world.nova.evacuations == ["vm"]

@@ -18,7 +18,7 @@ from clusterd.model.configuration import (
     NodeSettings,
 )
 from clusterd.model.constraint import Location, RuledLocation
-from clusterd.model.names import NodeName, short_name
+from clusterd.model.names import NodeName, is_same_host, short_name
 from clusterd.model.resource import Primitive
 
 T = TypeVar("T")
@@ -43,7 +43,7 @@ def match_members(
     free = [e for e in sorted(names - set(members)) if sharing[short_name(e)] == 1]
     found: dict[str, NodeName] = {}
     for name in free:
-        similar = [each for each in members if _is_same_host(name, each)]
+        similar = [each for each in members if is_same_host(name, each)]
         if len(similar) == 1:
             found[name] = similar[0]
     if any("." in name for name in found) and not any("." in e for e in members):
@@ -52,11 +52,6 @@ def match_members(
             if "." in name and short_name(name) not in taken:
                 found[name] = NodeName(name.partition(".")[0])
     return found
-
-
-def _is_same_host(one: str, other: str) -> bool:
-    one, other = one.lower(), other.lower()
-    return one in (other, short_name(other)) or other == short_name(one)
 
 
 def _configured_names(configuration: Configuration) -> Iterator[str]:

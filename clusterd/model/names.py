@@ -42,3 +42,9 @@ def history_name(instance: InstanceName) -> ResourceName:
 def short_name(node: str) -> str:
     """Return the host name without its domain, in lower case."""
     return node.partition(".")[0].lower()
+
+
+def is_same_host(one: str, other: str) -> bool:
+    """Tell whether two names are equal apart from case and a domain that one lacks."""
+    one, other = one.lower(), other.lower()
+    return one in (other, short_name(other)) or other == short_name(one)

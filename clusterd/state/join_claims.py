@@ -12,7 +12,13 @@ from typing import TypeAlias
 from clusterd.model.address_agents import address_parameter
 from clusterd.model.configuration import Configuration, NodeKind
 from clusterd.model.identity_cache import IdentityCache
-from clusterd.model.names import NAME_RULE, NodeName, is_valid_name, short_name
+from clusterd.model.names import (
+    NAME_RULE,
+    NodeName,
+    is_same_host,
+    is_valid_name,
+    short_name,
+)
 from clusterd.state.command import AddMember
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Refused, not_safe
@@ -33,9 +39,9 @@ def check_remote_claims(state: Replicated, command: AddMember) -> Refused | None
     if not _VERSION.fullmatch(command.version) or not command.key_digest:
         return not_safe(f"{name} sent an invalid clusterd version or public key")
     # The configuration matches node names regardless of case and domain.
-    lowered, host = name.lower(), short_name(name)
+    host = short_name(name)
     twins = [m for m in state.full_members if short_name(m.name) == host]
-    twins += [m for m in state.remotes if m.name.lower() == lowered]
+    twins += [m for m in state.remotes if is_same_host(m.name, name)]
     if twins:
         return not_safe(
             f"the name {name} could be mistaken for that of member {twins[0].name}",

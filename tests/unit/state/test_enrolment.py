@@ -175,6 +175,14 @@ def test_revoked_token_enrols_nobody_and_its_members_stay():
     assert log.state.member(C1) is not None
 
 
+def test_remote_cannot_take_the_short_name_of_another():
+    log = Log()
+    log.must(join("c1.east"))
+
+    assert "mistaken for that of member c1.east" in log.refusal(join("C1"))
+    assert log.must(join("c1.west"))
+
+
 def test_single_use_tokens_do_not_push_out_a_token_for_many_hosts():
     log = Log()
     for number in range(2 * TOKENS_KEPT):

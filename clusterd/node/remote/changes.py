@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from clusterd.model.names import NodeName
+from clusterd.model.status import Hold, HoldKind
 from clusterd.state import command as commands
 from clusterd.state.remotes.projection import visible_voters
 from clusterd.state.replicated import Replicated
@@ -21,6 +22,10 @@ def named_nodes(command: commands.Command) -> Iterable[NodeName] | None:
             return [each.node for each in parts]
         case commands.Backoff(expired=expired, retried=retried):
             return [each.node for each in (*expired, *retried)]
+        case commands.SetHold(hold=Hold(kind=HoldKind.STANDBY, node=str(name))):
+            return [NodeName(name)]
+        case commands.ClearHold(kind=HoldKind.STANDBY, node=str(name)):
+            return [NodeName(name)]
         case commands.EndFencing(target=node):
             return [node]
         case (
@@ -41,10 +46,14 @@ def changes_shared_data(before: Replicated, after: Replicated) -> bool:
     """Tell whether something changed that can appear in every view."""
     return (
         after.configuration is not before.configuration
-        or after.status.holds != before.status.holds
+        or _cluster_holds(after) != _cluster_holds(before)
         or (after.format, after.destroyed_by) != (before.format, before.destroyed_by)
         or visible_voters(after.members) != visible_voters(before.members)
     )
+
+
+def _cluster_holds(state: Replicated) -> list[Hold]:
+    return [each for each in state.status.holds if each.node is None]
 
 
 def changes_node_data(before: Replicated, after: Replicated) -> bool:

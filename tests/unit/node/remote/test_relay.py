@@ -17,6 +17,7 @@ from clusterd.node.inputs import (
     VoterLinkChanged,
     VoterReceived,
 )
+from clusterd.node.remote.changes import changes_shared_data, named_nodes
 from clusterd.node.remote.messages import Submitted, Subscribe, View
 from clusterd.raft.entry import EntryKind
 from clusterd.safety.timing import DEFAULT, FAST
@@ -31,6 +32,7 @@ from clusterd.state.command import (
     SetHold,
     SetTiming,
 )
+from clusterd.state.configuration import set_hold
 from clusterd.state.remotes.authorization import authorize
 from clusterd.state.reply import Accepted, Refusal, Refused
 from tests.compat.samples import example
@@ -87,6 +89,15 @@ def test_view_is_pushed_only_to_the_remote_whose_data_changed() -> None:
     site.run(5.0)
 
     assert _viewers(site, since) == [R2]
+
+
+def test_standby_of_one_remote_does_not_recheck_all_views() -> None:
+    before = Site((R1, R2), CLONE).state(N1)
+    command = SetHold(hold=Hold(kind=HoldKind.STANDBY, node=R1))
+    after, _ = set_hold(before, command)
+
+    assert not changes_shared_data(before, after)
+    assert named_nodes(command) == [R1]
 
 
 def test_lost_view_is_requested_again() -> None:

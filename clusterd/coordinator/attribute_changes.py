@@ -10,6 +10,8 @@ from clusterd.state.activity import is_promoted
 
 DEBOUNCE = 1.0
 """Seconds without further changes after which an agent's updates are planned."""
+DEBOUNCE_MAX = 10.0
+"""Seconds after which they are planned anyway: the delay hides every attribute."""
 
 
 class AttributeDebouncer:
@@ -25,6 +27,7 @@ class AttributeDebouncer:
         self._nodes: set[str] = set()
         """The nodes of the last plan; "" stands for the cluster."""
         self._changing: set[str] = set()
+        self._began_at = 0.0
         self.due_at: float | None = None
         """When the delayed changes take effect."""
 
@@ -51,7 +54,9 @@ class AttributeDebouncer:
         if not agent or not _has_promoted(state, agent):
             return True
         self._changing.add(agent)
-        self.due_at = now + DEBOUNCE
+        if self.due_at is None:
+            self._began_at = now
+        self.due_at = min(now + DEBOUNCE, self._began_at + DEBOUNCE_MAX)
         return False
 
     def is_due(self, now: float) -> bool:

@@ -23,7 +23,10 @@ from clusterd.coordinator.membership import (
 )
 from clusterd.coordinator.notifications import PostNotifications, PreNotifications
 from clusterd.coordinator.progress import TransitionProgress, summary_lines
-from clusterd.coordinator.remote_scheduling import RemoteScheduler, next_hold_expiry
+from clusterd.coordinator.remote_scheduling import (
+    RemoteScheduler,
+    next_hold_expiry,
+)
 from clusterd.coordinator.rollouts import RolloutTracker
 from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.cluster import ClusterState
@@ -57,6 +60,7 @@ from clusterd.state.command import (
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.operations import rejection_reason
 from clusterd.state.protection import verifications
+from clusterd.state.remotes.authorization import is_remote_report
 from clusterd.state.replicated import Replicated
 
 PROPOSAL_RETRY = 1.0
@@ -65,6 +69,8 @@ REFUSED_MAX = 3
 """Consecutive dispatches with rejected operations before planning backs off."""
 REFUSED_BACKOFF = 1.0
 """Seconds to back off; a rejected plan would otherwise repeat in a busy loop."""
+DISCARDS_MAX = 2
+"""Consecutive outdated plans after which reports of remote members discard no more."""
 LOGGED_CHANGES_MAX = 50
 MAIN_PLAN_PRIORITY = 2.0
 """Seconds for which a busy main plan keeps batches of remote members from planning."""
@@ -83,6 +89,9 @@ class CoordinatorMachine:
         self._dirty = False
         self._plan_id = 0
         self._planning: int | None = None
+        self._discards = 0
+        self._must_discard = False
+        """Something other than a remote member's report has outdated the request."""
         self._serial = 0
         self._progress: TransitionProgress | None = None
         self._proposed: dict[tuple[str, str], float] = {}
@@ -189,6 +198,8 @@ class CoordinatorMachine:
         self._dirty |= self._rollouts.needs_plan(is_idle=is_idle)
         if self._needs_new_plan(command, context):
             self._dirty = True
+            self._must_discard |= not is_remote_report(command, context.state)
+        self._must_discard |= isinstance(command, SetRollouts) and self._dirty
         return effects
 
     def _count_refusals(self, command: Intend, context: Context) -> list[Effect]:
@@ -209,13 +220,26 @@ class CoordinatorMachine:
             return []
         self._planning = None
         self._dirty |= self._rollouts.is_outdated(transition)
-        if self._dirty:
+        self._discards = self._discards + 1 if self._dirty else 0
+        if self._dirty and not self._may_begin_outdated(transition, context):
             return self._advance(context)
         transition = self._remotes.main_planned(transition, context.state)
         committed = self._rollouts.adopt(transition, context.state, context.wall)
         effects: list[Effect] = [Propose(command=committed)] if committed else []
         effects += self._execute(correlation_id, transition, context)
         return [*effects, *self._advance_remotes(context)]
+
+    def _may_begin_outdated(self, transition: Transition, context: Context) -> bool:
+        """Tell whether to dispatch a plan's first actions before planning again.
+
+        A remote member that reports during every plan would otherwise stop all
+        failovers. The result is the same as if its reports had arrived a little later.
+        """
+        return (
+            self._discards > DISCARDS_MAX
+            and not self._must_discard
+            and bool(transition.actions and context.state.remotes)
+        )
 
     def _batch_planned(
         self, correlation_id: int, transition: Transition, context: Context
@@ -428,7 +452,7 @@ class CoordinatorMachine:
 
     def _plan(self, context: Context) -> Plan:
         self._plan_id += 1
-        self._planning = self._plan_id
+        self._planning, self._must_discard = self._plan_id, False
         self._rollouts.plan_requested()
         view = context.state.view(has_quorum=True, now_wall=context.wall)
         view = self._remotes.main_input(context.state, view)

@@ -8,7 +8,7 @@ import math
 
 from clusterd.model.attribute import NAME_MAX, AttributeChange, AttributeKind
 from clusterd.model.membership import Member
-from clusterd.model.names import history_name
+from clusterd.model.names import InstanceName, NodeName, history_name
 from clusterd.model.remote_placement import attribute_refusal
 from clusterd.model.result import (
     NOTICED,
@@ -65,6 +65,24 @@ def authorize(
             return _forbidden(member, "change the cluster or another node")
 
 
+def is_remote_report(command: Command, state: Replicated) -> bool:
+    """Tell whether a command is of a kind that remote members can repeat at will."""
+    nodes: list[NodeName | None] = []
+    match command:
+        case Record(results=results):
+            nodes += (each.node for each in results)
+        case SetAttributes(changes=changes):
+            nodes += (e.node if e.kind in _ATTRIBUTE_KINDS else None for e in changes)
+        case SetHold(hold=Hold(kind=HoldKind.STANDBY, node=node)):
+            nodes.append(node)
+        case ClearHold(kind=HoldKind.STANDBY, node=node):
+            nodes.append(node)
+        case _:
+            return False
+    members = (state.member(each) if each else None for each in nodes)
+    return all(each is not None and each.is_remote for each in members)
+
+
 def _author(member: Member) -> str:
     return f"remote:{member.name}"
 
@@ -109,7 +127,8 @@ def _dispatched_operation(
     for each in (*history.pending, *history.recurring.values()):
         if (each.operation_id, each.session) == (result.operation_id, member.session):
             return each
-    start = history.last_start
+    # After the stop, a failure here could block the resource's failover elsewhere.
+    start = None if history.started is None else history.last_start
     if start is None or result.operation_id != f"{start.operation_id}@{NOTICED}":
         return None
     # The monitor that the executor runs after an event was never dispatched.
@@ -167,9 +186,11 @@ def _authorize_attributes(
     for change in command.changes:
         if action := _forbidden_change(state, member, change):
             return _forbidden(member, action)
+    # The name of a promoted resource would delay the planning of its scores.
+    is_own = state.status.of(member.name, history_name(InstanceName(command.agent)))
     return SetAttributes(
         changes=command.changes,
-        agent=_printable(command.agent, NAME_MAX),
+        agent=_printable(command.agent, NAME_MAX) if is_own else "",
         author=_author(member),
         wall=wall,
     )

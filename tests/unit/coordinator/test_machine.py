@@ -389,6 +389,16 @@ def test_scores_from_a_promoted_instance_are_debounced() -> None:
     assert len(plans(harness.tick())) == 1
 
 
+def test_endless_score_updates_do_not_hide_attributes_for_ever() -> None:
+    harness = promoted_db()
+    effects = []
+    for number in range(60):
+        effects += [*harness.commit(score(str(number))), *harness.tick()]
+        harness.scene.now += DEBOUNCE / 2
+
+    assert any(e.state.status.attributes for e in effects if isinstance(e, Plan))
+
+
 def test_debounced_scores_are_hidden_from_unrelated_plans() -> None:
     harness = promoted_db()
     harness.commit(score("10"))

@@ -139,3 +139,24 @@ def test_remote_cannot_leave_to_avoid_its_fencing(log):
     log.accepted(commands.StartFencing(target=R1, action=FenceAction.OFF, reason="x"))
 
     assert isinstance(_authorize(log, commands.RemoveMember(node=R1)), Refused)
+
+
+def test_event_is_accepted_only_while_the_resource_is_started(log):
+    start = log.do(R1, "start", WEB)
+    died = replace(
+        a_result(start, ExitCode.GENERIC_ERROR),
+        operation_id=f"{start.operation_id}@noticed",
+    )
+    assert isinstance(_authorize(log, Record(results=(died,))), Record)
+
+    log.do(R1, "stop", WEB)
+
+    assert isinstance(_authorize(log, Record(results=(died,))), Accepted)
+
+
+def test_attribute_cannot_be_set_in_the_name_of_a_foreign_resource(log):
+    log.do(R1, "start", WEB)
+
+    own, foreign = (replace(_attribute(), agent=each) for each in (WEB, "db"))
+
+    assert (_authorize(log, own).agent, _authorize(log, foreign).agent) == (WEB, "")

@@ -1,0 +1,49 @@
+"""A remote member that reports without pause must not hold up the full members."""
+
+import pytest
+
+from clusterd.coordinator.effects import Plan
+from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.names import NodeName
+from clusterd.model.result import ExitCode
+from clusterd.model.transition import Transition
+from clusterd.policy.plan import plan
+from clusterd.state.command import SetAttributes
+from tests.unit.coordinator.site import Site
+from tests.unit.coordinator.test_remote_scheduling import C1, TEXT, settled
+from tests.unit.state.log import N2
+
+IN_MAIN_PLAN = TEXT.replace("{resource: nova}", "{resource: nova, notify: true}")
+SAMPLED = TEXT.replace("{first: switches,", "{first: db,").replace(
+    "{resource: nova}", "{resource: nova, interleave: false}"
+)
+
+
+def _set(site: Site, node: NodeName, name: str, value: str, agent: str = "") -> None:
+    kind = AttributeKind.TRANSIENT
+    change = AttributeChange(node=node, name=name, kind=kind, value=value)
+    site.commit(SetAttributes(changes=(change,), agent=agent))
+
+
+@pytest.mark.parametrize("text", [IN_MAIN_PLAN, SAMPLED], ids=["coupled", "sample"])
+@pytest.mark.parametrize("kind", ["attribute", "failure"])
+def test_report_during_every_plan_does_not_prevent_a_failover(
+    text: str, kind: str
+) -> None:
+    site = settled(text, remotes=1)
+    site.stalled.add(C1)
+
+    def slow_planner(request: Plan) -> Transition:
+        if kind == "attribute":
+            _set(site, C1, "load", "value++")
+        elif site.log.state.status.history["c1/nova"].recurring:
+            site.report(C1, "nova", ExitCode.GENERIC_ERROR)
+        return plan(request.state)
+
+    site.planner = slow_planner
+    site.lose(N2)
+    site.release()
+    while not site.places("vip") and len(site.requests) < 20:
+        assert site.step()
+
+    assert site.places("vip")

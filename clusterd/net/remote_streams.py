@@ -415,8 +415,6 @@ def _own_renewal(stream: _Stream, renew: Renew) -> Renew:
         raise WireError("a heartbeat has an invalid boot ID, instance or version")
     if not 0 <= renew.watchdog < float("inf"):
         raise WireError("a heartbeat has an invalid watchdog timeout")
-    if renew.heard or renew.refusals or renew.saved:
-        return replace(renew, heard={}, refusals=(), saved=None)
     return renew
 
 

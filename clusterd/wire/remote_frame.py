@@ -83,6 +83,10 @@ def remote_frame_from_bytes(data: bytes) -> FromRemote:
     wire = parse_protobuf(remotes_pb2.RemoteFrame(), data, "frame")
     match wire.WhichOneof("kind"):
         case "renew":
+            # Reports on other nodes are not believed, and are costly to convert.
+            wire.renew.ClearField("heard")
+            wire.renew.ClearField("refusals")
+            wire.renew.ClearField("saved")
             return renew_from_wire(wire.renew)
         case "to_voter":
             return decode_untrusted(_TO_VOTER, wire.to_voter)

@@ -1,5 +1,7 @@
 """The `NovaRecovery` agent in a real one-node cluster, with a fake Nova."""
 
+import os
+
 import pytest
 
 from tests.fakes.nova import PASSWORD, fake_nova
@@ -9,7 +11,7 @@ pytestmark = pytest.mark.process
 
 CONFIGURATION = """\
 resources:
-  recovery:
+  {name}:
     agent: clusterd:NovaRecovery
     params: {{auth_url: "{url}", username: nova, password: "secret:nova"}}
     operations: {{monitor: {{interval: 1s}}}}
@@ -24,12 +26,15 @@ def test_agent_logs_in_with_its_secret_and_reports_an_unavailable_nova() -> None
         secret.parent.mkdir(exist_ok=True)
         secret.write_text(PASSWORD)
         secret.chmod(0o600)
-        assert node.apply(CONFIGURATION.format(url=nova.url)).returncode == 0
+        # Agents share one state directory, where another run may have left a process.
+        name = f"recovery-{os.getpid()}"
+        assert node.apply(CONFIGURATION.format(name=name, url=nova.url)).returncode == 0
         node.wait("a warning", lambda: "HTTP 503" in str(node.status()["problems"]))
 
         nova.is_available = True
 
         node.wait("no problem", lambda: not node.status()["problems"])
         assert nova.tokens
-        assert node.resource("recovery")["state"] == "started"
+        assert node.resource(name)["state"] == "started"
         assert not node.processes(PASSWORD)
+        node.must("resource", "stop", name)

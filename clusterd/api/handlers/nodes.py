@@ -219,19 +219,24 @@ def _requested_nodes(arguments: Arguments, state: Replicated) -> tuple[NodeName,
     return tuple(dict.fromkeys(known_node(each, state) for each in names))
 
 
-@methods.change("node-remove", Role.ADMIN, args="node")
+@methods.change("node-remove", Role.ADMIN, args="node override?")
 def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
     """Remove a permanently failed node from the cluster.
 
-    Refused with `E-NOT-SAFE` while the node is online or lost.
+    Refused with `E-NOT-SAFE` while the node is online or lost. If `override` lists
+    `online`, an online remote member is removed unless it may run exclusive resources.
     """
     member = known_member(Arguments(request.args).text("node"), state)
     node = member.name
-    if member.state is MemberState.ONLINE:
+    is_forced = member.is_remote and "online" in Arguments(request.args).texts(
+        "override"
+    )
+    if member.state is MemberState.ONLINE and not is_forced:
         text = f"{node} is online and may still be running resources"
-        raise not_safe(
-            text, f"to remove a running node, run on {node}: clusterctl cluster leave"
-        )
+        hint = f"to remove a running node, run on {node}: clusterctl cluster leave"
+        if member.is_remote:
+            hint += "; if it is compromised, pass --override online"
+        raise not_safe(text, hint)
     command = RemoveMember(node=node, author=request.author, wall=now_wall)
     words = f"{node} is no longer a member; it must join again to return"
     return Change(commands=(command,), summary=(words,))

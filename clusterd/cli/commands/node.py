@@ -170,8 +170,17 @@ def fence(
 
 @node.command()
 @click.argument("name", shell_complete=complete_nodes)
+@click.option(
+    "--override", type=click.Choice(["online"]), multiple=True,
+    help="Remove a remote member although it is online. Its resources are not stopped.",
+)  # fmt: skip
 @change_command
-def remove(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
+def remove(
+    session: Session,
+    name: str,
+    override: tuple[str, ...],
+    **options: Unpack[ChangeOptions],
+) -> int:
     """Remove a permanently failed node from the cluster.
 
     For a lost node, run `clusterctl node confirm-off` first. A removed node no longer
@@ -184,4 +193,7 @@ def remove(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int
     if not options["yes"] and not options["dry_run"]:
         refusal = f"{name} would be removed permanently; pass --yes to confirm"
         session.confirm(f"Remove {name} permanently?", refusal)
-    return run_change(session, "node-remove", {"node": name}, options)
+    args: dict[str, Json] = {"node": name}
+    if override:  # An older daemon refuses an unknown argument.
+        args["override"] = list(override)
+    return run_change(session, "node-remove", args, options)

@@ -179,6 +179,22 @@ def test_removal_of_a_lost_node_is_proposed() -> None:
     assert command.node == N2
 
 
+def test_only_a_remote_member_can_be_removed_while_it_is_online() -> None:
+    backend = _backend()
+    member = backend.replicated.member(N3)
+    assert member is not None
+    remote = replace(member, is_remote=True, has_vote=False)
+    backend.replicated = backend.replicated.with_member(remote)
+
+    for args in ({"node": "n3"}, {"node": "n2", "override": ["online"]}):
+        with pytest.raises(RequestRefusedError, match="is online"):
+            _ask(backend, "node-remove", **args)
+    (command,) = _ask(backend, "node-remove", node="n3", override=["online"]).commands
+    backend.commit(command)
+
+    assert backend.replicated.member(N3) is None
+
+
 def test_vote_can_be_removed_and_restored_idempotently() -> None:
     backend = _backend()
 

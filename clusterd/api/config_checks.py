@@ -23,17 +23,20 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import configuration_errors
 from clusterd.host.agent_addresses import configured_address
 from clusterd.model.agent import AgentName
+from clusterd.model.attribute import AttributeKind
 from clusterd.model.configuration import Configuration, NodeKind
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName, short_name
+from clusterd.model.remote_placement import RemotePlacement, labels_of
 from clusterd.model.resource import Bundle, Clone, Group, Primitive
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.policy.remotes.hosting import coupling_resources
 from clusterd.state.activity import may_be_active
 from clusterd.state.formats import FORMAT_2
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 
 _QUOTED = re.compile(r"`([^`]+)`")
@@ -294,13 +297,69 @@ def warn_large_main_plan(
     return _warn(loaded, messages, text, file)
 
 
-def _warn(loaded: Loaded, messages: Iterable[str], text: str, file: str) -> Loaded:
+def warn_unselected_remotes(
+    loaded: Loaded, text: str, file: str, state: Replicated
+) -> Loaded:
+    """Warn about remote members on which no resource may run.
+
+    The usual causes are a missing location constraint and a misspelt label.
+    """
+    if (new := loaded.configuration) is None or not new.resources:
+        return loaded
+    placement = RemotePlacement(new, state.status)
+    names = sorted(e.name for e in state.remotes if not placement.resources_on(e.name))
+    if not names:
+        return loaded
+    message = (
+        "no resource can run on these remote members, because no `location` constraint"
+        f" selects them: {abbreviate(names)}"
+    )
+    labels = labels_of(new, state.status, names[0])
+    listed = ", ".join(f"{name}={value}" for name, value in sorted(labels.items()))
+    hint = (
+        "select them by name or label, with a score of at least 0;"
+        f" labels of {names[0]}: {listed or 'none'}"
+    )
+    return _warn(loaded, [message], text, file, hint)
+
+
+def warn_overridden_labels(
+    loaded: Loaded, text: str, file: str, state: Replicated
+) -> Loaded:
+    """Warn about a new or changed label that a permanent node attribute overrides."""
+    if (new := loaded.configuration) is None:
+        return loaded
+    before = {each.name: each.attributes for each in state.configuration.nodes}
+    after = {each.name: each.attributes for each in new.nodes}
+    for each in state.status.attributes:
+        node, name = each.node, each.name
+        if each.kind is not AttributeKind.PERMANENT or each.value is None:
+            continue
+        label = after.get(node, {}).get(name)
+        if label in (None, each.value, before.get(node, {}).get(name)):
+            continue
+        message = (
+            f"`nodes`: `{node}`: label `{name}` has no effect, because the permanent"
+            f" attribute {name}={each.value} overrides it"
+        )
+        hint = f"clusterctl node attr unset {node} {name} --kind permanent"
+        loaded = _warn(loaded, [message], text, file, hint)
+    return loaded
+
+
+def _warn(
+    loaded: Loaded,
+    messages: Iterable[str],
+    text: str,
+    file: str,
+    hint: str = "to see the effect of this configuration: clusterctl simulate",
+) -> Loaded:
     found = tuple(
         replace(
             locate_diagnostic(each, text, file),
             code=Code.NO_EFFECT,
             severity=Severity.WARNING,
-            hint="to see the effect of this configuration: clusterctl simulate",
+            hint=hint,
         )
         for each in messages
     )

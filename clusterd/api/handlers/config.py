@@ -13,6 +13,8 @@ from clusterd.api.config_checks import (
     check_load_balancers,
     warn_large_main_plan,
     warn_non_members,
+    warn_overridden_labels,
+    warn_unselected_remotes,
     warn_unsupported,
     with_live_clones,
     with_member_names,
@@ -264,6 +266,8 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = warn_non_members(checked, text, file, nodes)
     checked = with_live_clones(checked, text, file, backend.state())
     checked = warn_large_main_plan(checked, text, file, backend.state())
+    checked = warn_unselected_remotes(checked, text, file, backend.state())
+    checked = warn_overridden_labels(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)
 
 

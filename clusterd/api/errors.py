@@ -107,15 +107,19 @@ def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedErr
         hint = (
             f"read-only commands still work{age}. List the nodes: clusterctl node list"
         )
+        if live.is_remote:
+            hint = "to see the cause: clusterctl status"
     return request_error(
         "E-NO-QUORUM", text, hint, Exit.NOT_SAFE, is_unknown=is_unknown
     )
 
 
 def _describe_votes(live: LocalView) -> str:
+    if live.is_remote:
+        return "This remote member reaches no voter that has quorum."
     reachable = live.reachable_voters()
     text = f"This node sees {len(reachable)} of {len(live.voters)} votes"
-    text += f" ({', '.join(reachable)})."
+    text += f" ({', '.join(reachable)})." if reachable else "."
     unreachable = sorted(set(live.voters) - set(reachable))
     if not unreachable:
         return text

@@ -31,7 +31,7 @@ def restrict_to_remote(request: Request, node: NodeName) -> Request:
     Raises RequestRefusedError if only a full member can.
     """
     if request.verb not in SERVED:
-        raise needs_full_member(node, f"run `{request.verb}`")
+        raise needs_full_member(node, f"run this command (API method {request.verb})")
     arguments = Arguments(request.args)
     if request.verb in ("standby", "online", "attribute-set"):
         named = {*arguments.texts("nodes"), arguments.optional_text("node") or node}

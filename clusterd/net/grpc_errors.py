@@ -7,8 +7,7 @@ from clusterd.net.authorization import REMOVED_PREFIX
 from clusterd.net.certificate_checks import check_credentials
 from clusterd.net.errors import CertificateError
 from clusterd.net.local_node import LocalNode
-
-_OTHER_CA = "the peer's certificate was issued by another cluster's CA"
+from clusterd.state.local_view import UNKNOWN_CA
 
 # Substrings of gRPC's error details, most specific first.
 _CAUSES = (
@@ -17,8 +16,8 @@ _CAUSES = (
         "not yet valid",
         "the peer's certificate is not valid yet: check the clocks of both nodes",
     ),
-    ("BAD_SIGNATURE", _OTHER_CA),
-    ("CERTIFICATE_VERIFY_FAILED", _OTHER_CA),
+    ("BAD_SIGNATURE", UNKNOWN_CA),
+    ("CERTIFICATE_VERIFY_FAILED", UNKNOWN_CA),
     ("Hostname Verification", "the peer's certificate belongs to a different node"),
     ("WRONG_VERSION_NUMBER", "the service on that port does not use TLS"),
     ("Connection refused", "connection refused: nothing is listening"),

@@ -25,6 +25,18 @@ def removed_text(node: NodeName) -> str:
     return f"this node ({node}) was removed from the cluster"
 
 
+UNKNOWN_CA = (
+    "the peer's certificate was issued by another cluster's CA, or this node missed a"
+    " CA rotation"
+)
+"""The `trouble` of a link to a peer whose certificate this node cannot verify."""
+REJOIN_HINT = (
+    "run `clusterctl cluster token --remote` on a voter, then `clusterctl cluster join"
+    " TOKEN` on this node"
+)
+"""How a remote member that missed a CA rotation gets a new certificate."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
     """One network link to a peer. `state` is `up`, `down` or `flapping`.

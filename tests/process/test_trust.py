@@ -15,6 +15,7 @@ from clusterd.model.membership import MemberKind
 from clusterd.net import tls
 from clusterd.net.certificate_checks import is_trusted
 from clusterd.net.certificate_files import load_ca, load_credentials, save_credentials
+from clusterd.state.local_view import REJOIN_HINT
 from tests.compat.release import released_tree
 from tests.process.local_daemon import machines
 
@@ -204,6 +205,14 @@ def test_remote_that_missed_a_rotation_returns_with_a_token():
         assert remote.join(old_token).returncode == Exit.CONFLICT
         assert remote.join(voter.token()).returncode == Exit.CONFLICT
         assert not _ask(remote, "members")["has_quorum"]
+        remote.wait(
+            "a hint", lambda: remote.status()["problems"][0]["next"] == REJOIN_HINT
+        )
+        assert REJOIN_HINT in [e["next"] for e in _ask(remote, "health")["checks"]]
+        refused = remote.ctl("standby", "c1").stderr
+        assert "reaches no voter" in refused
+        assert "node list" not in refused
+        assert "--override quorum" in remote.ctl("cluster", "leave", "--yes").stderr
 
         remote.must("cluster", "join", voter.token("--remote"))
 

@@ -65,14 +65,14 @@ async def _rotate_ca(context: RequestContext) -> dict[str, Json]:
     "node-convert",
     Role.ADMIN,
     args="nodes override?",
-    result="nodes secrets warnings fingerprint users left_out",
+    result="nodes skipped secrets warnings fingerprint users left_out",
 )
 async def convert(context: RequestContext) -> Json:
     """Convert online non-voters to remote members, then rotate the CA.
 
     Refused if a resource that is active on one of them may not run on a remote member,
     unless `override` lists `placement`. `secrets` are those that the nodes knew. A node
-    that is already a remote member is skipped, so the request can be repeated.
+    that is already a remote member is `skipped`, so the request can be repeated.
     """
     state, arguments = context.state(), context.arguments
     context.require_quorum()
@@ -103,6 +103,7 @@ async def convert(context: RequestContext) -> Json:
         raise RequestRefusedError(replace(error.fault, text=text)) from error
     return {
         "nodes": [str(each.name) for each in members],
+        "skipped": [str(each.name) for each in members if each.is_remote],
         "secrets": [*context.backend.secret_names()],
         "warnings": [text for text, _ in displaced],
         **rotation,

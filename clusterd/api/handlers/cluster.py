@@ -1,6 +1,7 @@
 """API methods for the cluster lifecycle, secrets and upgrades."""
 
 import asyncio
+from dataclasses import replace
 
 from clusterd.api.arguments import Arguments, known_member
 from clusterd.api.backend import (
@@ -10,6 +11,7 @@ from clusterd.api.backend import (
 )
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
+    RequestRefusedError,
     from_refusal,
     no_quorum,
     not_safe,
@@ -101,6 +103,9 @@ async def leave(context: RequestContext) -> Json:
     state, live = context.state(), context.backend.live()
     overrides = context.arguments.texts("override")
     if "quorum" not in overrides and not live.removal:
+        if live.is_remote and not live.has_majority:
+            hint = "to leave without notifying the cluster, use --override quorum"
+            raise RequestRefusedError(replace(no_quorum(live).fault, hint=hint))
         context.require_quorum()
         require_quorum_after_leave(live)
     is_alone = not live.has_majority
@@ -165,13 +170,17 @@ async def destroy(context: RequestContext) -> Json:
 
 
 @methods.request(
-    "secret-set", Role.ADMIN, args="name value?", result="name missed warnings?"
+    "secret-set",
+    Role.ADMIN,
+    args="name value?",
+    result="name missed warnings? has_remotes?",
 )
 async def set_secret(context: RequestContext) -> Json:
     """Store the value of `secret:NAME` on every full member; a null value deletes it.
 
     Requires quorum. `missed` lists the members that did not confirm. A secret that a
     load balancer uses cannot be deleted, and must remain a usable certificate.
+    Remote members (`has_remotes`) receive it later, if their resources use it.
     """
     configuration = context.state().configuration
     context.refuse_on_witness("set or delete a secret")
@@ -183,6 +192,8 @@ async def set_secret(context: RequestContext) -> Json:
     await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
     missed = await context.await_change(context.backend.set_secret(name, value))
     result: dict[str, Json] = {"name": name, "missed": [str(each) for each in missed]}
+    if context.state().remotes:
+        result["has_remotes"] = True
     return {**result, "warnings": [*warnings]} if warnings else result
 
 

@@ -72,7 +72,7 @@ cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 @click.option(
     "--timing",
     help="Timing profile, which sets how soon an unresponsive node is declared lost:"
-    " ultrafast (0.4 s), fastest (0.7 s), fast (1.1 s), default (3.2 s) or slow (12 s)."
+    " ultrafast (0.2 s), fastest (0.35 s), fast (0.6 s), default (2 s) or slow (8 s)."
     " If omitted, the profile is `fast` when the daemon has real-time priority.",
 )
 @session_options()
@@ -191,6 +191,9 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
             session.inform(
                 "the other nodes were not notified; if any remain, run on one of them:"
                 f" {hint}"
+            )
+            session.inform(
+                "clone instances that ran here were not stopped; stop them yourself"
             )
 
 

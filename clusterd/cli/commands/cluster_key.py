@@ -10,6 +10,10 @@ from clusterd.cli.options import session_options, yes_option
 from clusterd.cli.session import Session
 
 ROTATE_TIMEOUT = 120.0
+ROTATION_EFFECT = (
+    "remote users need new access files (credentials), and offline remote members must"
+    " join again"
+)
 
 
 class AuthorityDocument(TypedDict):
@@ -56,9 +60,8 @@ def rotate(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
     """
     if not yes:
         session.confirm(
-            "Remote users will need new access files (credentials). Proceed?",
-            "remote users would need new access files (credentials); pass --yes to"
-            " confirm",
+            f"After a rotation, {ROTATION_EFFECT}. Proceed?",
+            f"after a rotation, {ROTATION_EFFECT}; pass --yes to confirm",
         )
     args: dict[str, Json] = {"override": list(override)} if override else {}
     response = cast(

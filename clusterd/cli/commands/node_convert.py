@@ -8,6 +8,7 @@ from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.cluster_key import (
     ROTATE_TIMEOUT,
+    ROTATION_EFFECT,
     AuthorityDocument,
     print_rotation,
 )
@@ -18,9 +19,13 @@ _SECONDS_PER_NODE = 40.0
 
 
 class ConversionDocument(AuthorityDocument):
-    """The converted nodes, the CA rotation, and the `secrets` that the nodes knew."""
+    """The converted nodes, the CA rotation, and the `secrets` that the nodes knew.
+
+    `skipped` are those of `nodes` that already were remote members.
+    """
 
     nodes: list[str]
+    skipped: list[str]
     secrets: list[str]
     warnings: list[str]
 
@@ -50,10 +55,9 @@ def convert(
       clusterctl node convert compute1 compute2 --yes
     """
     if not yes:
-        effect = "remote users will need new access files (credentials)"
         session.confirm(
-            f"The CA is rotated, so {effect}. Convert {', '.join(names)}?",
-            f"{effect}; pass --yes to confirm",
+            f"The CA is rotated, so {ROTATION_EFFECT}. Convert {', '.join(names)}?",
+            f"the CA would be rotated, so {ROTATION_EFFECT}; pass --yes to confirm",
         )
     args: dict[str, Json] = {"nodes": list(names), "override": list(override)}
     timeout = ROTATE_TIMEOUT + _SECONDS_PER_NODE * len(names)
@@ -62,12 +66,16 @@ def convert(
         session.print_document(ConversionDocument, done)
         return
     for name in done["nodes"]:
-        session.write(f"{name} is a remote member")
+        verb = "was already" if name in done["skipped"] else "is"
+        session.write(f"{name} {verb} a remote member")
     print_rotation(session, done)
     for warning in done["warnings"]:
         session.inform(warning)
+    # A skipped node may have been converted by an interrupted run, or joined as remote.
+    converted = [each for each in done["nodes"] if each not in done["skipped"]]
+    who = ", ".join(converted) or "a node that was once a full member"
     session.inform(
-        f"{', '.join(done['nodes'])} held the whole configuration and all secrets:"
+        f"{who} held the whole configuration and all secrets:"
         " replace the passwords in the configuration"
     )
     for name in done["secrets"]:

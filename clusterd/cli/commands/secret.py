@@ -18,6 +18,7 @@ class SecretDocument(TypedDict):
     name: str
     missed: list[str]
     warnings: NotRequired[list[str]]
+    has_remotes: NotRequired[bool]
 
 
 @click.group(cls=Group)
@@ -80,9 +81,16 @@ def _set(session: Session, name: str, value: str | None) -> int:
     else:
         action = "deleted" if value is None else "stored"
         missed = ", ".join(response["missed"])
+        has_remotes = response.get("has_remotes", False)
+        nodes = "full members" if has_remotes else "nodes"
         session.write(
-            f"{name} {action} on all nodes{' except ' * bool(missed)}{missed}"
+            f"{name} {action} on all {nodes}{' except ' * bool(missed)}{missed}"
         )
+        if has_remotes and value is not None:
+            session.inform(
+                "Remote members whose resources use it receive it once they are"
+                " connected."
+            )
         for each in response.get("warnings", ()):
             session.inform(f"warning: {each}")
         if missed:

@@ -1,5 +1,7 @@
 """`clusterctl wait`: wait for the cluster, a node or a resource to reach a state."""
 
+from typing import get_args
+
 import click
 
 from clusterd.api.protocol import Exit, Json
@@ -10,6 +12,9 @@ from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import Duration, complete_names, session_options
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import WAIT_TIMEOUT, report_interrupt, wait_goal
+from clusterd.state.documents import NodeStateName, ResourceStateName
+
+_ONLY_OF_NODES = set(get_args(NodeStateName)) - set(get_args(ResourceStateName))
 
 
 class ReachedDocument(Reached):
@@ -77,5 +82,7 @@ def _goal(
         raise CommandLineError(
             f"specify a state, for example: clusterctl wait {name} --for started"
         )
-    kind = "node" if name in session.query_list("names", "nodes") else "resource"
-    return {kind: name, "state": state}
+    is_node = name in session.query_list("names", "nodes")
+    if not is_node and state in _ONLY_OF_NODES:  # So that a typo is an unknown node.
+        is_node = name not in session.query_list("names", "resources")
+    return {"node" if is_node else "resource": name, "state": state}

@@ -53,7 +53,8 @@ class LiveDescriber:
         location = self._hold_locations.get(part.source)
         if location is not None:
             what, who = location.what, location.author
-            return ScorePart(what=what, score=part.score, source=who, rule="D11")
+            rule = "D11" if location.is_hold else ""
+            return ScorePart(what=what, score=part.score, source=who, rule=rule)
         if part.rule not in _OF_FAILURES:
             return part
         return replace(

@@ -35,6 +35,8 @@ class HoldLocation:
     score: int
     is_promotion: bool = False
     """It applies only to the promoted role."""
+    is_hold: bool = True
+    """An operator set it and can clear it, unlike the ban from a remote member."""
 
 
 def active_holds(state: ClusterState) -> Iterator[Hold]:
@@ -75,6 +77,7 @@ def _remote_bans(state: ClusterState) -> Iterator[HoldLocation]:
                     resource=each.name,
                     node=node,
                     score=-INFINITY,
+                    is_hold=False,
                 )
 
 

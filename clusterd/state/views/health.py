@@ -7,7 +7,12 @@ from clusterd.model.names import NodeName
 from clusterd.model.resource import primitives_of
 from clusterd.state.documents import HealthCheckDocument, HealthDocument, Verdict
 from clusterd.state.formats import FORMAT
-from clusterd.state.local_view import REMOVED_HINT, removed_text
+from clusterd.state.local_view import (
+    REJOIN_HINT,
+    REMOVED_HINT,
+    UNKNOWN_CA,
+    removed_text,
+)
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.views.bans import is_banned
@@ -154,7 +159,8 @@ def _clocks(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield "warning", text, f"on {each.node}: apt-get install chrony"
 
 
-def _links(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+def _links(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+    remotes = {each.name for each in state.remotes}
     for each in vitals:
         for peer, error in each.links.items():
             if error:
@@ -165,6 +171,8 @@ def _links(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
                 hint = start if is_down else ports
                 if "refused by the peer" in error:  # The network is fine.
                     hint = f"on {peer}: journalctl -u clusterd"
+                if UNKNOWN_CA in error and each.node in remotes:
+                    hint = REJOIN_HINT
                 yield "error", text, hint
 
 

@@ -11,7 +11,7 @@ from clusterd.model.names import history_name
 from clusterd.model.resource import names_within
 from clusterd.state.activity import may_be_active
 from clusterd.state.documents import Health, ProblemDocument, Severity, StatusDocument
-from clusterd.state.local_view import LocalView
+from clusterd.state.local_view import REJOIN_HINT, UNKNOWN_CA, LocalView
 from clusterd.state.replicated import Replicated
 
 
@@ -68,9 +68,10 @@ def _connection_problems(local: LocalView) -> Iterator[ProblemDocument]:
         return
     text = "no quorum: this remote member reaches no voter that has quorum"
     cause = "; ".join(f"{e.peer}: {e.trouble or 'not connected yet'}" for e in down)
-    yield _problem(
-        "error", "quorum", text, cause, "on a full member: clusterctl status"
-    )
+    hint = "on a full member: clusterctl status"
+    if UNKNOWN_CA in cause:
+        hint = REJOIN_HINT
+    yield _problem("error", "quorum", text, cause, hint)
 
 
 def _problem(

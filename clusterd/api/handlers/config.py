@@ -244,7 +244,8 @@ async def _load_request(context: RequestContext) -> Loaded:
 
 
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
-    context.refuse_on_witness("load a configuration")
+    if context.backend.state().cluster:  # Validation also works without a cluster.
+        context.refuse_on_witness("load a configuration")
     reading = context.backend.load_configuration(text, file)
     loaded = await context.await_read(reading, f"{file} was not loaded")
     backend = context.backend

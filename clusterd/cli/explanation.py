@@ -84,7 +84,10 @@ def explain_resource(
         return scenario.run_scheduler((event,)).hypothetical
 
     analysis = WhatIfAnalysis(
-        decision=decision, durations=scenario.durations, imagine=imagine
+        decision=decision,
+        durations=scenario.durations,
+        imagine=imagine,
+        describer=describer,
     )
     if isinstance(scenario, LiveScenario) and not scenario.state.has_quorum:
         with_what_if = False  # The unreachable nodes would count as online.

@@ -72,6 +72,8 @@ class WhatIfAnalysis:
     decision: Decision
     durations: Durations
     imagine: Callable[[NodeEvent], HypotheticalDecision]
+    describer: Describer | None = None
+    """Describes `decision`, for the current names of instances."""
 
     def analyze(self, name: str) -> Iterator[WhatIf]:
         """Yield the effect of losing each of its nodes, and of each node's return.
@@ -95,6 +97,20 @@ class WhatIfAnalysis:
         for node in w.nodes:
             if not node.online and node.kind is NodeKind.CLUSTER:
                 yield NodeEvent(change=NodeChange.UP, node=node.name)
+
+    def _current_name(self, leaf: Resource) -> str | None:
+        """Return today's name of an instance that a node failure renumbers (HIS-21)."""
+        if self.describer is None or not leaf.removed:
+            return None
+        nodes = {node.name for node in leaf.active}
+        names = (
+            self.describer.name(each)
+            for top in self.decision.world.resources
+            for each in top.leaves()
+            if each.base_id == leaf.base_id
+            and any(node.name in nodes for node in each.active)
+        )
+        return next(names, None)
 
     def _predict(self, name: str, event: NodeEvent) -> WhatIf:
         imagined = self.imagine(event)
@@ -131,7 +147,7 @@ class WhatIfAnalysis:
             node=event.node,
             moves=tuple(
                 Departure(
-                    instance=describer.name(leaf),
+                    instance=self._current_name(leaf) or describer.name(leaf),
                     now=tuple(node.name for node in before[leaf]),
                     then=tuple(node.name for node in after[leaf]),
                 )

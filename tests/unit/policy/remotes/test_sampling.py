@@ -7,6 +7,7 @@ import pytest
 
 from clusterd.api.config_checks import warn_large_main_plan
 from clusterd.api.plan_view import plan_lines
+from clusterd.cli.explanation import explain_resource
 from clusterd.cli.scenario import LiveScenario
 from clusterd.cli.simulation import run_simulation, simulation_document
 from clusterd.config.loader import load
@@ -94,3 +95,14 @@ def test_independence_and_the_warning_about_its_lack(
     loaded = load(text, file="f", metadata=None)
     warned = warn_large_main_plan(loaded, text, "f", converged())
     assert len(warned.diagnostics) - len(loaded.diagnostics) == 2 - len(independent)
+
+
+def test_what_if_keeps_the_names_of_a_clone_that_is_only_on_full_members() -> None:
+    text = TEXT.replace("compute: [switches, computes]", "compute: [computes]")
+    state = settled(text, 1).log.state.view(has_quorum=True, now_wall=2000.0)
+    scenario = LiveScenario(title="", state=state)
+
+    report = explain_resource(scenario, "switches", None, with_what_if=True)
+
+    stopped = {move.instance for each in report.what_if for move in each.moves}
+    assert stopped == {"ovs:0", "ovs:1", "ovs:2"}

@@ -31,6 +31,7 @@ from clusterd.model.user import Role, User
 from clusterd.netlink.addresses import Address
 from clusterd.policy.plan import plan
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
+from clusterd.safety.timing import DEFAULT, Timing
 from clusterd.state import command as commands
 from clusterd.state.formats import FORMAT
 from clusterd.wire import raft
@@ -51,6 +52,8 @@ def example(hint, turn=0, within=()):
         return _generic_example(hint, turn, within)
     if issubclass(hint, enum.Enum):
         return list(hint)[turn % len(hint)]
+    if hint is Timing:  # It validates its values.
+        return DEFAULT
     if not dataclasses.is_dataclass(hint):
         return {str: "text", int: 7, float: 1.5, bool: turn % 2 == 0, bytes: b"b"}[hint]
     hints = typing.get_type_hints(hint)

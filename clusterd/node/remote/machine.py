@@ -55,8 +55,8 @@ from clusterd.state.remotes.authorization import authorize
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply, not_safe
 
-ALONE_AFTER = 2
-"""Heartbeats without a relay before resources are restarted locally.
+ALONE_AFTER = 4.0
+"""Seconds without a relay before resources are restarted locally.
 
 An election or a reconnection takes less.
 """
@@ -141,6 +141,7 @@ class RemoteMachine:
         times = (
             self._now + self.settings.timing.heartbeat,
             self._links.deadline(),
+            None if self._relay or self._is_alone else self._relay_at + ALONE_AFTER,
             self._host.deadline(),
             self._outbox.deadline(),
             self._supervisor.deadline(),
@@ -232,8 +233,7 @@ class RemoteMachine:
             effects.append(SendVoter(to=before, message=Unsubscribe()))
         if before != self._relay and self._relay is not None:
             effects.append(SendVoter(to=self._relay, message=Subscribe()))
-        limit = ALONE_AFTER * self.settings.timing.heartbeat
-        is_alone = self._relay is None and self._now - self._relay_at >= limit
+        is_alone = self._relay is None and self._now >= self._relay_at + ALONE_AFTER
         if is_alone != self._is_alone:
             self._is_alone = is_alone
             effects.append(LogNote(note=_quorum_note(self._relay)))

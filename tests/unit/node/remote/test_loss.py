@@ -43,7 +43,7 @@ def _vip_on(
 
 
 def _lease_end(site: Site) -> float:
-    return max(each.until for each in site.computers[R1].leases)
+    return max(each.until for each in site.computers[R1].leases if not each.asked)
 
 
 def _started_elsewhere(site: Site) -> float:
@@ -56,7 +56,7 @@ def test_vip_of_an_isolated_remote_moves_after_the_remote_lease() -> None:
     cut_at = site.now
     site.cut.add(R1)
 
-    lost_at = site.until(lambda: not site.is_online(R1), within=12.0)
+    lost_at = site.until(lambda: not site.is_online(R1), within=REMOTE.lease)
     moved_at = _started_elsewhere(site)
 
     assert lost_at - cut_at > REMOTE.loss - REMOTE.heartbeat

@@ -157,7 +157,7 @@ def test_remote_leaves_a_relay_whose_log_lags() -> None:
     site.computers[slow].is_disk_stuck = True
 
     site.configure(site.leader(), CLONE)
-    site.until(lambda: bool(site.computers[R1].executed), within=8.0)
+    site.until(lambda: bool(site.computers[R1].executed), within=16.0)
 
     assert site.relay_of(R1) != slow
     assert site.machine(slow).facts(site.now).leader is not None

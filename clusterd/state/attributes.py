@@ -17,6 +17,8 @@ from clusterd.state.reply import Accepted, Refusal, Refused, Reply, unknown_node
 
 ATTRIBUTES_MAX = 10_000
 """Cluster-wide limit, so that a runaway agent cannot fill the log."""
+PER_REMOTE = 48
+"""Added to the limit for each remote member: its token's labels and what it may set."""
 
 _STEPS = {"value++": 1, "value--": -1}
 
@@ -35,8 +37,9 @@ def set_attributes(
     end = bisect_right(attributes, max(nodes, default=NodeName("")), key=_node)
     known = {_key(each): each for each in attributes[start:end]}
     changed = [each for each in command.changes if _apply_change(known, each, command)]
-    if (count := len(attributes) - (end - start) + len(known)) > ATTRIBUTES_MAX:
-        text = f"too many node attributes: {count} (the limit is {ATTRIBUTES_MAX})"
+    limit = ATTRIBUTES_MAX + PER_REMOTE * len(state.remotes)
+    if (count := len(attributes) - (end - start) + len(known)) > limit:
+        text = f"too many node attributes: {count} (the limit is {limit})"
         return state, Refused(why=Refusal.BUSY, text=text)
     if not changed:
         return state, Accepted(index=state.index)

@@ -8,6 +8,7 @@ from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.fencing import FenceAction
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Hold, HoldKind
+from clusterd.state import attributes
 from clusterd.state import command as commands
 from clusterd.state.command import ClearHold, Record, SetAttributes, SetHold
 from clusterd.state.remotes.authorization import ATTRIBUTES_MAX, TEXT_MAX, authorize
@@ -160,3 +161,15 @@ def test_attribute_cannot_be_set_in_the_name_of_a_foreign_resource(log):
     own, foreign = (replace(_attribute(), agent=each) for each in (WEB, "db"))
 
     assert (_authorize(log, own).agent, _authorize(log, foreign).agent) == (WEB, "")
+
+
+def test_attributes_of_remotes_leave_room_for_those_of_full_members(log):
+    log.accepted(_authorize(log, _attribute()))
+    changes = tuple(
+        AttributeChange(node=N1, name=f"a{n}", kind=AttributeKind.PERMANENT, value="1")
+        for n in range(attributes.ATTRIBUTES_MAX)
+    )
+
+    log.accepted(SetAttributes(changes=changes))
+
+    assert len(log.state.status.attributes) == attributes.ATTRIBUTES_MAX + 1

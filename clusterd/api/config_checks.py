@@ -297,6 +297,22 @@ def warn_large_main_plan(
     return _warn(loaded, messages, text, file)
 
 
+def warn_misdeclared_remotes(
+    loaded: Loaded, text: str, file: str, state: Replicated
+) -> Loaded:
+    """Warn about full members that the configuration declares as remote."""
+    if (new := loaded.configuration) is None:
+        return loaded
+    full = {each.name for each in state.full_members}
+    messages = (
+        f"`{each.name}` is a full member, and `kind: remote` does not change that;"
+        f" see clusterctl node convert {each.name}"
+        for each in new.nodes
+        if each.kind is NodeKind.REMOTE and each.name in full
+    )
+    return _warn(loaded, messages, text, file)
+
+
 def warn_unselected_remotes(
     loaded: Loaded, text: str, file: str, state: Replicated
 ) -> Loaded:

@@ -20,7 +20,7 @@ def ignored_settings(configuration: Configuration) -> Iterator[str]:
     """Yield a warning for each; its quoted words lead to the place in the file."""
     yield from _properties(configuration.properties)
     if configuration.resource_defaults.remote_node is not None:
-        yield "`defaults`: `remote-node` has no effect; declare the node in `nodes`"
+        yield "`defaults`: `remote-node` has no effect; declare a remote member instead"
     yield from _probes(configuration)
     rules = configuration.resource_default_rules
     yield from _meta("defaults", configuration.resource_defaults, rules)

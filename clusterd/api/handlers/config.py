@@ -12,6 +12,7 @@ from clusterd.api.config_checks import (
     check_fencing,
     check_load_balancers,
     warn_large_main_plan,
+    warn_misdeclared_remotes,
     warn_non_members,
     warn_overridden_labels,
     warn_unselected_remotes,
@@ -267,6 +268,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = warn_non_members(checked, text, file, nodes)
     checked = with_live_clones(checked, text, file, backend.state())
     checked = warn_large_main_plan(checked, text, file, backend.state())
+    checked = warn_misdeclared_remotes(checked, text, file, backend.state())
     checked = warn_unselected_remotes(checked, text, file, backend.state())
     checked = warn_overridden_labels(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)

@@ -5,7 +5,11 @@ from functools import cache
 
 import pytest
 
-from clusterd.api.config_checks import warn_overridden_labels, warn_unselected_remotes
+from clusterd.api.config_checks import (
+    warn_misdeclared_remotes,
+    warn_overridden_labels,
+    warn_unselected_remotes,
+)
 from clusterd.config.loader import load
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.names import NodeName
@@ -64,3 +68,13 @@ def test_changed_label_under_a_permanent_attribute_gets_a_warning(
 
     hint = "clusterctl node attr unset c1 role --kind permanent"
     assert [each.hint for each in checked.diagnostics] == [hint] * is_warned
+
+
+def test_full_member_that_is_declared_remote_gets_a_warning() -> None:
+    full = labelled().full_members[0].name
+    text = f"nodes: {{{full}: {{kind: remote}}, c1: {{kind: remote}}}}"
+    loaded = replace(load(text, file="f", metadata=None), diagnostics=())
+
+    (warning,) = warn_misdeclared_remotes(loaded, text, "f", labelled()).diagnostics
+
+    assert warning.message.endswith(f"clusterctl node convert {full}")

@@ -370,7 +370,6 @@ WARNINGS = {
     "property-rule.options": properties("«rules: [{options: {maintenance-mode: on}}]»"),
     "properties.startup-probes": properties("«startup-probes: false»"),
     "location.discovery": location("resource: a, avoids: n1, «discovery: never»"),
-    "node.kind": "nodes: {n1: {«kind: remote»}}",
     "meta.requires": a("«meta: {requires: nothing}»"),
     "defaults.requires": "«defaults: {requires: quorum}»",
     "meta.remote-node": a("«meta: {remote-node: guest}»"),
@@ -414,6 +413,7 @@ ELSEWHERE = {
         properties.failure-retry
     """,
     "unit/node/test_load_balancer_placement.py::test_address_runs": "root.load-balancers",
+    "unit/state/test_enrolment.py::test_name_declared_as_remote": "node.kind",
     "unit/node/test_no_quorum.py::test_freeze_keeps": "properties.no-quorum-policy",
     "unit/node/test_two_node.py::test_priority_delay_decides": """
         properties.priority-fencing-delay

@@ -231,6 +231,9 @@ def _record(shape: reflect.Record) -> Decoder:
         if not required <= arguments.keys():
             missing = min(required - arguments.keys())
             raise DecodingError(f"{build.__name__} requires field `{missing}`")
-        return build(**arguments)
+        try:
+            return build(**arguments)
+        except ValueError as error:  # The type validates its fields.
+            raise DecodingError(f"invalid {build.__name__}: {error}") from None
 
     return record

@@ -18,11 +18,12 @@ from clusterd.model.transition import Transition
 from clusterd.node.state_machine import Conversion
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
 from clusterd.raft.message import LOCAL_KINDS, Message, MessageKind
+from clusterd.safety.timing import PROFILES, Timing
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.wire import reflect
-from clusterd.wire.codec import Codec
+from clusterd.wire.codec import Codec, decode
 from clusterd.wire.command import (
     command_from_bytes,
     command_to_bytes,
@@ -51,6 +52,8 @@ FLOATS = st.floats(allow_nan=False, allow_infinity=False)
 
 def values_of(kind: object, texts: st.SearchStrategy[str] = WILD_TEXTS) -> Any:
     """Return a strategy for every value the type allows."""
+    if kind is Timing:  # It validates its fields.
+        return st.sampled_from(list(PROFILES.values()))
     shape = reflect.shape_of(kind)
     match shape:
         case reflect.Scalar(type):
@@ -236,3 +239,10 @@ def test_snapshot_strategy_covers_the_voter_configuration() -> None:
 
     assert isinstance(shape, reflect.Record)
     assert ConfState in {each.type for each in shape.fields}
+
+
+def test_value_that_its_type_rejects_is_a_wire_error():
+    data = b'{"name": "x", "heartbeat": 1.0, "loss": 1.0, "lease": 2.0}'
+
+    with pytest.raises(WireError, match="invalid Timing"):
+        decode(Timing, data)

@@ -24,6 +24,7 @@ from clusterd.fencing.hosts import HostMapError, parse_host_map, parse_listing
 from clusterd.host import guard_protocol, runner_protocol
 from clusterd.model.agent import AgentName
 from clusterd.model.cib import Expression
+from clusterd.model.rule_matching import compares
 from clusterd.net.addresses import split_address
 from clusterd.net.errors import NetworkError
 from clusterd.net.token import PREFIX, parse_token
@@ -62,7 +63,7 @@ def encoded(text):
 def compare(text):
     """Evaluate the rule expression `TYPE LEFT RIGHT`."""
     kind, left, right = [*text.split(" "), "", ""][:3]
-    return rules._compares(Expression(type=kind), "lt", left, right)  # Needs no node.
+    return compares(Expression(type=kind), "lt", left, right)
 
 
 # fmt: off

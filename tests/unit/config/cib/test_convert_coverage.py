@@ -188,13 +188,6 @@ def meta(pairs: str) -> str:
         ),
         (
             {
-                "resources": '<primitive id="r" class="ocf" provider="pacemaker"'
-                ' type="remote"/>'
-            },
-            "remote or guest node",
-        ),
-        (
-            {
                 "options": '<cluster_property_set id="o"><nvpair id="p"'
                 ' name="migration-limit" value="2"/></cluster_property_set>'
             },

@@ -71,11 +71,12 @@ def test_secret_and_key_changes_are_audited_without_the_value(served):
     served.run(served.ask("rotate-keys"))
 
     state = served.backend.replicated
-    assert [each.text for each in state.history[-3:]] == [
+    assert [each.text for each in state.history[-4:-1]] == [
         "secret set ipmi requested by alice on n1",
         "secret delete ipmi requested by alice on n1",
         "CA rotation requested by alice on n1",
     ]
+    assert state.history[-1].text.endswith("tokens revoked")
     assert "hunter2" not in repr(state)
 
 

@@ -196,6 +196,7 @@ class RemoteMachine:
         effects = self._renew_lease()
         if (renew := self._links.tick(self._now)) is not None:
             effects.extend(SendVoter(to=each, message=renew) for each in self._peers)
+            self._links.align_renewal(self._now, self._wall)
         effects.extend(self._host.tick())
         for stable in self._dampening.pop_due(self._now):
             self._outbox.add_command(stable, None, self._now)

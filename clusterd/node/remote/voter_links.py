@@ -17,6 +17,13 @@ from clusterd.safety.lease import Voters, lease_base
 
 MIN_RENEWAL_GAP = 0.1
 """Seconds between two renewals when one is sent early."""
+RENEWAL_SLOT = 0.1
+"""Renewals are sent at multiples of this many seconds of the wall clock.
+
+A wakeup costs a voter more than a renewal, and members whose clocks agree now share
+one. Nothing else depends on those clocks.
+"""
+_SLOT_TOLERANCE = 0.002
 SILENT_HEARTBEATS = 1.5
 """A voter that has not answered for this many intervals cannot be the relay."""
 
@@ -77,6 +84,12 @@ class VoterLinks(Renewals):
         self._applied = (self._applied[1], max(applied, default=0))
         self._choose_relay(now)
         return self._renewal(now, {}, ())
+
+    def align_renewal(self, now: float, wall: float) -> None:
+        """Move the next renewal forward to the start of its `RENEWAL_SLOT`."""
+        offset = (wall + self._next_at - now) % RENEWAL_SLOT
+        if _SLOT_TOLERANCE < offset < RENEWAL_SLOT - _SLOT_TOLERANCE:
+            self._next_at -= offset
 
     def on_link_changed(self, voter: NodeName, now: float, *, is_up: bool) -> None:
         """React to an opened or broken connection before the heartbeats show it."""

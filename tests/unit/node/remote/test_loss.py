@@ -13,7 +13,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Primitive, Release
 from clusterd.node.effects import SendLink
 from clusterd.node.inputs import RecoveryRequested, RemoteReceived
-from clusterd.node.remote.voter_links import VoterLinks
+from clusterd.node.remote.voter_links import RENEWAL_SLOT, VoterLinks
 from clusterd.safety.lease import lease_base
 from clusterd.safety.timing import REMOTE
 from clusterd.state.command import SetVote
@@ -271,3 +271,19 @@ def test_clone_keeps_running_on_a_remote_that_was_lost_and_returns() -> None:
 
     assert site.actions(R1) == ["start"]
     assert site.remote(R1).facts(site.now).lease_valid
+
+
+@pytest.mark.parametrize("wall", [1000.0, 1000.03, 1000.09])
+def test_renewals_move_forward_to_a_wall_clock_slot_and_stay_there(wall: float) -> None:
+    links = VoterLinks(Identity(name=R1, raft_id=9, instance="", version=""), 2.0, 0.0)
+    links.boot, times = "boot", [0.0]
+
+    for _ in range(3):
+        assert links.tick(times[-1]) is not None
+        links.align_renewal(times[-1], wall + times[-1])
+        times.append(links.deadline())
+
+    assert 2.0 - RENEWAL_SLOT < times[1] <= 2.0
+    assert [wall + each for each in times[1:]] == pytest.approx(
+        [1002.0, 1004.0, 1006.0], abs=1e-6
+    )

@@ -112,10 +112,15 @@ def example_testbed(
 
 @contextlib.contextmanager
 def bootstrapped_cluster(
-    screen: Screen, *, keep: bool, timing: str = "", prefix: Sequence[str] = ()
+    screen: Screen,
+    *,
+    keep: bool,
+    timing: str = "",
+    prefix: Sequence[str] = (),
+    nodes: int = 3,
 ) -> Iterator[Cluster]:
     """Yield an empty cluster, and destroy it on exit, error or signal."""
-    with _signals_interrupt(), lab(keep=keep) as built, _uninterrupted_cleanup():
+    with _signals_interrupt(), lab(nodes, keep=keep) as built, _uninterrupted_cleanup():
         cluster = Cluster(built)
         cluster.prefix = prefix
         cluster.prepare_services()

@@ -7,6 +7,7 @@ memory and traffic from /proc for the other benchmarks too.
 import os
 import sys
 import time
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -82,7 +83,7 @@ def observe(nodes: list[Host], seconds: float) -> Idle:
     """Leave the nodes idle for `seconds` and return their usage."""
     time.sleep(SETTLE)
     found = {node.name: processes(node) for node in nodes}
-    before = {pid: sum(cpu_seconds(pid)) for pids in found.values() for pid in pids}
+    before = _cpu_totals(found)
     bytes_before = {node.name: _bytes(node) for node in nodes}
     began = time.monotonic()
     time.sleep(seconds)  # The measurement interval.
@@ -98,12 +99,22 @@ def observe(nodes: list[Host], seconds: float) -> Idle:
         )
         for name, pids in found.items()
         for pid, part in pids.items()
-        if (PROC / str(pid)).exists()
+        if pid in before and (PROC / str(pid)).exists()
     ]
     traffic = {
         node.name: (_bytes(node) - bytes_before[node.name]) / elapsed for node in nodes
     }
     return Idle(costs=tuple(costs), traffic=traffic)
+
+
+def _cpu_totals(found: dict[str, dict[int, str]]) -> dict[int, float]:
+    """Return the CPU seconds by PID; a forked agent may have exited already."""
+    totals = {}
+    for pids in found.values():
+        for pid in pids:
+            with suppress(FileNotFoundError, ProcessLookupError):
+                totals[pid] = sum(cpu_seconds(pid))
+    return totals
 
 
 def processes(node: Host) -> dict[int, str]:

@@ -1,4 +1,4 @@
-"""Measure three voters with many remote members, each of which runs two clones.
+"""Measure the voters with many remote members, each of which runs two clones.
 
 `generated`: up to 1,000 members from a load generator. `real`: 50 daemons in
 namespaces. The voters run examples/control-plane.yaml on timing `fast`, and a client
@@ -29,6 +29,13 @@ REAL_IDLE_SECONDS = 30.0
 def main(arguments: list[str]) -> None:
     """Run the selected part and print the figures. Raises LabError."""
     parser = argparse.ArgumentParser(prog="scripts/bench remotes", description=__doc__)
+    parser.add_argument(
+        "--voters",
+        type=int,
+        choices=(1, 3),
+        default=3,
+        help="1 leaves out the power cuts and needs a third of the CPU time",
+    )
     parts = parser.add_subparsers(dest="part", required=True)
     generated = parts.add_parser("generated", help="Use the load generator.")
     generated.add_argument("--sizes", type=int, nargs="+", default=[250, 500, 1000])
@@ -38,11 +45,12 @@ def main(arguments: list[str]) -> None:
         "--count", type=int, default=50, choices=range(1, 91), metavar="N"
     )
     options = parser.parse_args(arguments)
-    with fleet_lab() as fleet:
+    with fleet_lab(options.voters) as fleet:
         if options.part == "real":
             _real(fleet, options.count)
         else:
-            _generated(fleet, sorted(set(options.sizes)), options.n)
+            repeats = options.n if options.voters > 1 else 0
+            _generated(fleet, sorted(set(options.sizes)), repeats)
 
 
 def _generated(fleet: FleetLab, sizes: list[int], repeats: int) -> None:

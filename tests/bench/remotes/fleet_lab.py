@@ -160,12 +160,12 @@ class FleetLab:
 
 
 @contextlib.contextmanager
-def fleet_lab() -> Iterator[FleetLab]:
-    """Yield the lab with three voters, whose event loops are timed."""
+def fleet_lab(voters: int) -> Iterator[FleetLab]:
+    """Yield the lab with timed event loops on its voters."""
     screen = Screen((), on_stderr=True)
     prefix = (sys.executable, "-P", timed_daemon.__file__)
     with bootstrapped_cluster(
-        screen, keep=False, timing="fast", prefix=prefix
+        screen, keep=False, timing="fast", prefix=prefix, nodes=voters
     ) as cluster:
         cluster.apply(CONTROL_PLANE)
         with observed(cluster, screen) as testbed:

@@ -21,6 +21,8 @@ from tests.bench.remotes.fleet_lab import FleetLab, fleet_lab, say
 POWER_CUTS = ("power-cut-vip", "power-cut-coordinator")
 VANISHING_SHARE = 10
 """One in this many members loses power at the end."""
+MEMBERS_PER_PROCESS = 225
+"""One event loop with several hundred more misses its connection timeouts."""
 STARTED_TOGETHER = 5
 REAL_IDLE_SECONDS = 30.0
 """One monitor interval."""
@@ -80,8 +82,9 @@ def _generated(fleet: FleetLab, sizes: list[int], repeats: int) -> None:
 
 
 def _generate(fleet: FleetLab, host: Host, numbers: range) -> None:
-    if numbers:
-        arguments = (fleet.token(len(numbers)), str(numbers[0]), str(len(numbers)))
+    for start in range(0, len(numbers), MEMBERS_PER_PROCESS):
+        some = numbers[start : start + MEMBERS_PER_PROCESS]
+        arguments = (fleet.token(len(some)), str(some[0]), str(len(some)))
         command = [sys.executable, "-P", generator.__file__, *arguments]
         host.spawn(command, fleet.testbed.cluster.log_of(host))
 

@@ -43,9 +43,10 @@ from clusterd.wire.remote_frame import ViewDelivery
 
 LEASE_EXPIRED = "lease-expired"
 """Starts the output line for a member whose lease has ended."""
-CONCURRENT_JOINS = 4
+CONCURRENT_JOINS = 2
+"""A join counts until all streams are open, so that a busy machine slows the joins."""
 JOIN_ATTEMPTS = 10
-NICENESS = -10
+NICENESS = -5
 _ADDRESSES = ip_address("198.18.0.1")
 """Reserved for benchmarks (RFC 2544). Nothing connects to a remote member."""
 
@@ -62,6 +63,9 @@ class GeneratedMember:
         """Connect to the voters."""
         reply = joined.reply
         self._name = name
+        self._voters = len(reply.members)
+        self.connected = asyncio.Event()
+        """Set once there has been a stream to every voter."""
         self._active: set[str] = set()
         self._forfeited = 0
         self._expiry: asyncio.TimerHandle | None = None
@@ -85,9 +89,7 @@ class GeneratedMember:
         )
         handlers = VoterHandlers(
             on_message=self._on_message,
-            on_connection=lambda voter, is_up: self._runtime.feed(
-                VoterLinkChanged(voter=voter, is_up=is_up)
-            ),
+            on_connection=self._on_connection,
             on_request=_ignore_request,
         )
         self._client = RemoteClient(local, handlers)
@@ -96,6 +98,11 @@ class GeneratedMember:
         self._runtime.start()
         self._runtime.feed(GuardAttached(has_filter=True, forfeited=0))
         self._runtime.feed(RunnerAttached(boot=f"{name}.{settings.instance}"))
+
+    def _on_connection(self, voter: NodeName, is_up: bool) -> None:  # noqa: FBT001
+        self._runtime.feed(VoterLinkChanged(voter=voter, is_up=is_up))
+        if len(self._client.connected) == self._voters:
+            self.connected.set()
 
     def _on_message(self, voter: NodeName, message: VoterMessage) -> None:
         inner = message.view if isinstance(message, ViewDelivery) else message
@@ -177,7 +184,9 @@ async def _generate(token: Token, numbers: range) -> None:
 
     async def enrol(number: int) -> GeneratedMember:
         async with turn:
-            return GeneratedMember(member_name(number), await _join(token, number))
+            member = GeneratedMember(member_name(number), await _join(token, number))
+            await member.connected.wait()
+        return member
 
     members = await asyncio.gather(*map(enrol, numbers))
     gc.freeze()

@@ -134,6 +134,9 @@ def test_every_default_is_a_valid_value(name: str, tmp_path: Path) -> None:
         "image": "localhost/shop",
         "device": "/dev/sdz1",
         "directory": "/srv/shop",
+        "auth_url": "http://192.0.2.10:5000",
+        "username": "recovery",
+        "password": "secret",
     }
     parameters = {
         parameter.get("name", ""): content.get("default") or ""
@@ -181,7 +184,8 @@ def test_shipped_agents_declare_their_release_class():
     path = "special[@tag='clusterd-release']"
     declared = {name: metadata(name).findtext(path) for name in NAMES}
 
-    processes = ("ApiService", "Container", "HAProxy", "Process", "RabbitMQ")
+    processes = ["ApiService", "Container", "HAProxy", "NovaRecovery"]
+    processes += ["Process", "RabbitMQ"]
     assert {name: value for name, value in declared.items() if value} == {
         "VIP": "kernel",
         "Filesystem": "fence",

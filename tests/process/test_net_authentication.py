@@ -251,7 +251,7 @@ def test_unsupported_protocol_is_rejected_with_both_ranges() -> None:
         async with running(one):
             error = await refused(one, hello)
 
-        assert "`node2` supports 7 to 9, but this node supports 1 to 1" in str(
+        assert "`node2` supports 7 to 9, but this node supports 1 to 2" in str(
             error.details()
         )
 

@@ -90,9 +90,15 @@ def nodes() -> Iterator[list[LocalDaemon]]:
         for each in others:
             assert each.join(first.token()).returncode == 0
         journal = first.directory.parent / "journal"
-        applied = first.apply(CONFIGURATION.replace("JOURNAL", str(journal)))
+        text = CONFIGURATION.replace("JOURNAL", str(journal))
+        # Promote only once all run: one that starts later is not notified.
+        held = "notify: true, meta: {target-role: unpromoted}"
+        applied = first.apply(text.replace("notify: true", held))
         assert applied.returncode == 0, applied.stderr
+        first.must("wait")
         first.wait("three instances", lambda: len(roles(first)) == 3)
+        applied = first.apply(text)
+        assert applied.returncode == 0, applied.stderr
         first.wait("one promoted", lambda: len(promoted(first)) == 1)
         yield built
 

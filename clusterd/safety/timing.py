@@ -79,7 +79,7 @@ DEFAULT = Timing(name="default", heartbeat=0.25, loss=2.0, lease=3.0)
 SLOW = Timing(name="slow", heartbeat=1.0, loss=8.0, lease=12.0)
 """For long-distance links and overloaded hypervisors."""
 REMOTE = Timing(name="remote", heartbeat=4.0, loss=12.0, lease=18.0)
-"""For remote members, whatever the cluster's profile: a voter serves a thousand."""
+"""For remote members, whatever the cluster's profile: a voter serves very many."""
 
 PROFILES = {each.name: each for each in (ULTRAFAST, FASTEST, FAST, DEFAULT, SLOW)}
 DRIFT_MAX = 0.2

@@ -11,6 +11,7 @@ from clusterd.api.errors import (
 from clusterd.api.protocol import Exit, Json
 from clusterd.model.membership import Member
 from clusterd.model.names import NAME_RULE, NodeName, ResourceName, is_valid_name
+from clusterd.model.user import Role
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
 
@@ -87,6 +88,15 @@ class Arguments:
         if value != int(value):
             raise usage_error(f"`{key}` must be a whole number")
         return int(value)
+
+    def role(self) -> Role | None:
+        """Return the argument `role`, or None if it is absent."""
+        text = self.optional_text("role")
+        try:
+            return Role(text) if text else None
+        except ValueError:
+            roles = ", ".join(each.value for each in Role)
+            raise usage_error(f'unknown role "{text}"', f"known: {roles}") from None
 
     def message(self) -> str:
         """Return the user's reason for the change, folded into one line."""

@@ -1,11 +1,12 @@
 """Role checks and audit logging for API requests."""
 
+import hashlib
 from dataclasses import dataclass
 
 from clusterd.api.errors import forbidden
 from clusterd.api.protocol import Done, Fault, Request
 from clusterd.model.note import Level, Note
-from clusterd.model.user import Role
+from clusterd.model.user import Role, UserToken
 
 PARAMETER_ROLE = Role.OPERATE
 """The lowest role that may see agent parameters, which can contain passwords."""
@@ -15,6 +16,7 @@ _AUDITED_ARGUMENTS = (
     *("if_version", "dry_run", "message", "request_id"),
 )
 """The arguments that are logged; others may be long or secret."""
+_AUDITED_LENGTH = 1000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,6 +26,13 @@ class Caller:
     name: str = ""
     role: Role
     origin: str
+    token: UserToken | None = None
+    """The token that identified the caller, on the socket of the web process."""
+
+
+def token_digest(secret: str) -> str:
+    """Return the digest under which a user token is stored."""
+    return hashlib.sha256(secret.encode(errors="replace")).hexdigest()
 
 
 def may_see_parameters(caller: Caller) -> bool:
@@ -46,7 +55,7 @@ def require_role(caller: Caller, verb: str, needed: Role) -> None:
 def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note:
     """Return the journal entry that records a request, its author and its outcome."""
     arguments = [
-        f"{key}={request.args[key]}"
+        f"{key}={request.args[key]}"[:_AUDITED_LENGTH]
         for key in _AUDITED_ARGUMENTS
         if request.args.get(key)
     ]
@@ -55,9 +64,12 @@ def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note
         name="audit",
         # Agents set attributes on every monitor, which would flood the journal.
         level=Level.DEBUG if request.args.get("agent") else Level.NOTICE,
-        text=" ".join([f"{author} requested: {request.verb}", *arguments]),
+        text=" ".join(
+            [f"{author} requested: {request.verb[:_AUDITED_LENGTH]}", *arguments]
+        ),
         fields={
             "origin": caller.origin,
+            **({"token_id": caller.token.id} if caller.token else {}),
             "outcome": response.code if isinstance(response, Fault) else "done",
         },
     )

@@ -40,6 +40,12 @@ def forbidden(text: str, hint: str = "") -> RequestRefusedError:
     return request_error("E-FORBIDDEN", text, hint, Exit.FORBIDDEN)
 
 
+def unauthenticated(text: str) -> RequestRefusedError:
+    """Return the error for a missing or invalid user token."""
+    hint = "log in with `clusterctl ui`, or create a token: clusterctl user token NAME"
+    return request_error("E-UNAUTHENTICATED", text, hint, Exit.FORBIDDEN)
+
+
 def not_safe(text: str, hint: str = "") -> RequestRefusedError:
     """Return the error for a request that could endanger resources or the log."""
     return request_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)

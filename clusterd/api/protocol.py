@@ -19,6 +19,11 @@ TIMEOUT = 1.0
 TIMEOUT_MAX = 86_400.0
 REQUEST_BYTES = 2 * 1024 * 1024
 """Enough for a configuration with thousands of resources."""
+WEB_SOCKET = "private/web/api.sock"
+"""The socket of the web process, relative to the daemon's runtime directory."""
+WEB_PORT = 7440
+WEB_REQUEST_BYTES = 256 * 1024
+WEB_REQUESTS_MAX = 8
 RESPONSE_BYTES = 64 * 1024 * 1024
 
 
@@ -52,6 +57,8 @@ class Request:
     args: Mapping[str, Json] = field(default_factory=dict)
     author: str = ""
     timeout: float = TIMEOUT
+    token: str = field(default="", repr=False)
+    """The user's token; only the socket of the web process uses it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,6 +113,7 @@ def encode_request(request: Request) -> bytes:
             "args": dict(request.args),
             "author": request.author,
             "timeout": request.timeout,
+            **({"token": request.token} if request.token else {}),
         }
     )
     if len(line) > REQUEST_BYTES:
@@ -130,7 +138,11 @@ def decode_request(line: bytes) -> Request:
         raise ProtocolError("`timeout` must be a number of seconds")
     if not 0 < timeout <= TIMEOUT_MAX:
         raise ProtocolError(f"`timeout` must be in (0, {TIMEOUT_MAX:.0f}] seconds")
-    return Request(verb=verb, args=args, author=author, timeout=float(timeout))
+    if not isinstance(token := data.get("token", ""), str):
+        raise ProtocolError("`token` must be a string")
+    return Request(
+        verb=verb, args=args, author=author, timeout=float(timeout), token=token
+    )
 
 
 def encode_response(response: Response) -> bytes:

@@ -2,7 +2,7 @@
 
 from clusterd.api.handlers import GROUPS
 from clusterd.api.protocol import REQUEST_BYTES, RESPONSE_BYTES, SOCKET_PATH, TIMEOUT
-from clusterd.api.registry import Method
+from clusterd.api.registry import Method, Web
 from clusterd.api.server import REQUESTS_MAX
 
 _INTRODUCTION = f"""\
@@ -52,6 +52,12 @@ documents as `clusterctl -o json` prints them.
 | `message` | Reason for the change, shown in the status and the history. |
 | `until_wall` | Time at which a standby, maintenance, ban or pin expires. |"""
 
+_WEB = {
+    Web.CLUSTER: "with a user token",
+    Web.LOAD_BALANCERS: "with a user token, even one for load balancers only",
+    Web.PROCESS: "with or without a user token",
+}
+
 
 def reference_page() -> str:
     """Return the page as Markdown."""
@@ -72,6 +78,7 @@ def _section(method: Method) -> str:
     return (
         f"### `{method.name}`\n\n{method.description}\n\n"
         f"- Arguments: {_names(method.args)}\n- Result: {_names(method.result)}"
+        + ("" if method.web is Web.NONE else f"\n- Web process: {_WEB[method.web]}")
     )
 
 

@@ -8,6 +8,7 @@ from these declarations; a handler's docstring is its text in the reference.
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from dataclasses import dataclass
+from enum import Enum
 from typing import TypeAlias, TypeVar
 
 from clusterd.api.change import ChangeBuilder, run_change
@@ -27,6 +28,18 @@ CHANGE_RESULT = " ".join(ChangeAnswer.__annotations__)
 _CHANGE_ARGS = "dry_run? preview? request_id?"
 
 
+class Web(Enum):
+    """Who may call a method on the socket of the web process, given the role."""
+
+    NONE = "none"
+    CLUSTER = "cluster"
+    """The holder of a token that is not limited to load balancers."""
+    LOAD_BALANCERS = "load-balancers"
+    """The holder of any token."""
+    PROCESS = "process"
+    """As `CLUSTER`, and the web process itself without a token."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Method:
     """One API method."""
@@ -41,6 +54,9 @@ class Method:
     result: str
     """The keys of the result in the same notation, or the name of its type."""
     run: StreamHandler
+    web: Web = Web.NONE
+    is_audited: bool = False
+    """Audit it although role `read` may call it."""
     is_streaming: bool = False
     endless_flag: str = ""
     """The boolean argument, if any, that exempts a request from its timeout."""
@@ -60,7 +76,14 @@ class MethodGroup:
         self.methods: list[Method] = []
 
     def request(
-        self, name: str, role: Role, *, args: str = "", result: str
+        self,
+        name: str,
+        role: Role,
+        *,
+        args: str = "",
+        result: str,
+        web: Web = Web.NONE,
+        is_audited: bool = False,
     ) -> Decorator[Handler]:
         """Register a coroutine that returns a single result."""
 
@@ -72,6 +95,8 @@ class MethodGroup:
                 args=args,
                 result=result,
                 run=lambda context, _: handler(context),
+                web=web,
+                is_audited=is_audited,
             )
             self.methods.append(method)
             return handler
@@ -79,7 +104,14 @@ class MethodGroup:
         return register
 
     def stream(
-        self, name: str, role: Role, *, args: str, result: str, endless_flag: str = ""
+        self,
+        name: str,
+        role: Role,
+        *,
+        args: str,
+        result: str,
+        endless_flag: str = "",
+        web: Web = Web.NONE,
     ) -> Decorator[StreamHandler]:
         """Register a coroutine that emits events before it returns its result."""
 
@@ -91,6 +123,7 @@ class MethodGroup:
                 args=args,
                 result=result,
                 run=handler,
+                web=web,
                 is_streaming=True,
                 endless_flag=endless_flag,
             )
@@ -99,7 +132,9 @@ class MethodGroup:
 
         return register
 
-    def change(self, name: str, role: Role, *, args: str) -> Decorator[ChangeBuilder]:
+    def change(
+        self, name: str, role: Role, *, args: str, web: Web = Web.NONE
+    ) -> Decorator[ChangeBuilder]:
         """Register a change builder; `run_change` previews and commits its result."""
 
         def register(build: ChangeBuilder) -> ChangeBuilder:
@@ -111,6 +146,7 @@ class MethodGroup:
                 result=CHANGE_RESULT,
                 run=lambda context, _: run_change(context, build),
                 build=build,
+                web=web,
             )
             self.methods.append(method)
             return build

@@ -16,7 +16,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Coroutine
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeVar
 
 from clusterd.api.authorization import Caller, audit_note, require_role
 from clusterd.api.backend import Backend
@@ -47,6 +47,8 @@ from clusterd.api.remote_member import restrict_to_remote
 from clusterd.model.note import Note
 from clusterd.model.user import Role
 
+T = TypeVar("T")
+
 REQUEST_SECONDS = 5.0
 """Time allowed between connecting and sending the request."""
 REQUESTS_MAX = 100
@@ -62,6 +64,10 @@ _CREDENTIALS = struct.Struct("3i")  # struct ucred: pid, uid, gid (unix(7)).
 
 class ApiServer(ABC):
     """Base class of the API servers; subclasses listen and authenticate."""
+
+    _requests_max = REQUESTS_MAX
+    _request_bytes = REQUEST_BYTES
+    _lingers = True
 
     def __init__(
         self,
@@ -82,6 +88,24 @@ class ApiServer(ABC):
     async def stop_listening(self) -> None:
         """Accept no more connections; open requests are still answered."""
 
+    def _authenticate(self, writer: asyncio.StreamWriter, request: Request) -> Caller:
+        """Return the caller of a request. Raises RequestRefusedError."""
+        return self._caller(writer)
+
+    def _admit(self, caller: Caller, request: Request) -> Request:
+        """Return the request as this server runs it. Raises RequestRefusedError."""
+        return request
+
+    def _metered(self, work: Coroutine[None, None, T]) -> Coroutine[None, None, T]:
+        """Return `work`, counted against this server's budget if it has one."""
+        return work
+
+    def _audit(self, caller: Caller, request: Request, response: Done | Fault) -> None:
+        method = METHODS.get(request.verb)
+        is_audited = method is None or method.is_audited or method.role is not Role.READ
+        if self._log is not None and is_audited:
+            self._log(audit_note(caller, request, response))
+
     async def close(self) -> None:
         """Stop listening and close all connections."""
         await self.stop_listening()
@@ -99,7 +123,8 @@ class ApiServer(ABC):
         try:
             response = await self._handle_connection(reader, writer)
             await _send(writer, response)
-            await _linger(reader, writer)
+            if self._lingers:
+                await _linger(reader, writer)
         except (OSError, asyncio.CancelledError):
             pass  # The client disconnected, or the daemon is stopping.
         finally:
@@ -113,13 +138,14 @@ class ApiServer(ABC):
     ) -> Response:
         try:
             self._caller(writer)  # Authenticate before reading.
-            if len(self._open) > REQUESTS_MAX:
-                text = f"too many concurrent API requests (limit {REQUESTS_MAX})"
+            if len(self._open) > self._requests_max:
+                text = f"too many concurrent API requests (limit {self._requests_max})"
                 raise request_error(
                     "E-BUSY", text, "to list the connected clients: ss -xp"
                 )
-            request = await _read_request(reader)
-            caller = self._caller(writer)  # The role may have changed meanwhile.
+            request = await _read_request(reader, self._request_bytes)
+            # The role may have changed meanwhile.
+            caller = self._authenticate(writer, request)
         except RequestRefusedError as refusal:
             return refusal.fault
         except ProtocolError as error:
@@ -127,8 +153,7 @@ class ApiServer(ABC):
         if caller.name:
             request = replace(request, author=caller.name)
         response = await self._handle_request(caller, request, reader, writer)
-        if self._log is not None and _required_role(request) is not Role.READ:
-            self._log(audit_note(caller, request, response))
+        self._audit(caller, request, response)
         return response
 
     async def _handle_request(
@@ -139,6 +164,7 @@ class ApiServer(ABC):
         writer: asyncio.StreamWriter,
     ) -> Done | Fault:
         try:
+            request = self._admit(caller, request)
             require_role(caller, request.verb, _required_role(request))
             return Done(data=await self._dispatch(caller, request, reader, writer))
         except RequestRefusedError as refusal:
@@ -175,7 +201,7 @@ class ApiServer(ABC):
         )
 
         async def emit(data: Json) -> None:
-            self._reauthorize(caller, writer)
+            self._reauthorize(caller, request, writer)
             await _send(writer, Event(data=data))
 
         limit = None if method.is_endless(context) else deadline + TIMEOUT_GRACE
@@ -183,8 +209,8 @@ class ApiServer(ABC):
             async with asyncio.timeout_at(limit):
                 if method.is_streaming:
                     return await _first_of(
-                        self._watch_role(caller, writer),
-                        method.run(context, emit),
+                        self._metered(self._watch_role(caller, request, writer)),
+                        self._metered(method.run(context, emit)),
                         _raise_on_hangup(reader),
                     )
                 return await method.run(context, emit)
@@ -193,9 +219,11 @@ class ApiServer(ABC):
                 "the API request did not complete", request.timeout
             ) from None
 
-    def _reauthorize(self, caller: Caller, writer: asyncio.StreamWriter) -> None:
+    def _reauthorize(
+        self, caller: Caller, request: Request, writer: asyncio.StreamWriter
+    ) -> None:
         """Raise RequestRefusedError if the user was removed or changed roles."""
-        role = self._caller(writer).role
+        role = self._authenticate(writer, request).role
         if role is not caller.role:
             raise forbidden(
                 f"the role of user {caller.name} changed to `{role.value}`",
@@ -203,11 +231,11 @@ class ApiServer(ABC):
             )
 
     async def _watch_role(
-        self, caller: Caller, writer: asyncio.StreamWriter
+        self, caller: Caller, request: Request, writer: asyncio.StreamWriter
     ) -> NoReturn:
         """End a stream when the caller's role changes, even if it has no events."""
         while True:
-            self._reauthorize(caller, writer)
+            self._reauthorize(caller, request, writer)
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(REAUTHORIZE_SECONDS):
                     await self._backend.changed(self._backend.state().index)
@@ -244,7 +272,7 @@ class LocalServer(ApiServer):
 
         Raises OSError if another process is listening on `path`.
         """
-        listening = listening or _listen(path)
+        listening = listening or listen_unix(path, mode=0o600)
         self._server = await asyncio.start_unix_server(
             self._on_connection, sock=listening, limit=REQUEST_BYTES, **_KEEP_SOCKET
         )
@@ -288,12 +316,12 @@ async def _raise_on_hangup(reader: asyncio.StreamReader) -> NoReturn:
     raise ConnectionResetError
 
 
-async def _read_request(reader: asyncio.StreamReader) -> Request:
+async def _read_request(reader: asyncio.StreamReader, limit: int) -> Request:
     try:
         async with asyncio.timeout(REQUEST_SECONDS):
             line = await reader.readuntil(b"\n")
     except asyncio.LimitOverrunError:
-        raise usage_error(f"the request exceeds {REQUEST_BYTES} bytes") from None
+        raise usage_error(f"the request exceeds {limit} bytes") from None
     except asyncio.IncompleteReadError:
         raise ConnectionResetError from None
     except TimeoutError:
@@ -327,10 +355,11 @@ def _peer_uid(writer: asyncio.StreamWriter) -> int:
     return int(uid)
 
 
-def _listen(path: str) -> socket.socket:
+def listen_unix(path: str, mode: int) -> socket.socket:
+    """Bind a Unix socket, replacing a stale one. Raises OSError."""
     _remove_stale_socket(path)
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    mask = os.umask(0o177)  # Create the socket with mode 0600 atomically.
+    mask = os.umask(0o777 & ~mode)  # Create the socket with its mode atomically.
     try:
         listening.bind(path)
     except OSError:

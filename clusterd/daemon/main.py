@@ -16,6 +16,7 @@ from clusterd.api.backend import JoinOptions
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.remote_server import RemoteServer
 from clusterd.api.server import LocalServer
+from clusterd.api.web_server import WebServer
 from clusterd.daemon import journal
 from clusterd.daemon.api_backend import DaemonBackend
 from clusterd.daemon.http_server import HttpServer
@@ -103,6 +104,7 @@ async def _serve(
     backend = DaemonBackend(lifecycle)
     local = LocalServer(backend, on_error=_log_api_error, log=journal.log)
     remote = RemoteServer(backend, on_error=_log_api_error, log=journal.log)
+    web = WebServer(backend, on_error=_log_api_error, log=journal.log)
     http_server = HttpServer(backend.metrics, backend.status, backend.state)
     reloader = Reloader(
         lambda: local.descriptor, journal.log, lambda: _finish(ended, 0)
@@ -112,6 +114,7 @@ async def _serve(
         loop.add_signal_handler(number, _stop, ended, reloader)
     await lifecycle.start(remote)
     await local.start(str(paths.api_socket), listening)
+    _start_web_socket(web, paths)
     if options.metrics:
         await http_server.start(options.metrics)
     if options.role:
@@ -126,9 +129,19 @@ async def _serve(
         if not reloader.is_ready:
             notify("STOPPING=1")
         await http_server.close()
+        await web.close()
         await local.close()
         await lifecycle.stop()
         reloader.hand_over()
+
+
+def _start_web_socket(web: WebServer, paths: Paths) -> None:
+    """Listen for the web process; the cluster does not depend on it."""
+    try:
+        web.start(paths.web_socket)
+    except OSError as error:
+        text = f"clusterd-web cannot connect: {paths.web_socket}: {error}"
+        journal.log(Note(name="no-web-socket", level=Level.WARNING, text=text))
 
 
 async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> None:

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+from clusterd.api.protocol import WEB_SOCKET
 from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.secret_files import SECRETS_DIRECTORY
 
@@ -56,6 +57,11 @@ class Paths:
     def api_socket(self) -> Path:
         """The local API socket."""
         return self.run / "api.sock"
+
+    @property
+    def web_socket(self) -> Path:
+        """The API socket of the web process."""
+        return self.run / WEB_SOCKET
 
     @property
     def runner(self) -> Path:

@@ -76,7 +76,7 @@ class Listener:
 
     async def _accept(self, listening: socket.socket) -> None:
         while True:
-            await _readable(listening)
+            await wait_readable(listening)
             try:
                 connection, _ = listening.accept()
             except OSError:
@@ -110,7 +110,8 @@ class Listener:
         task.add_done_callback(finished)
 
 
-async def _readable(listening: socket.socket) -> None:
+async def wait_readable(listening: socket.socket) -> None:
+    """Return when a connection can be accepted."""
     # Not `loop.sock_accept`: when cancelled, it can drop an accepted connection.
     loop, ready = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(listening, ready.set)

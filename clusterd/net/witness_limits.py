@@ -6,11 +6,27 @@ trusts its voters: docs/explanation/trust.md says what that leaves open.
 
 from clusterd.raft.entry import EntryKind
 from clusterd.raft.message import Message, MessageKind
-from clusterd.state.command import AddMember, Configure, Intend, IssueToken, SetUser
+from clusterd.state.command import (
+    AddMember,
+    AddUserToken,
+    Configure,
+    Intend,
+    IssueToken,
+    RedeemLoginCode,
+    SetUser,
+)
 from clusterd.wire.command import command_from_bytes
 from clusterd.wire.errors import DecodingError
 
-_FORBIDDEN_COMMANDS = (AddMember, Configure, Intend, IssueToken, SetUser)
+_FORBIDDEN_COMMANDS = (
+    AddMember,
+    AddUserToken,
+    RedeemLoginCode,
+    Configure,
+    Intend,
+    IssueToken,
+    SetUser,
+)
 
 
 def witness_may_send(message: Message) -> bool:

@@ -33,7 +33,16 @@ def _foreign_data(node: NodeName, view: Replicated) -> Iterator[str]:
     owners |= {each.node for each in constraints if isinstance(each, Location)}
     owners |= {e.name for e in view.members if e.is_remote or e.session or e.boot}
     yield from (f"data of {each}" for each in sorted(owners - {node}))
-    for name in ("versions", "tokens", "users", "history", "fencings", "done", "named"):
+    for name in (
+        "versions",
+        "tokens",
+        "users",
+        "user_tokens",
+        "history",
+        "fencings",
+        "done",
+        "named",
+    ):
         if getattr(view, name):
             yield f"the cluster's {name}"
 

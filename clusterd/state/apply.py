@@ -26,6 +26,11 @@ from clusterd.state.results import clean_up, forget, record
 from clusterd.state.rollouts import set_rollouts
 from clusterd.state.runtime_constraints import set_constraint
 from clusterd.state.timing import complete_timing_change, confirm_timing, set_timing
+from clusterd.state.user_tokens import (
+    add_user_token,
+    redeem_login_code,
+    revoke_user_token,
+)
 from clusterd.state.users import remove_user, set_user
 
 
@@ -96,6 +101,12 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return set_user(state, command)
         case commands.RemoveUser():
             return remove_user(state, command)
+        case commands.AddUserToken():
+            return add_user_token(state, command)
+        case commands.RedeemLoginCode():
+            return redeem_login_code(state, command)
+        case commands.RevokeUserToken():
+            return revoke_user_token(state, command)
         case commands.AddMember():
             return enrolment.add_member(state, command)
         case commands.SetAddress():

@@ -17,7 +17,7 @@ from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.rollout import Rollout
 from clusterd.model.status import Hold, HoldKind, Move, Operation
-from clusterd.model.user import User
+from clusterd.model.user import User, UserToken
 from clusterd.safety.timing import Timing
 
 
@@ -245,6 +245,37 @@ class RemoveUser:
     """Remove a remote user."""
 
     name: str
+    author: str = ""
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AddUserToken:
+    """Add a user token, if a user still has the certificate `fingerprint` (format 2).
+
+    `fingerprint` is empty for a login from a node's local socket.
+    """
+
+    token: UserToken
+    fingerprint: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RedeemLoginCode:
+    """Replace a login code by the session token with `digest` (format 2)."""
+
+    code_digest: str
+    digest: str
+    wall: float
+    expires_wall: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RevokeUserToken:
+    """Delete the user token with this digest (format 2)."""
+
+    digest: str
+    is_logout: bool = False
     author: str = ""
     wall: float = 0.0
 
@@ -516,6 +547,9 @@ Command: TypeAlias = (
     | SetConstraint
     | SetRollouts
     | RevokeToken
+    | AddUserToken
+    | RedeemLoginCode
+    | RevokeUserToken
     | ChangeSessions
     | SetTiming
     | ConfirmTiming

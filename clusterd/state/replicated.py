@@ -15,7 +15,7 @@ from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Status
-from clusterd.model.user import User
+from clusterd.model.user import User, UserToken
 from clusterd.safety.timing_change import ClusterTiming
 from clusterd.state.reply import Answered
 
@@ -84,6 +84,8 @@ class Replicated:
     """The state of each declared load balancer (format 2)."""
     timing: ClusterTiming | None = None
     """None while the profile is that of the members' identity files (format 2)."""
+    user_tokens: tuple[UserToken, ...] = ()
+    """The oldest first; expired ones are dropped when one is added (format 2)."""
 
     @property
     def version(self) -> int:

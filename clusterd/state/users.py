@@ -11,12 +11,13 @@ from clusterd.state.formats import FORMAT_2
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
+from clusterd.state.user_tokens import without_tokens_of
 
 USERS_MAX = 1_000
 
 
 def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
-    """Add a user, or replace the user of that name."""
+    """Add a user, or replace the user of that name and revoke their tokens."""
     user = command.user
     others = [each for each in state.users if each.name != user.name]
     if len(others) >= USERS_MAX:
@@ -30,12 +31,12 @@ def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
     if state.format < FORMAT_2:
         text = f"{user.name} may {user.role.value}"
     event = entry("user-set", text, user.since_wall, author=user.author)
-    changed = replace(state, users=tuple(users))
+    changed = replace(without_tokens_of(state, user.name), users=tuple(users))
     return accept(changed, event)
 
 
 def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Reply]:
-    """Remove a user, which revokes the user's certificate."""
+    """Remove a user, which revokes the user's certificate and tokens."""
     if all(each.name != command.name for each in state.users):
         known = ", ".join(each.name for each in state.users)
         return state, Refused(
@@ -48,4 +49,4 @@ def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Rep
         text = f"{command.name} may ask no more"
     event = entry("user-removed", text, command.wall, author=command.author)
     users = tuple(each for each in state.users if each.name != command.name)
-    return accept(replace(state, users=users), event)
+    return accept(replace(without_tokens_of(state, command.name), users=users), event)

@@ -18,6 +18,7 @@ from clusterd.api.handlers import (
     status,
     timing,
     tokens,
+    user_tokens,
     users,
 )
 from clusterd.api.registry import index_methods
@@ -37,6 +38,7 @@ GROUPS = (
     load_balancers.methods,
     balancers.methods,
     users.methods,
+    user_tokens.methods,
     cib.methods,
 )
 METHODS = index_methods(GROUPS)

@@ -26,7 +26,7 @@ from clusterd.api.member_names import match_members
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.proxy_checks import check_proxies
-from clusterd.api.registry import MethodGroup
+from clusterd.api.registry import MethodGroup, Web
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
 from clusterd.config.loader import Loaded
@@ -50,6 +50,7 @@ methods = MethodGroup("Configuration")
     PARAMETER_ROLE,
     args="version?",
     result="version text author message wall",
+    web=Web.CLUSTER,
 )
 async def show_config(context: RequestContext) -> Json:
     """Return the original text of a configuration version, by default the latest."""
@@ -61,7 +62,7 @@ async def show_config(context: RequestContext) -> Json:
     return {**_version_document(version), "text": version.text}
 
 
-@methods.request("config-log", Role.READ, result="versions")
+@methods.request("config-log", Role.READ, result="versions", web=Web.CLUSTER)
 async def list_versions(context: RequestContext) -> Json:
     """List the stored configuration versions, newest first."""
     versions = reversed(context.state().versions)
@@ -111,6 +112,7 @@ async def validate_config(context: RequestContext) -> Json:
     args="text? file? version? with_configuration?",
     result="ok base changes diagnostics summary protection?"
     " protection_changed? not_compared? configuration?",
+    web=Web.CLUSTER,
 )
 async def diff_config(context: RequestContext) -> Json:
     """Compare `text`, or a stored `version`, with the active configuration.

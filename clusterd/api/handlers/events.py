@@ -15,7 +15,7 @@ from clusterd.api.errors import (
     usage_error,
 )
 from clusterd.api.protocol import Json
-from clusterd.api.registry import Emit, MethodGroup
+from clusterd.api.registry import Emit, MethodGroup, Web
 from clusterd.api.status_reader import read_status
 from clusterd.model.history import HistoryEntry
 from clusterd.model.names import NodeName, history_name
@@ -48,6 +48,7 @@ Condition: TypeAlias = Callable[[Replicated], Awaitable[bool]]
     args="follow? since_index? since_wall? resource? node?",
     result="index",
     endless_flag="follow",
+    web=Web.PROCESS,
 )
 async def stream_events(context: RequestContext, emit: Emit) -> Json:
     """Stream history entries.

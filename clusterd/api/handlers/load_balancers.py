@@ -18,7 +18,7 @@ from clusterd.api.drain_targets import DrainTarget, drain_target, known_balancer
 from clusterd.api.errors import request_error
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Json, Request
-from clusterd.api.registry import MethodGroup
+from clusterd.api.registry import MethodGroup, Web
 from clusterd.balancing.haproxy_config import render
 from clusterd.balancing.site import PEER_FILE
 from clusterd.model.load_balancer import LoadBalancer
@@ -38,7 +38,7 @@ TIME_SHARE = 0.6
 _LISTED_MAX = 6
 
 
-@methods.request("lb-list", Role.READ, result="load_balancers")
+@methods.request("lb-list", Role.READ, result="load_balancers", web=Web.LOAD_BALANCERS)
 async def list_load_balancers(context: RequestContext) -> Json:
     """Summarize each declared load balancer, as the holder of its address sees it."""
     state = context.state()
@@ -55,7 +55,11 @@ async def list_load_balancers(context: RequestContext) -> Json:
 
 
 @methods.request(
-    "lb-show", Role.READ, args="balancer offline?", result="LoadBalancerDocument"
+    "lb-show",
+    Role.READ,
+    args="balancer offline?",
+    result="LoadBalancerDocument",
+    web=Web.LOAD_BALANCERS,
 )
 async def show_load_balancer(context: RequestContext) -> Json:
     """Return a load balancer's listeners, pools and members, with health and traffic.
@@ -112,7 +116,9 @@ async def render_load_balancer(context: RequestContext) -> Json:
     return {"name": balancer.name, "node": node, "version": known.version, "text": text}
 
 
-@methods.change("lb-drain", Role.OPERATE, args="balancer server message?")
+@methods.change(
+    "lb-drain", Role.OPERATE, args="balancer server message?", web=Web.LOAD_BALANCERS
+)
 def drain(request: Request, state: Replicated, now_wall: float) -> Change:
     """Send no new traffic to some members until `lb-enable`, across reloads.
 
@@ -157,7 +163,9 @@ def _emptied_pools(target: DrainTarget, state: Replicated) -> Iterator[str]:
             yield f"warning: pool {pool.name} has no member left; clients will fail"
 
 
-@methods.change("lb-enable", Role.OPERATE, args="balancer server message?")
+@methods.change(
+    "lb-enable", Role.OPERATE, args="balancer server message?", web=Web.LOAD_BALANCERS
+)
 def enable(request: Request, state: Replicated, now_wall: float) -> Change:
     """End the drains of the members that `server` names, as in `lb-drain`."""
     arguments = Arguments(request.args)

@@ -15,7 +15,7 @@ from clusterd.api.errors import (
 )
 from clusterd.api.preconditions import require_other_eligible_node
 from clusterd.api.protocol import Json, Request
-from clusterd.api.registry import CHANGE_RESULT, MethodGroup
+from clusterd.api.registry import CHANGE_RESULT, MethodGroup, Web
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Group, Primitive
@@ -40,7 +40,9 @@ from clusterd.state.views.resources import resource_document
 methods = MethodGroup("Nodes")
 
 
-@methods.request("members", Role.READ, result="node has_quorum coordinator members")
+@methods.request(
+    "members", Role.READ, result="node has_quorum coordinator members", web=Web.CLUSTER
+)
 async def list_members(context: RequestContext) -> Json:
     """List the members with their states and node IDs, as `crm_node` needs them."""
     state = context.state()
@@ -61,7 +63,7 @@ async def list_members(context: RequestContext) -> Json:
     }
 
 
-@methods.request("links", Role.READ, result="links")
+@methods.request("links", Role.READ, result="links", web=Web.CLUSTER)
 async def list_links(context: RequestContext) -> Json:
     """List the links from this node to its peers, with latency and packet loss."""
     context.state()
@@ -69,7 +71,10 @@ async def list_links(context: RequestContext) -> Json:
 
 
 @methods.change(
-    "standby", Role.OPERATE, args="nodes message? until_wall? until_reboot? override?"
+    "standby",
+    Role.OPERATE,
+    args="nodes message? until_wall? until_reboot? override?",
+    web=Web.CLUSTER,
 )
 def standby(request: Request, state: Replicated, now_wall: float) -> Change:
     """Put nodes in standby, which moves their resources away.
@@ -137,7 +142,7 @@ def _shutdown_lock_holds(
             )
 
 
-@methods.change("online", Role.OPERATE, args="nodes")
+@methods.change("online", Role.OPERATE, args="nodes", web=Web.CLUSTER)
 def online(request: Request, state: Replicated, now_wall: float) -> Change:
     """Take nodes out of standby and maintenance."""
     commands: list[Command] = []

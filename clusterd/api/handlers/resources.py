@@ -14,7 +14,7 @@ from clusterd.api.errors import (
     usage_error,
 )
 from clusterd.api.protocol import Json, Request
-from clusterd.api.registry import MethodGroup
+from clusterd.api.registry import MethodGroup, Web
 from clusterd.api.resource_settings import effective_settings
 from clusterd.api.switchover import promoted_nodes
 from clusterd.model.agent import AgentMetadata
@@ -103,7 +103,7 @@ def _agent_document(metadata: AgentMetadata) -> Json:
     }
 
 
-@methods.change("move", Role.OPERATE, args="resource node? message?")
+@methods.change("move", Role.OPERATE, args="resource node? message?", web=Web.CLUSTER)
 def move(request: Request, state: Replicated, now_wall: float) -> Change:
     """Move a resource, or the promoted role of a clone, without leaving a constraint.
 
@@ -208,7 +208,7 @@ def _not_movable(text: str, hint: str) -> RequestRefusedError:
     return request_error("E-NOT-MOVABLE", text, hint)
 
 
-@methods.change("cleanup", Role.OPERATE, args="resource? node?")
+@methods.change("cleanup", Role.OPERATE, args="resource? node?", web=Web.CLUSTER)
 def cleanup(request: Request, state: Replicated, now_wall: float) -> Change:
     """Clear failures, so that resources are probed again and retried."""
     arguments = Arguments(request.args)

@@ -11,7 +11,7 @@ from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.context import RequestContext
 from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
-from clusterd.api.registry import MethodGroup
+from clusterd.api.registry import MethodGroup, Web
 from clusterd.api.status_reader import read_status
 from clusterd.model.user import Role
 from clusterd.state.replicated import Replicated
@@ -26,13 +26,13 @@ _CLUSTER_CHECKS = ("votes", "fencing", "versions", "protection")
 """The health checks that a remote member cannot make from its own part."""
 
 
-@methods.request("status", Role.READ, result="StatusDocument")
+@methods.request("status", Role.READ, result="StatusDocument", web=Web.PROCESS)
 async def get_status(context: RequestContext) -> Json:
     """Return the status of the cluster, its nodes and its resources."""
     return cast("Json", await read_status(context.backend, context.state()))
 
 
-@methods.request("state", PARAMETER_ROLE, result="Replicated")
+@methods.request("state", PARAMETER_ROLE, result="Replicated", web=Web.CLUSTER)
 async def get_state(context: RequestContext) -> Json:
     """Return the complete replicated state, for debugging and `explain`.
 
@@ -46,6 +46,7 @@ async def get_state(context: RequestContext) -> Json:
     Role.READ,
     args="resource?",
     result="index summary actions placements recheck_wall",
+    web=Web.CLUSTER,
 )
 async def get_plan(context: RequestContext) -> Json:
     """Return the transition the scheduler computes now, with scores and reasons."""
@@ -55,7 +56,11 @@ async def get_plan(context: RequestContext) -> Json:
 
 
 @methods.request(
-    "history", Role.READ, args="since_wall? resource? node? limit?", result="entries"
+    "history",
+    Role.READ,
+    args="since_wall? resource? node? limit?",
+    result="entries",
+    web=Web.CLUSTER,
 )
 async def get_history(context: RequestContext) -> Json:
     """Return the event history, oldest first; by default at most 100 entries."""
@@ -95,7 +100,7 @@ async def get_version(context: RequestContext) -> Json:
     }
 
 
-@methods.request("health", Role.READ, result="HealthDocument")
+@methods.request("health", Role.READ, result="HealthDocument", web=Web.CLUSTER)
 async def check_health(context: RequestContext) -> Json:
     """Run the health checks on every member.
 

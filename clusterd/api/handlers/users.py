@@ -1,11 +1,10 @@
 """API methods that manage the users of the remote API."""
 
 from clusterd.api.access_file import Access, format_access_file
-from clusterd.api.arguments import Arguments
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import usage_error
 from clusterd.api.protocol import Json
-from clusterd.api.registry import MethodGroup
+from clusterd.api.registry import MethodGroup, Web
 from clusterd.model.user import Role, User
 from clusterd.state.command import RemoveUser, SetUser
 
@@ -22,7 +21,7 @@ VALIDITY_MAX = 10 * VALIDITY
     result="name role expires_wall author since_wall access",
 )
 async def create_user(context: RequestContext) -> Json:
-    """Create a user with a new certificate, revoking any earlier one of that name.
+    """Create a user with a new certificate, revoking their earlier one and tokens.
 
     `role` is `read` (the default), `operate` or `admin`. `access` is the content of the
     user's access file.
@@ -38,7 +37,7 @@ async def create_user(context: RequestContext) -> Json:
     issued = context.backend.issue_credentials(name, validity)
     user = User(
         name=name,
-        role=_parse_role(arguments),
+        role=arguments.role() or Role.READ,
         fingerprint=issued.fingerprint,
         expires_wall=wall + validity,
         author=context.request.author,
@@ -53,7 +52,7 @@ async def create_user(context: RequestContext) -> Json:
 
 @methods.request("user-remove", Role.ADMIN, args="name", result="index")
 async def remove_user(context: RequestContext) -> Json:
-    """Remove a user, which revokes their certificate immediately."""
+    """Remove a user, which revokes their certificate and tokens immediately."""
     name = context.arguments.text("name")
     wall = context.backend.now_wall()
     command = RemoveUser(name=name, author=context.request.author, wall=wall)
@@ -66,20 +65,23 @@ async def list_users(context: RequestContext) -> Json:
     return {"users": [_user_document(each) for each in context.state().users]}
 
 
-@methods.request("whoami", Role.READ, result="name role origin")
+@methods.request(
+    "whoami",
+    Role.READ,
+    result="name role origin scope? expires_wall?",
+    web=Web.LOAD_BALANCERS,
+)
 async def whoami(context: RequestContext) -> Json:
-    """Return the caller's name, role and origin."""
+    """Return the caller's name, role and origin, and the limits of their token."""
     caller, name = context.caller, context.request.author
-    return {"name": name, "role": caller.role.value, "origin": caller.origin}
-
-
-def _parse_role(arguments: Arguments) -> Role:
-    text = arguments.optional_text("role") or Role.READ.value
-    try:
-        return Role(text)
-    except ValueError:
-        roles = ", ".join(each.value for each in Role)
-        raise usage_error(f'unknown role "{text}"', f"known: {roles}") from None
+    found: dict[str, Json] = {
+        "name": name,
+        "role": caller.role.value,
+        "origin": caller.origin,
+    }
+    if (token := caller.token) is not None:
+        found |= {"scope": token.scope.value, "expires_wall": token.expires_wall}
+    return found
 
 
 def _user_document(user: User) -> dict[str, Json]:

@@ -10,7 +10,7 @@ from clusterd.api.authorization import Caller
 from clusterd.api.client import ApiError
 from clusterd.api.handlers import GROUPS, METHODS
 from clusterd.api.reference import reference_page
-from clusterd.api.registry import index_methods
+from clusterd.api.registry import Web, index_methods
 from clusterd.api.server import LocalServer
 from clusterd.model.user import Role
 from tests.fakes.backend import FakeBackend
@@ -22,6 +22,7 @@ ROLES = {
         agents attributes balancers config-diff config-log config-validate events
         fencing health history lb-list lb-show links members membership metrics names
         plan status timing upgrade usage version wait whoami
+        login login-code logout
     """,
     Role.OPERATE: """
         ban cib-sections cleanup config-show hand-over lb-drain lb-enable lb-render
@@ -34,9 +35,19 @@ ROLES = {
         config-apply confirm-off constraint-set facts node-convert
         fail fence fencing-test node-link node-remove rotate-keys secret-set
         timing-set upgrade-finalize user-create user-remove users vote
+        user-token user-tokens user-token-revoke
     """,
 }
 """Pinned independently of the handlers, so that no role changes by accident."""
+WEB = {
+    Web.PROCESS: "events login status",
+    Web.CLUSTER: """
+        cleanup config-diff config-log config-show health history links members move
+        online plan standby state
+    """,
+    Web.LOAD_BALANCERS: "lb-drain lb-enable lb-list lb-show logout whoami",
+}
+"""The methods that the web process can reach."""
 
 
 def _serve_as(role, directory):
@@ -55,6 +66,12 @@ def test_every_method_requires_its_pinned_role():
     pinned = {name: role for role, names in ROLES.items() for name in names.split()}
 
     assert {name: method.role for name, method in METHODS.items()} == pinned
+
+
+def test_only_the_pinned_methods_are_offered_to_the_web_process():
+    pinned = {name: web for web, names in WEB.items() for name in names.split()}
+
+    assert {n: e.web for n, e in METHODS.items() if e.web is not Web.NONE} == pinned
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,220 @@
+"""API methods for the credentials of the web process: tokens, login links, sessions."""
+
+import secrets
+
+from clusterd.api.arguments import Arguments
+from clusterd.api.authorization import token_digest
+from clusterd.api.change import Change
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import (
+    forbidden,
+    not_finalized,
+    request_error,
+    unauthenticated,
+    usage_error,
+)
+from clusterd.api.protocol import Exit, Json, Request
+from clusterd.api.registry import MethodGroup, Web
+from clusterd.model.user import Role, TokenKind, TokenScope, User, UserToken
+from clusterd.state.command import AddUserToken, RedeemLoginCode, RevokeUserToken
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.replicated import Replicated
+from clusterd.state.user_tokens import find_token
+
+methods = MethodGroup("User tokens")
+
+TOKEN_SECONDS = 90 * 86_400.0
+CODE_SECONDS = 60.0
+CODE_SECONDS_MAX = 3600.0
+SESSION_SECONDS = 12 * 3600.0
+SECRET_PREFIX = "cdt_"  # noqa: S105  # Lets scanners and `report` recognize a token.
+
+_FIELDS = "id user role kind only author since_wall expires_wall"
+
+
+@methods.request(
+    "user-token", Role.ADMIN, args="name only? valid_for?", result=f"token {_FIELDS}"
+)
+async def create_token(context: RequestContext) -> Json:
+    """Create a token with which a program acts as user `name` over HTTP.
+
+    It is valid for 90 days by default, and never longer than the user's certificate.
+    With `only` set to `load-balancers`, it is accepted only for load balancers.
+    """
+    arguments = context.arguments
+    name = arguments.text("name")
+    user = _find_user(context.state(), name)
+    if user is None:
+        hint = f"clusterctl user create {name} --role ROLE"
+        raise request_error("E-UNKNOWN-USER", f'no user "{name}"', hint, Exit.NOT_FOUND)
+    only = arguments.optional_text("only")
+    if only not in (None, TokenScope.LOAD_BALANCERS.value):
+        raise usage_error("`only` must be load-balancers")
+    scope = TokenScope(only) if only else TokenScope.ALL
+    seconds = _validity(arguments, TOKEN_SECONDS)
+    return await _issue(context, TokenKind.API, name, user.role, user, seconds, scope)
+
+
+@methods.request("user-tokens", Role.ADMIN, args="name?", result="tokens")
+async def list_tokens(context: RequestContext) -> Json:
+    """List the unexpired tokens, login links and sessions, without their secrets."""
+    now, name = context.backend.now_wall(), context.arguments.optional_text("name")
+    return {
+        "tokens": [
+            _token_document(each)
+            for each in context.state().user_tokens
+            if each.expires_wall > now and name in (None, each.user)
+        ]
+    }
+
+
+@methods.change("user-token-revoke", Role.ADMIN, args="id")
+def revoke_token(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Revoke a token, login link or session on every node."""
+    wanted = Arguments(request.args).text("id")
+    token = next((each for each in state.user_tokens if each.id == wanted), None)
+    if token is None:
+        text, hint = "no user token has this ID", "clusterctl user token --list"
+        raise request_error("E-TOKEN", text, hint, Exit.NOT_FOUND)
+    command = RevokeUserToken(digest=token.digest, author=request.author, wall=now_wall)
+    summary = f"token {wanted} of user {token.user} is revoked"
+    return Change(commands=(command,), summary=(summary,))
+
+
+@methods.request(
+    "login-code",
+    Role.READ,
+    args="role? valid_for?",
+    result=f"token {_FIELDS}",
+    is_audited=True,
+)
+async def create_login_code(context: RequestContext) -> Json:
+    """Create a code with which one browser can log in as the caller.
+
+    It is valid for 60 seconds by default. `role` can lower the session's role.
+    """
+    caller, arguments = context.caller, context.arguments
+    role = arguments.role() or caller.role
+    if not caller.role.includes(role):
+        raise forbidden(
+            f"permission denied: user {caller.name} has role `{caller.role.value}` and"
+            f" cannot log in with role `{role.value}`"
+        )
+    seconds = _validity(arguments, CODE_SECONDS)
+    if seconds > CODE_SECONDS_MAX:
+        raise usage_error("a login link can be valid for at most one hour")
+    user = _find_user(context.state(), caller.name)
+    if caller.name and user is None:
+        raise forbidden(f"user {caller.name} was removed")
+    name = context.request.author or "root"
+    return await _issue(context, TokenKind.LOGIN, name, role, user, seconds)
+
+
+@methods.request(
+    "login",
+    Role.READ,
+    args="code",
+    result=f"token {_FIELDS}",
+    web=Web.PROCESS,
+    is_audited=True,
+)
+async def log_in(context: RequestContext) -> Json:
+    """Exchange a login code for the token of a session, which lasts 12 hours."""
+    state, now = context.state(), context.backend.now_wall()
+    code = find_token(state, token_digest(context.arguments.text("code")), now)
+    if code is None or code.kind is not TokenKind.LOGIN:  # Write nothing to the log.
+        raise unauthenticated("the login link is unknown, used or expired")
+    expires = now + SESSION_SECONDS
+    if (user := _find_user(state, code.user)) is not None:
+        expires = min(expires, user.expires_wall)
+    secret = _new_secret()
+    digest = token_digest(secret)
+    await context.commit(
+        RedeemLoginCode(
+            code_digest=code.digest, digest=digest, wall=now, expires_wall=expires
+        )
+    )
+    return _issued(context, secret)
+
+
+@methods.request(
+    "logout", Role.READ, result="revoked", web=Web.LOAD_BALANCERS, is_audited=True
+)
+async def log_out(context: RequestContext) -> Json:
+    """Revoke the session that sends this request; any other token stays valid."""
+    token = context.caller.token
+    if token is None or token.kind is not TokenKind.SESSION:
+        return {"revoked": False}
+    await context.commit(RevokeUserToken(digest=token.digest, is_logout=True))
+    return {"revoked": True}
+
+
+async def _issue(
+    context: RequestContext,
+    kind: TokenKind,
+    name: str,
+    role: Role,
+    user: User | None,
+    seconds: float,
+    scope: TokenScope = TokenScope.ALL,
+) -> Json:
+    """Commit a new token; `user` is None for an administrator of the local socket."""
+    context.refuse_on_witness("create a user token")
+    if context.state().format < FORMAT_2:
+        raise not_finalized()
+    if context.arguments.name("request_id"):
+        raise usage_error("a token is shown only once, so `request_id` cannot be used")
+    now, secret = context.backend.now_wall(), _new_secret()
+    expires = now + seconds if user is None else min(now + seconds, user.expires_wall)
+    if expires <= now:
+        hint = f"clusterctl user create {name} --role {role.value}"
+        raise forbidden(f"the credentials of user {name} have expired", hint)
+    token = UserToken(
+        digest=token_digest(secret),
+        kind=kind,
+        user=name,
+        role=role,
+        scope=scope,
+        author=context.request.author,
+        since_wall=now,
+        expires_wall=expires,
+    )
+    fingerprint = "" if user is None else user.fingerprint
+    await context.commit(AddUserToken(token=token, fingerprint=fingerprint))
+    return _issued(context, secret)
+
+
+def _issued(context: RequestContext, secret: str) -> Json:
+    digest = token_digest(secret)
+    token = next((e for e in context.state().user_tokens if e.digest == digest), None)
+    if token is None:
+        raise request_error("E-TOKEN", "the new token was revoked immediately")
+    return {"token": secret, **_token_document(token)}
+
+
+def _new_secret() -> str:
+    return SECRET_PREFIX + secrets.token_hex(32)
+
+
+def _validity(arguments: Arguments, default: float) -> float:
+    seconds = arguments.number("valid_for")
+    if seconds is not None and not seconds > 0:
+        raise usage_error("`valid_for` must be a positive number of seconds")
+    return seconds or default
+
+
+def _find_user(state: Replicated, name: str) -> User | None:
+    return next((each for each in state.users if each.name == name), None)
+
+
+def _token_document(token: UserToken) -> dict[str, Json]:
+    return {
+        "id": token.id,
+        "user": token.user,
+        "role": token.role.value,
+        "kind": token.kind.value,
+        "only": None if token.scope is TokenScope.ALL else token.scope.value,
+        "author": token.author,
+        "since_wall": token.since_wall,
+        "expires_wall": token.expires_wall,
+    }

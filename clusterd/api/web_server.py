@@ -1,0 +1,229 @@
+"""The API socket of the unprivileged web process, `clusterd-web`.
+
+The socket grants almost nothing: each request carries a user's token, and only methods
+declared with `web=` are served. The daemon does not trust that process to behave, so
+every connection counts against a budget, whatever it sends.
+"""
+
+import asyncio
+import contextlib
+import socket
+import time
+from collections.abc import Callable, Coroutine
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import TypeVar, cast
+
+from clusterd.api.authorization import Caller, token_digest
+from clusterd.api.backend import Backend
+from clusterd.api.errors import forbidden, unauthenticated, usage_error
+from clusterd.api.handlers import METHODS
+from clusterd.api.protocol import (
+    WEB_REQUEST_BYTES,
+    WEB_REQUESTS_MAX,
+    Done,
+    Fault,
+    Request,
+)
+from clusterd.api.registry import Web
+from clusterd.api.server import ApiServer, listen_unix
+from clusterd.api.time_budget import TimeBudget
+from clusterd.config.loader import Loaded
+from clusterd.model.cluster import ClusterState
+from clusterd.model.note import Level, Note
+from clusterd.model.transition import Transition
+from clusterd.model.user import Role, TokenKind, TokenScope
+from clusterd.net.listener import wait_readable
+from clusterd.state.user_tokens import find_token
+
+T = TypeVar("T")
+
+CONNECTION_OVERHEAD = 0.0005
+"""Seconds charged for the transport's callbacks, which run outside any coroutine."""
+ACCEPT_RETRY = 0.1
+TIMEOUT_MAX = 30.0
+REFUSAL_AUDIT_INTERVAL = 1.0
+"""Refusals of unauthenticated requests are logged at most this often."""
+ORIGIN_MAX = 64
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WebBudget:
+    """The shares of the event loop and the planner; bursts are in seconds."""
+
+    loop_share: float = 0.1
+    loop_burst: float = 0.05
+    planner_share: float = 0.25
+    planner_burst: float = 1.0
+
+
+class WebServer(ApiServer):
+    """Serves the holders of user tokens, within a budget."""
+
+    _requests_max = WEB_REQUESTS_MAX
+    _request_bytes = WEB_REQUEST_BYTES
+    _lingers = False
+
+    def __init__(
+        self,
+        backend: Backend,
+        on_error: Callable[[str, BaseException], None] | None = None,
+        log: Callable[[Note], None] | None = None,
+        budget: WebBudget | None = None,
+    ) -> None:
+        budget = budget or WebBudget()
+        planner = TimeBudget(budget.planner_share, budget.planner_burst)
+        limited = cast("Backend", _LimitedPlanning(backend, planner))
+        super().__init__(limited, on_error, log)
+        self._budget = TimeBudget(budget.loop_share, budget.loop_burst)
+        self._acceptor: asyncio.Task[None] | None = None
+        self._listening: socket.socket | None = None
+        self._next_refusal_audit = 0.0
+        self._unlogged_refusals = 0
+
+    def start(self, path: Path) -> None:
+        """Listen on `path`. Raises OSError.
+
+        Anybody who reaches the socket's directory can connect. That directory's parent
+        is created for root only; the web process gets access by a bind mount.
+        """
+        path.parent.parent.mkdir(mode=0o700, exist_ok=True)
+        path.parent.mkdir(exist_ok=True)
+        path.parent.chmod(0o755)
+        self._listening = listen_unix(str(path), mode=0o666)
+        self._listening.listen()
+        self._listening.setblocking(False)  # noqa: FBT003
+        self._acceptor = asyncio.create_task(self._accept(self._listening))
+
+    async def stop_listening(self) -> None:
+        """Accept no more connections; open requests are still answered."""
+        if self._acceptor is not None and self._listening is not None:
+            self._acceptor.cancel()
+            await asyncio.wait([self._acceptor])
+            self._listening.close()
+
+    async def _accept(self, listening: socket.socket) -> None:
+        """Accept one connection at a time; over budget, they wait in the kernel."""
+        while True:
+            await wait_readable(listening)
+            await self._budget.wait()
+            self._budget.charge(CONNECTION_OVERHEAD)
+            try:
+                await self._budget.run(self._accept_one(listening))
+            except OSError:
+                await asyncio.sleep(ACCEPT_RETRY)
+
+    async def _accept_one(self, listening: socket.socket) -> None:
+        connection, _ = listening.accept()
+        protocol = partial(
+            asyncio.StreamReaderProtocol,
+            asyncio.StreamReader(limit=WEB_REQUEST_BYTES),
+            lambda reader, writer: self._metered(self._on_connection(reader, writer)),
+        )
+        await asyncio.get_running_loop().connect_accepted_socket(protocol, connection)
+
+    def _metered(self, work: Coroutine[None, None, T]) -> Coroutine[None, None, T]:
+        return self._budget.run(work)
+
+    def _caller(self, writer: asyncio.StreamWriter) -> Caller:
+        if writer.is_closing():
+            raise ConnectionResetError
+        return Caller(name="clusterd-web", role=Role.READ, origin="web")
+
+    def _authenticate(self, writer: asyncio.StreamWriter, request: Request) -> Caller:
+        """Identify the user by the token. `author` is the HTTP client's address."""
+        process, method = self._caller(writer), METHODS.get(request.verb)
+        origin = f"web {request.author[:ORIGIN_MAX]}".rstrip()
+        if not request.token and method is not None and method.web is Web.PROCESS:
+            return replace(process, origin=origin)
+        state, now = self._backend.state(), self._backend.now_wall()
+        token = find_token(state, token_digest(request.token), now)
+        if token is None or token.kind is TokenKind.LOGIN:
+            refusal = unauthenticated("the token is unknown, revoked or expired")
+            self._audit(replace(process, origin=origin), request, refusal.fault)
+            raise refusal
+        return Caller(name=token.user, role=token.role, origin=origin, token=token)
+
+    def _admit(self, caller: Caller, request: Request) -> Request:
+        method = METHODS.get(request.verb)
+        if method is None or method.web is Web.NONE:
+            raise forbidden(
+                f"permission denied: `{request.verb[:ORIGIN_MAX]}` is not available"
+                " over HTTP",
+                "use clusterctl",
+            )
+        is_limited = caller.token and caller.token.scope is TokenScope.LOAD_BALANCERS
+        if is_limited and method.web is not Web.LOAD_BALANCERS:
+            raise forbidden(
+                f"permission denied: this token is only for load balancers, not for"
+                f" `{method.name}`"
+            )
+        declared = {each.rstrip("?") for each in method.args.split()}
+        if unknown := sorted(request.args.keys() - declared):
+            raise usage_error(
+                f"`{method.name}` has no argument `{unknown[0][:ORIGIN_MAX]}`"
+            )
+        return replace(request, timeout=min(request.timeout, TIMEOUT_MAX))
+
+    def _audit(self, caller: Caller, request: Request, response: Done | Fault) -> None:
+        """Log as the other servers do, and a sample of the failed authentications."""
+        if caller.token is not None or not isinstance(response, Fault):
+            super()._audit(caller, request, response)
+        elif response.code == "E-UNAUTHENTICATED" and self._log is not None:
+            self._unlogged_refusals += 1
+            if (now := time.monotonic()) >= self._next_refusal_audit:
+                fields = {
+                    "origin": caller.origin,
+                    "count": str(self._unlogged_refusals),
+                }
+                text = f"authentication failed: {response.text}"
+                self._log(
+                    Note(name="audit", level=Level.NOTICE, text=text, fields=fields)
+                )
+                self._next_refusal_audit = now + REFUSAL_AUDIT_INTERVAL
+                self._unlogged_refusals = 0
+
+
+class _LimitedPlanning:
+    """A backend that has at most one request in the planner's queue.
+
+    The planner works in order, so a failover plan waits for at most that request.
+    """
+
+    def __init__(self, backend: Backend, budget: TimeBudget) -> None:
+        self._backend = backend
+        self._budget = budget
+        self._slot = asyncio.Lock()
+        self._running: asyncio.Task[object] | None = None
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._backend, name)
+
+    async def plan(self, state: ClusterState) -> Transition:
+        return await self._in_turn(lambda: self._backend.plan(state))
+
+    async def load_configuration(
+        self, text: str, file: str, stored: str = ""
+    ) -> Loaded:
+        return await self._in_turn(
+            lambda: self._backend.load_configuration(text, file, stored)
+        )
+
+    async def _in_turn(self, start: Callable[[], Coroutine[None, None, T]]) -> T:
+        async with self._slot:
+            # The planner also finishes a request whose caller has timed out.
+            if self._running is not None:
+                await asyncio.wait([self._running])
+            await self._budget.wait()
+            started = time.monotonic()
+            task = asyncio.create_task(start())
+            task.add_done_callback(partial(self._finished, started))
+            self._running = task
+            return await asyncio.shield(task)
+
+    def _finished(self, started: float, task: "asyncio.Task[T]") -> None:
+        self._budget.charge(time.monotonic() - started)
+        self._running = None
+        with contextlib.suppress(asyncio.CancelledError):
+            task.exception()  # Its caller may be gone.

@@ -1,0 +1,1 @@
+"""The web process, `clusterd-web`: REST API, Octavia API and dashboard."""

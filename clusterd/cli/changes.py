@@ -6,9 +6,9 @@ from typing import NotRequired, TypedDict, cast
 
 import click
 
+from clusterd.analysis.documents import OutlookDocument
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import ChangeAnswer
-from clusterd.cli.preview_documents import OutlookDocument
 from clusterd.cli.render.interruptions import render_interruptions
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import (

@@ -6,14 +6,24 @@ import time
 from collections.abc import Callable
 from typing import TypeAlias
 
+from clusterd.analysis.durations import DAY, HOUR, MINUTE, format_seconds, format_span
 from clusterd.model.durations import is_number, parse_seconds
+
+__all__ = [
+    "DAY",
+    "Calendar",
+    "format_clock",
+    "format_seconds",
+    "format_span",
+    "format_timestamp",
+    "parse_duration",
+    "parse_future",
+    "parse_past",
+]
 
 Calendar: TypeAlias = Callable[[float], time.struct_time]
 """Converts a Unix timestamp to a date: `time.localtime`, or `time.gmtime` in tests."""
 
-MINUTE = 60.0
-HOUR = 3600.0
-DAY = 86_400.0
 _TIME = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?")
 
 
@@ -53,25 +63,6 @@ def parse_past(text: str, now_wall: float, calendar: Calendar) -> float:
     if _TIME.fullmatch(text.strip()) is None:
         return now_wall - parse_duration(text)
     return parse_future(text, now_wall, calendar) - DAY
-
-
-def format_span(seconds: float) -> str:
-    """Format as `41s`, `12min`, `3h 05min` or `3d 04h`: at most two units."""
-    whole = max(0, int(seconds))
-    if whole < MINUTE:
-        return f"{whole}s"
-    if whole < HOUR:
-        return f"{whole // 60}min"
-    if whole < DAY:
-        return f"{whole // 3600}h {whole % 3600 // 60:02d}min"
-    return f"{whole // 86400}d {whole % 86400 // 3600:02d}h"
-
-
-def format_seconds(seconds: float) -> str:
-    """Format as `0.2 s` or `12 s`; from one minute on, like `format_span`."""
-    if seconds < 10:
-        return f"{seconds:.1f} s"
-    return f"{seconds:.0f} s" if seconds < MINUTE else format_span(seconds)
 
 
 def format_clock(wall: float, now_wall: float, calendar: Calendar) -> str:

@@ -3,22 +3,17 @@
 from dataclasses import replace
 from typing import cast
 
+from clusterd.analysis.documents import OutlookDocument
+from clusterd.analysis.preview import preview_change, preview_scenario
+from clusterd.analysis.scenario import LiveScenario
 from clusterd.api.protocol import Json
 from clusterd.cli.config_files import ConfigFile
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.forecast import forecast
-from clusterd.cli.preview_documents import (
-    BreakDocument,
-    ComparisonDocument,
-    OutlookDocument,
-    RolloutDocument,
-)
+from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import format_diagnostics
-from clusterd.cli.scenario import LiveScenario, live_scenario
+from clusterd.cli.scenario import live_scenario
 from clusterd.cli.session import Session
-from clusterd.cli.simulation import simulation_document
 from clusterd.model.configuration import Configuration
-from clusterd.model.rollout import Rollout
 from clusterd.state.fail_counts import end_pauses
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data
@@ -26,7 +21,7 @@ from clusterd.wire.codec import from_data
 
 def preview_configuration(session: Session, configuration: Json) -> OutlookDocument:
     """Return the effects of applying a configuration. Raises ApiError."""
-    return _preview(_with_configuration(live_scenario(session), configuration))
+    return preview_scenario(_with_configuration(live_scenario(session), configuration))
 
 
 def with_config_text(
@@ -60,49 +55,4 @@ def _with_configuration(scenario: LiveScenario, configuration: Json) -> LiveScen
 
 def preview_state(session: Session, state: Json) -> OutlookDocument:
     """Return the effects of a changed replicated state. Raises ApiError."""
-    scenario = live_scenario(session)
-    current = scenario.state
-    changed = from_data(Replicated, state)
-    view = changed.view(has_quorum=current.has_quorum, now_wall=current.now_wall)
-    return _preview(replace(scenario, state=view))
-
-
-def _preview(scenario: LiveScenario) -> OutlookDocument:
-    steps = 0
-    interruptions: dict[str, BreakDocument] = {}
-    rollouts: dict[str, RolloutDocument] = {}
-    for simulation, transition, repeated_steps in forecast(scenario.with_sample()):
-        document = simulation_document(simulation)
-        steps += len(document["steps"]) + repeated_steps
-        for each in document["interruptions"]:
-            before = interruptions.get(each["resource"])
-            interruptions[each["resource"]] = _merge(before, each) if before else each
-        for rollout in transition.rollouts:
-            rollouts.setdefault(rollout.clone, _rollout_document(rollout))
-    return {
-        "steps": steps,
-        "interruptions": list(interruptions.values()),
-        "rollouts": list(rollouts.values()),
-    }
-
-
-def _merge(first: BreakDocument, then: BreakDocument) -> BreakDocument:
-    """Return the worse interruption of a clone, or the sum for another resource."""
-    if first["copies"]:
-        return min(first, then, key=lambda each: each["staying"])
-    if first["seconds"] is None or then["seconds"] is None:
-        return then
-    return {
-        **then,
-        "seconds": first["seconds"] + then["seconds"],
-        "measured": first["measured"] and then["measured"],
-        "outage": first["outage"] or then["outage"],
-    }
-
-
-def _rollout_document(rollout: Rollout) -> RolloutDocument:
-    document: RolloutDocument = {
-        "resource": rollout.clone,
-        "instances": [[each.instance, each.node] for each in rollout.outdated],
-    }
-    return {**document, "unlisted": rollout.unlisted} if rollout.unlisted else document
+    return preview_change(live_scenario(session), state)

@@ -2,15 +2,15 @@
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypedDict
 
 from clusterd import __version__
+from clusterd.analysis.documents import ReplayDocument, SavedInputDocument
+from clusterd.analysis.scenario import LiveScenario
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
 from clusterd.cli.durations import Calendar, format_timestamp
 from clusterd.cli.errors import api_error, os_error_text
 from clusterd.cli.layout import Cell, Lines, Span, Style, line, table
-from clusterd.cli.scenario import LiveScenario
 from clusterd.host.transition_store import (
     TRANSITIONS_DIRECTORY,
     SavedHeader,
@@ -21,24 +21,6 @@ from clusterd.host.transition_store import (
     transition_digest,
 )
 from clusterd.policy.plan import plan
-
-
-class SavedInputDocument(TypedDict):
-    """The header of a saved scheduler input. `program`: the version that saved it."""
-
-    transition: str
-    at_wall: float
-    index: int
-    program: str
-    digest: str
-    summary: list[str]
-
-
-class ReplayDocument(SavedInputDocument):
-    """The result of a replay. `same`: the transition is identical to the original."""
-
-    replayed_by: str
-    same: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import TypedDict, assert_never
+from typing import TypedDict
 
 import click
 
@@ -11,7 +11,6 @@ from clusterd.cli.options import combine
 from clusterd.model.integers import clamped_int
 from clusterd.model.result import ExitCode
 from clusterd.policy.events import (
-    ClearHistoryEvent,
     Event,
     NodeChange,
     NodeEvent,
@@ -151,34 +150,6 @@ def _parse_exit_code(word: str) -> int:
         raise CommandLineError(
             f"invalid exit code `{word}`; use 0 to 255, or {names}"
         ) from None
-
-
-_EVENT_TEXTS = {
-    NodeChange.UP: "joins",
-    NodeChange.DOWN: "is powered off",
-    NodeChange.FAIL: "is lost (state unknown)",
-    NodeChange.DRAIN: "is drained",
-    TicketChange.GRANT: "is granted",
-    TicketChange.REVOKE: "is revoked",
-    TicketChange.STANDBY: "is put in standby",
-}
-
-
-def format_event(event: Event) -> str:
-    """Describe an event for the user."""
-    match event:
-        case NodeEvent(change=change, node=node):
-            return f"{node} {_EVENT_TEXTS[change]}"
-        case TicketEvent(change=change, ticket=ticket):
-            return f"ticket {ticket} {_EVENT_TEXTS[change]}"
-        case QuorumEvent(quorate=quorate):
-            return "quorum is gained" if quorate else "quorum is lost"
-        case OperationEvent(resource=resource, task=task, node=node, code=code):
-            return f"{task} of {resource} on {node} ends with exit code {code}"
-        case ClearHistoryEvent(scope=memory, resource=resource, node=node):
-            return f"history of {resource} on {node} is cleared ({memory.value})"
-        case _:
-            assert_never(event)
 
 
 def parse_timestamp(text: str) -> float:

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from statistics import median
 
-from clusterd.cli.explanation import explain_resource
-from clusterd.cli.scenario import LiveScenario
+from clusterd.analysis.explanation import explain_resource
+from clusterd.analysis.scenario import LiveScenario
 from clusterd.coordinator.effects import Effect, Plan
 from clusterd.coordinator.machine import CoordinatorMachine
 from clusterd.coordinator.membership import Context

@@ -5,28 +5,27 @@ from typing import TypedDict, Unpack
 
 import click
 
-from clusterd.api.client import ApiError
-from clusterd.api.errors import unknown_node, unknown_resource
-from clusterd.api.protocol import Exit
-from clusterd.cli.click_types import Command
-from clusterd.cli.errors import CommandLineError, api_error, os_error_text
-from clusterd.cli.explanation import (
+from clusterd.analysis.explanation import (
     ExplanationDocument,
     PlacementReport,
     explain_resource,
     explanation_document,
 )
+from clusterd.analysis.scenario import (
+    LiveScenario,
+    Scenario,
+)
+from clusterd.api.client import ApiError
+from clusterd.api.errors import unknown_node, unknown_resource
+from clusterd.api.protocol import Exit
+from clusterd.cli.click_types import Command
+from clusterd.cli.errors import CommandLineError, api_error, os_error_text
 from clusterd.cli.options import complete_nodes, complete_resources, session_options
 from clusterd.cli.render.explain import render_explanation
 from clusterd.cli.render.waits import render_waits
 from clusterd.cli.render.why_not import render_why_not
 from clusterd.cli.replay import replay
-from clusterd.cli.scenario import (
-    LiveScenario,
-    Scenario,
-    live_scenario,
-    read_cib_scenario,
-)
+from clusterd.cli.scenario import live_scenario, read_cib_scenario
 from clusterd.cli.session import Session, now_wall
 from clusterd.cli.simulation_events import parse_timestamp
 from clusterd.config.cib.errors import CibError

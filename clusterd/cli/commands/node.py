@@ -5,6 +5,7 @@ from typing import Unpack, get_args
 
 import click
 
+from clusterd.analysis.status_text import leaf_resources
 from clusterd.api.protocol import Json
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
@@ -22,7 +23,7 @@ from clusterd.cli.options import (
     session_options,
 )
 from clusterd.cli.render.history import render_history
-from clusterd.cli.render.inventory import leaf_resources, render_nodes, render_resources
+from clusterd.cli.render.inventory import render_nodes, render_resources
 from clusterd.cli.session import Session
 from clusterd.state.documents import NodeDocument, NodeStateName
 

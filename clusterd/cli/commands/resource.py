@@ -4,12 +4,13 @@ from collections.abc import Sequence
 
 import click
 
+from clusterd.analysis.status_text import leaf_resources
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import BLANK_LINE
 from clusterd.cli.options import FORMATS, complete_resources, session_options
-from clusterd.cli.render.inventory import leaf_resources, render_resources, render_usage
+from clusterd.cli.render.inventory import render_resources, render_usage
 from clusterd.cli.session import Session
 from clusterd.state.documents import ResourceDocument, StatusDocument, UsageDocument
 

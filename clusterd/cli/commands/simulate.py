@@ -10,6 +10,18 @@ from typing import Unpack
 
 import click
 
+from clusterd.analysis.documents import ReplayDocument, SavedInputDocument
+from clusterd.analysis.scenario import (
+    LiveScenario,
+    Scenario,
+)
+from clusterd.analysis.simulation import (
+    Simulation,
+    SimulationDocument,
+    run_simulation,
+    run_with_failures,
+    simulation_document,
+)
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_files import FileOptions, read_config_file
@@ -19,27 +31,13 @@ from clusterd.cli.options import session_options
 from clusterd.cli.preview import with_config_text
 from clusterd.cli.render.simulation import render_simulation
 from clusterd.cli.replay import (
-    ReplayDocument,
-    SavedInputDocument,
     list_saved_inputs,
     render_replay_result,
     render_saved_inputs,
     replay,
 )
-from clusterd.cli.scenario import (
-    LiveScenario,
-    Scenario,
-    live_scenario,
-    read_cib_scenario,
-)
+from clusterd.cli.scenario import live_scenario, read_cib_scenario
 from clusterd.cli.session import Session, inform, now_wall
-from clusterd.cli.simulation import (
-    Simulation,
-    SimulationDocument,
-    run_simulation,
-    run_with_failures,
-    simulation_document,
-)
 from clusterd.cli.simulation_events import (
     EventOptions,
     event_options,

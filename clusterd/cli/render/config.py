@@ -1,5 +1,6 @@
 """Render configuration diagnostics, differences and the version log."""
 
+from clusterd.analysis.documents import OutlookDocument
 from clusterd.api.responses import (
     ConfigVersionDocument,
     DiagnosticDocument,
@@ -17,7 +18,7 @@ from clusterd.cli.layout import (
     table,
     wrap_lines,
 )
-from clusterd.cli.preview_documents import ComparisonDocument, OutlookDocument
+from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.interruptions import render_interruptions
 
 _STYLES = {"added": Style.GOOD, "removed": Style.BAD, "changed": Style.WARN}

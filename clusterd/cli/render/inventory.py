@@ -1,8 +1,14 @@
 """Render tables of nodes, resources and resource usage."""
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from typing import Literal
 
+from clusterd.analysis.status_text import (
+    is_last_known,
+    is_silent,
+    leaf_resources,
+    resource_detail,
+)
 from clusterd.cli.durations import format_seconds, format_span
 from clusterd.cli.layout import Cell, Lines, Span, Style, table
 from clusterd.state.documents import (
@@ -32,17 +38,6 @@ _STYLES = {
 def state_span(word: str, shown: str = "") -> Span:
     """Return a state in its style; unlisted states are styled as warnings."""
     return Span(shown or word, _STYLES.get(word, Style.WARN))
-
-
-def is_silent(node: NodeDocument, document: StatusDocument) -> bool:
-    """Tell whether a node is not heard, and no majority can record its loss."""
-    is_unheard = not node.get("reachable", True)  # Absent from older daemons.
-    return is_unheard and node["member_state"] == "online" and is_last_known(document)
-
-
-def is_last_known(document: StatusDocument) -> bool:
-    """Tell whether the states of nodes and resources may have changed since."""
-    return not document["quorum"]["has"]
 
 
 def node_state_span(node: NodeDocument, document: StatusDocument) -> Span:
@@ -149,15 +144,6 @@ def _by_node(document: StatusDocument, width: int) -> Lines:
     return table(("NODE", "", _state_title(document), "SINCE", "NOTE"), rows, width)
 
 
-def leaf_resources(resources: Iterable[ResourceDocument]) -> Iterable[ResourceDocument]:
-    """Yield the primitives and clone instances inside these resources."""
-    for each in resources:
-        if each["members"]:
-            yield from leaf_resources(each["members"])
-        else:
-            yield each
-
-
 def _leaf_row(resource: ResourceDocument, now: float) -> tuple[Cell, ...]:
     row = _resource_row(resource, now, "  ", is_wide=False)
     return (*row[:3], *row[4:6])
@@ -189,7 +175,7 @@ def _resource_row(
     since = resource["since_wall"]
     return (
         f"{indent}{resource['name']}",
-        _detail(resource),
+        resource_detail(resource),
         state_span(resource["state"], resource.get("role", "")),
         _format_nodes(resource, remotes),
         "" if since is None else format_span(now - since),
@@ -215,19 +201,6 @@ def _join(nodes: list[str], remotes: Collection[str]) -> str:
     if (count := len(nodes) - len(named)) <= REMOTES_NAMED:
         return " ".join(nodes)
     return f"{' '.join(named)}{' and ' if named else ''}{count} remote members"
-
-
-def _detail(resource: ResourceDocument) -> str:
-    match resource["kind"]:
-        case "clone" | "bundle":
-            return f"{resource['kind']} {resource['running']}/{resource['expected']}"
-        case "group":
-            parts = resource["members"]
-            up = sum(each["state"] == "started" for each in parts)
-            address = f" {resource['address']}" if resource["address"] else ""
-            return f"group {up}/{len(parts)}{address}"
-        case "primitive":
-            return resource["address"] or ""
 
 
 def render_usage(usage: Sequence[UsageDocument], width: int) -> Lines:

@@ -2,6 +2,12 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from clusterd.analysis.status_text import (
+    certificate_text,
+    format_size,
+    member_rank,
+    proxy_notes,
+)
 from clusterd.cli.durations import format_span
 from clusterd.cli.layout import (
     BLANK_LINE,
@@ -16,7 +22,6 @@ from clusterd.cli.layout import (
     wrap_lines,
 )
 from clusterd.state.balancer_documents import (
-    CertificateDocument,
     ListenerDocument,
     LoadBalancerDocument,
     LoadBalancerSummary,
@@ -55,29 +60,12 @@ def _summary_row(each: LoadBalancerSummary) -> tuple[Cell, ...]:
         " ".join(ports) if len(ports) <= _PORTS_MAX else f"{len(ports)} ports",
         f"{each['usable']} of {each['members']} up" if is_seen else "",
         str(each["sessions"]) if is_seen else "",
-        "; ".join(_proxy_notes(each)),
+        "; ".join(proxy_notes(each)),
     )
 
 
 def _styled(word: str) -> Span:
     return Span(word, _STYLES.get(word, Style.PLAIN))
-
-
-def _proxy_notes(document: LoadBalancerSummary) -> Iterator[str]:
-    if document["last_known"]:
-        yield (
-            "this node has no quorum; which servers are drained and where"
-            " resources run may be out of date"
-        )
-    for each in document["proxies"]:
-        node, cause = each["node"], f": {each['error']}" if each["error"] else ""
-        if each["version"] not in (0, document["version"]):
-            versions = f"v{each['version']}, not v{document['version']}"
-            yield f"{node} still serves configuration {versions}{cause}"
-        elif cause:
-            yield f"{node} could not load the latest configuration{cause}"
-        if each["trouble"]:
-            yield f"no statistics from {node}: {each['trouble']}"
 
 
 def render_load_balancer(
@@ -92,8 +80,8 @@ def render_load_balancer(
         if len(pools) > ROWS_MAX:
             shown_pools = sorted(pools, key=_usable_share)[:ROWS_MAX]
         if len(members) > MEMBERS_MAX:
-            unusual = [each for each in members if _rank(each[1]) < 3]
-            shown = sorted(unusual, key=lambda each: _rank(each[1]))[:MEMBERS_MAX]
+            unusual = [each for each in members if member_rank(each[1]) < 3]
+            shown = sorted(unusual, key=lambda each: member_rank(each[1]))[:MEMBERS_MAX]
     tables = (
         _table(
             ("LISTENER", "PORT", "PROTOCOL", "POOLS", *_TRAFFIC, "CERTIFICATE"),
@@ -150,7 +138,7 @@ def _heading(document: LoadBalancerDocument) -> Iterator[Line]:
         yield line(f"Proxies on {nodes}.{view if seen_by else ''}")
     if document["state"] == "stopped" or document["holder"] is None:
         yield line(f"Not serving traffic; see: clusterctl explain {_address(document)}")
-    for note in _proxy_notes(document):
+    for note in proxy_notes(document):
         yield line(Span("⚠ ", Style.WARN), note)
 
 
@@ -171,17 +159,8 @@ def _listener_row(listener: ListenerDocument, now_wall: float) -> tuple[Cell, ..
         protocol,
         (" ".join(listener["pools"]) + routes).strip(),
         *_traffic_cells(listener["traffic"]),
-        ", ".join(_certificate(each, now_wall) for each in certificates),
+        ", ".join(certificate_text(each, now_wall) for each in certificates),
     )
-
-
-def _certificate(certificate: CertificateDocument, now_wall: float) -> str:
-    name, expires = certificate["secret"], certificate["expires_wall"]
-    if expires is None:
-        return name
-    if expires < now_wall:
-        return f"{name} EXPIRED {format_span(now_wall - expires)} ago"
-    return f"{name} expires in {format_span(expires - now_wall)}"
 
 
 def _usable_share(pool: PoolDocument) -> float:
@@ -206,15 +185,6 @@ def _pool_row(pool: PoolDocument, document: LoadBalancerDocument) -> tuple[Cell,
 
 def _open_sessions(members: Iterable[PoolServerDocument]) -> int:
     return sum(each["traffic"]["sessions"] for each in members if each["traffic"])
-
-
-def _rank(member: PoolServerDocument) -> int:
-    """Return 0 for the members that most need attention, and 3 for ordinary ones."""
-    if member["health"] == "down" or member["disagree"]:
-        return 0
-    if member["held"] or member["mode"] == "drain":
-        return 1
-    return 2 if member["reason"] else 3
 
 
 def _member_row(pool: PoolDocument, member: PoolServerDocument) -> tuple[Cell, ...]:
@@ -242,12 +212,7 @@ def _traffic_cells(traffic: TrafficDocument | None) -> tuple[str, ...]:
     return (
         str(traffic["sessions"]),
         str(traffic["requests"] or traffic["total_sessions"]),
-        _size(traffic["bytes_in"]),
-        _size(traffic["bytes_out"]),
+        format_size(traffic["bytes_in"]),
+        format_size(traffic["bytes_out"]),
         str(traffic["errors"]),
     )
-
-
-def _size(count: int) -> str:
-    power = min(4, max(0, count.bit_length() - 1) // 10)
-    return f"{count / 1024**power:.1f}{'KMGT'[power - 1]}" if power else str(count)

@@ -1,6 +1,6 @@
 """The Nagios plugin output and exit code of `status --check`."""
 
-from clusterd.cli.render.inventory import is_silent
+from clusterd.analysis.status_text import is_silent
 from clusterd.state.documents import NodeStateName, StatusDocument
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)

@@ -3,6 +3,13 @@
 from collections import Counter
 from datetime import UTC, datetime
 
+from clusterd.analysis.documents import BreakDocument
+from clusterd.analysis.simulation import (
+    NodeStateDocument,
+    PlaceDocument,
+    SimulationDocument,
+)
+from clusterd.analysis.simulation_steps import StepDocument
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.layout import (
     BLANK_LINE,
@@ -15,9 +22,6 @@ from clusterd.cli.layout import (
     table,
     wrap_lines,
 )
-from clusterd.cli.preview_documents import BreakDocument
-from clusterd.cli.simulation import NodeStateDocument, PlaceDocument, SimulationDocument
-from clusterd.cli.simulation_steps import StepDocument
 
 
 def render_simulation(document: SimulationDocument, width: int | None) -> Lines:

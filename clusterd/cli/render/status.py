@@ -3,6 +3,12 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from clusterd.analysis.status_text import (
+    HOLD_PHRASES,
+    hold_subject,
+    is_silent,
+    staleness_note,
+)
 from clusterd.cli.durations import Calendar, format_clock, format_span
 from clusterd.cli.layout import (
     BLANK_LINE,
@@ -17,8 +23,6 @@ from clusterd.cli.layout import (
 from clusterd.cli.render.inventory import (
     REMOTES_NAMED,
     Grouping,
-    is_last_known,
-    is_silent,
     render_nodes,
     render_resources,
     state_span,
@@ -31,9 +35,6 @@ from clusterd.state.documents import (
 )
 from clusterd.state.name_lists import abbreviate
 
-FRESH_WITHIN = 2.0
-"""Seconds without leader contact before the status is marked as stale."""
-
 _HEALTH_STYLES = {
     "OK": Style.GOOD,
     "DEGRADED": Style.WARN,
@@ -41,7 +42,6 @@ _HEALTH_STYLES = {
     "UNKNOWN": Style.WARN,
 }
 _TITLE_WIDTH = 10
-_HOLD_PHRASES = {"ban": "banned from", "pin": "pinned to", "wait": "waits for"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -113,7 +113,7 @@ def _header(document: StatusDocument, layout: StatusLayout) -> Lines:
     head = flow_parts(
         [title, *(line(each) for each in facts if each)], layout.width, indent, gap=3
     )
-    staleness = _staleness_note(document)
+    staleness = staleness_note(document)
     notes = [staleness] if staleness else []
     if full_members is not None:
         names = ", ".join(full_members)
@@ -157,19 +157,6 @@ def _running_operations(document: StatusDocument) -> str:
     others = f" and {len(operations) - 1} more" if len(operations) > 1 else ""
     what = f"{first['operation']} {first['resource']} on {first['node']}"
     return f": {what}{' (draining)' if 'waits_for' in first else ''}{others}"
-
-
-def _staleness_note(document: StatusDocument) -> str:
-    age = document["freshness"]["age"]
-    if document["quorum"]["has"] and age is not None and age <= FRESH_WITHIN:
-        return ""
-    node = document["node"]
-    known = (
-        "no contact with a Raft leader" if age is None else f"{format_span(age)} old"
-    )
-    if is_last_known(document):
-        return f"last known state on {node} ({known}); it may have changed since"
-    return f"local view of {node} ({known}); other nodes may have newer data"
 
 
 @dataclass(frozen=True, slots=True)
@@ -235,7 +222,7 @@ def _holds(document: StatusDocument, layout: StatusLayout) -> list[_Note]:
         kind, resource = group[0]["kind"], group[0]["resource"]
         what = f"{len(group)} remote members in {kind}"
         if resource:
-            phrase = _HOLD_PHRASES.get(kind, kind)
+            phrase = HOLD_PHRASES.get(kind, kind)
             what = f"{resource} {phrase} {len(group)} remote members"
         names = abbreviate(each["node"] or "" for each in group)
         notes.append(_Note(Span("•"), f"{what}: {names}", "clusterctl status NODE"))
@@ -243,18 +230,7 @@ def _holds(document: StatusDocument, layout: StatusLayout) -> list[_Note]:
 
 
 def _hold(hold: HoldDocument, now: float, layout: StatusLayout) -> _Note:
-    kind = hold["kind"]
-    if "server" in hold:
-        what = f"{hold['resource']}/{hold['server']} drained"
-    elif constraint := hold.get("constraint"):  # Absent from older daemons.
-        what = constraint
-    elif hold["node"] and hold["resource"]:
-        what = f"{hold['resource']} {_HOLD_PHRASES.get(kind, kind)} {hold['node']}"
-        what += " (promoted role)" if hold.get("promoted") else ""
-    elif hold["node"]:
-        what = f"node {hold['node']} {kind}"
-    else:
-        what = f"{hold['resource'] or 'cluster'} {kind}"
+    what = hold_subject(hold)
     words = [what, f"since {format_clock(hold['since_wall'], now, layout.calendar)}"]
     if hold["author"]:
         words.append(f"by {hold['author']}")

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.cli.explanation import explain_resource
+from clusterd.analysis.explanation import explain_resource
+from clusterd.analysis.scenario import LiveScenario
+from clusterd.analysis.simulation import run_simulation, simulation_document
 from clusterd.cli.layout import plain_text
 from clusterd.cli.render.explain import render_explanation
 from clusterd.cli.render.simulation import render_simulation
 from clusterd.cli.render.why_not import render_why_not
-from clusterd.cli.scenario import LiveScenario
-from clusterd.cli.simulation import run_simulation, simulation_document
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import NodeChange, NodeEvent

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.cli.scenario import lease_waits
+from clusterd.analysis.scenario import lease_waits
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.names import NodeName
 from clusterd.state.replicated import Replicated

@@ -8,10 +8,10 @@ from itertools import pairwise
 
 import pytest
 
-from clusterd.cli.explanation import explain_resource
+from clusterd.analysis.explanation import explain_resource
+from clusterd.analysis.scenario import LiveScenario
 from clusterd.cli.layout import plain_text
 from clusterd.cli.render.explain import render_explanation
-from clusterd.cli.scenario import LiveScenario
 from clusterd.config.loader import load
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.backoff import retries_enabled

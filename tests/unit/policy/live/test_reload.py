@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.analysis.explanation import explain_resource
+from clusterd.analysis.scenario import LiveScenario
 from clusterd.api.handlers import METHODS
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.protocol import Request
-from clusterd.cli.explanation import explain_resource
-from clusterd.cli.scenario import LiveScenario
 from clusterd.config.loader import load
 from clusterd.model.agent import (
     AgentMetadata,

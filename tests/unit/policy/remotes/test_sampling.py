@@ -5,11 +5,11 @@ from functools import cache
 
 import pytest
 
+from clusterd.analysis.explanation import explain_resource
+from clusterd.analysis.scenario import LiveScenario
+from clusterd.analysis.simulation import run_simulation, simulation_document
 from clusterd.api.config_checks import warn_large_main_plan
 from clusterd.api.plan_view import plan_lines
-from clusterd.cli.explanation import explain_resource
-from clusterd.cli.scenario import LiveScenario
-from clusterd.cli.simulation import run_simulation, simulation_document
 from clusterd.config.loader import load
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import NodeName

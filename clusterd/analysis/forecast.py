@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from clusterd.cli.scenario import LiveScenario
-from clusterd.cli.simulation import Simulation, run_simulation
+from clusterd.analysis.scenario import LiveScenario
+from clusterd.analysis.simulation import Simulation, run_simulation
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import history_name
 from clusterd.model.result import ExitCode, OperationResult, Outcome

@@ -5,8 +5,8 @@ from dataclasses import asdict, dataclass, is_dataclass
 from enum import Enum
 from typing import Annotated, TypedDict
 
+from clusterd.analysis.scenario import LiveScenario, Scenario
 from clusterd.api.protocol import Json
-from clusterd.cli.scenario import LiveScenario, Scenario
 from clusterd.model.backoff import next_attempt
 from clusterd.model.clone_timeouts import deferred_restarts
 from clusterd.model.history import HistoryEntry

@@ -1,14 +1,12 @@
-"""Run the scheduler for `clusterctl simulate` and build the command's JSON output."""
+"""Simulate events on a scenario and describe the resulting transition as JSON."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple, NotRequired, TypedDict
+from typing import NamedTuple, NotRequired, TypedDict, assert_never
 
-from clusterd.cli.preview_documents import BreakDocument
-from clusterd.cli.replay import ReplayDocument
-from clusterd.cli.scenario import Scenario, ScenarioResult
-from clusterd.cli.simulation_events import format_event
-from clusterd.cli.simulation_steps import (
+from clusterd.analysis.documents import BreakDocument, ReplayDocument
+from clusterd.analysis.scenario import Scenario, ScenarioResult
+from clusterd.analysis.simulation_steps import (
     StepDocument,
     build_steps,
     format_blocked_step,
@@ -16,7 +14,16 @@ from clusterd.cli.simulation_steps import (
 )
 from clusterd.model.names import NodeName
 from clusterd.policy.decide import Decision
-from clusterd.policy.events import Event, OperationEvent
+from clusterd.policy.events import (
+    ClearHistoryEvent,
+    Event,
+    NodeChange,
+    NodeEvent,
+    OperationEvent,
+    QuorumEvent,
+    TicketChange,
+    TicketEvent,
+)
 from clusterd.policy.explain.describer import Describer
 from clusterd.policy.explain.hypothetical import Votes
 from clusterd.policy.explain.injected_failures import failing_actions
@@ -174,6 +181,34 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
         recheck_at=world.recheck,
         warnings=[*simulation.scenario.warnings, *world.notices],
     )
+
+
+_EVENT_TEXTS = {
+    NodeChange.UP: "joins",
+    NodeChange.DOWN: "is powered off",
+    NodeChange.FAIL: "is lost (state unknown)",
+    NodeChange.DRAIN: "is drained",
+    TicketChange.GRANT: "is granted",
+    TicketChange.REVOKE: "is revoked",
+    TicketChange.STANDBY: "is put in standby",
+}
+
+
+def format_event(event: Event) -> str:
+    """Describe an event for the user."""
+    match event:
+        case NodeEvent(change=change, node=node):
+            return f"{node} {_EVENT_TEXTS[change]}"
+        case TicketEvent(change=change, ticket=ticket):
+            return f"ticket {ticket} {_EVENT_TEXTS[change]}"
+        case QuorumEvent(quorate=quorate):
+            return "quorum is gained" if quorate else "quorum is lost"
+        case OperationEvent(resource=resource, task=task, node=node, code=code):
+            return f"{task} of {resource} on {node} ends with exit code {code}"
+        case ClearHistoryEvent(scope=memory, resource=resource, node=node):
+            return f"history of {resource} on {node} is cleared ({memory.value})"
+        case _:
+            assert_never(event)
 
 
 def _takes_effect(

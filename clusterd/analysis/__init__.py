@@ -1,0 +1,1 @@
+"""Explanations, simulations and previews for `clusterctl` and the web process."""

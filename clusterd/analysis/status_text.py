@@ -1,0 +1,150 @@
+"""Interpret and word the API's documents, without layout; cheap to import."""
+
+from collections.abc import Iterable, Iterator
+
+from clusterd.analysis.documents import BreakDocument
+from clusterd.analysis.durations import format_seconds, format_span
+from clusterd.state.balancer_documents import (
+    CertificateDocument,
+    LoadBalancerSummary,
+    PoolServerDocument,
+)
+from clusterd.state.documents import (
+    HoldDocument,
+    NodeDocument,
+    ResourceDocument,
+    StatusDocument,
+)
+
+FRESH_WITHIN = 2.0
+"""Seconds without leader contact before the status is marked as stale."""
+
+
+HOLD_PHRASES = {"ban": "banned from", "pin": "pinned to", "wait": "waits for"}
+
+
+def is_silent(node: NodeDocument, document: StatusDocument) -> bool:
+    """Tell whether a node is not heard, and no majority can record its loss."""
+    is_unheard = not node.get("reachable", True)  # Absent from older daemons.
+    return is_unheard and node["member_state"] == "online" and is_last_known(document)
+
+
+def is_last_known(document: StatusDocument) -> bool:
+    """Tell whether the states of nodes and resources may have changed since."""
+    return not document["quorum"]["has"]
+
+
+def leaf_resources(resources: Iterable[ResourceDocument]) -> Iterable[ResourceDocument]:
+    """Yield the primitives and clone instances inside these resources."""
+    for each in resources:
+        if each["members"]:
+            yield from leaf_resources(each["members"])
+        else:
+            yield each
+
+
+def staleness_note(document: StatusDocument) -> str:
+    """Return why the status may be out of date; empty if it is fresh."""
+    age = document["freshness"]["age"]
+    if document["quorum"]["has"] and age is not None and age <= FRESH_WITHIN:
+        return ""
+    node = document["node"]
+    known = (
+        "no contact with a Raft leader" if age is None else f"{format_span(age)} old"
+    )
+    if is_last_known(document):
+        return f"last known state on {node} ({known}); it may have changed since"
+    return f"local view of {node} ({known}); other nodes may have newer data"
+
+
+def hold_subject(hold: HoldDocument) -> str:
+    """Return what a hold does, such as `vip banned from n2`."""
+    kind = hold["kind"]
+    if "server" in hold:
+        what = f"{hold['resource']}/{hold['server']} drained"
+    elif constraint := hold.get("constraint"):  # Absent from older daemons.
+        what = constraint
+    elif hold["node"] and hold["resource"]:
+        what = f"{hold['resource']} {HOLD_PHRASES.get(kind, kind)} {hold['node']}"
+        what += " (promoted role)" if hold.get("promoted") else ""
+    elif hold["node"]:
+        what = f"node {hold['node']} {kind}"
+    else:
+        what = f"{hold['resource'] or 'cluster'} {kind}"
+    return what
+
+
+def resource_detail(resource: ResourceDocument) -> str:
+    """Return the address, or the kind with the number of running parts."""
+    match resource["kind"]:
+        case "clone" | "bundle":
+            return f"{resource['kind']} {resource['running']}/{resource['expected']}"
+        case "group":
+            parts = resource["members"]
+            up = sum(each["state"] == "started" for each in parts)
+            address = f" {resource['address']}" if resource["address"] else ""
+            return f"group {up}/{len(parts)}{address}"
+        case "primitive":
+            return resource["address"] or ""
+
+
+def proxy_notes(document: LoadBalancerSummary) -> Iterator[str]:
+    """Yield warnings about a load balancer's proxies."""
+    if document["last_known"]:
+        yield (
+            "this node has no quorum; which servers are drained and where"
+            " resources run may be out of date"
+        )
+    for each in document["proxies"]:
+        node, cause = each["node"], f": {each['error']}" if each["error"] else ""
+        if each["version"] not in (0, document["version"]):
+            versions = f"v{each['version']}, not v{document['version']}"
+            yield f"{node} still serves configuration {versions}{cause}"
+        elif cause:
+            yield f"{node} could not load the latest configuration{cause}"
+        if each["trouble"]:
+            yield f"no statistics from {node}: {each['trouble']}"
+
+
+def certificate_text(certificate: CertificateDocument, now_wall: float) -> str:
+    """Return a certificate's name and expiry."""
+    name, expires = certificate["secret"], certificate["expires_wall"]
+    if expires is None:
+        return name
+    if expires < now_wall:
+        return f"{name} EXPIRED {format_span(now_wall - expires)} ago"
+    return f"{name} expires in {format_span(expires - now_wall)}"
+
+
+def member_rank(member: PoolServerDocument) -> int:
+    """Return 0 for the members that most need attention, and 3 for ordinary ones."""
+    if member["health"] == "down" or member["disagree"]:
+        return 0
+    if member["held"] or member["mode"] == "drain":
+        return 1
+    return 2 if member["reason"] else 3
+
+
+def format_size(count: int) -> str:
+    """Format a number of bytes as `512` or `2.0K`."""
+    power = min(4, max(0, count.bit_length() - 1) // 10)
+    return f"{count / 1024**power:.1f}{'KMGT'[power - 1]}" if power else str(count)
+
+
+def interruption_text(interruption: BreakDocument) -> str:
+    """Return one sentence about an interrupted resource."""
+    name, seconds = interruption["resource"], interruption["seconds"]
+    if interruption["copies"]:
+        role = "promoted" if interruption["promoted"] else "running"
+        if interruption["outage"]:
+            return f"{name} will have no {role} instance"
+        share = f"{interruption['staying']} of {interruption['copies']}"
+        if interruption["promoted"]:
+            return f"{name}: {share} promoted instances stay promoted"
+        return f"{name}: {share} instances keep running"
+    if seconds is None:
+        return f"{name} stops and is not restarted"
+    if not interruption["measured"]:
+        least = f"at least {format_seconds(seconds)}" if seconds else "duration unknown"
+        return f"{name} is interrupted ({least})"
+    return f"{name} is interrupted for {format_seconds(seconds)}"

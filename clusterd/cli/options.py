@@ -140,6 +140,14 @@ yes_option = click.option(
 )
 
 
+def wait_option(purpose: str) -> Decorator:
+    """Return the option `--wait[=DURATION]`; its help begins with `purpose`."""
+    return click.option(
+        "--wait", "wait_for", cls=OptionalValueOption, bare="10min", type=Duration(),
+        help=f"{purpose} The limit is 10min; set another with --wait=DURATION.",
+    )  # fmt: skip
+
+
 change_options = combine(
     click.option(
         "--dry-run", is_flag=True,
@@ -151,10 +159,8 @@ change_options = combine(
         "--request-id", metavar="ID",
         help="Idempotency key: a retry with the same ID is applied only once.",
     ),
-    click.option(
-        "--wait", "wait_for", cls=OptionalValueOption, bare="10min", type=Duration(),
-        help="Wait until the resulting operations have finished (default on a"
-        " terminal). The limit is 10min; set another with --wait=DURATION.",
+    wait_option(
+        "Wait until the resulting operations have finished (default on a terminal)."
     ),
     click.option(
         "--no-wait", is_flag=True,

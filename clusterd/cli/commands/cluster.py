@@ -9,8 +9,9 @@ import click
 from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.cluster_health import health, info
+from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError, os_error_text
-from clusterd.cli.options import session_options, yes_option
+from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
 
 MEMBERSHIP_TIMEOUT = 30.0
@@ -76,6 +77,7 @@ cluster.add_lazy_commands("cluster_upgrade", "upgrade")
     " If omitted, the profile is `fast` when the daemon has real-time priority.",
 )
 @session_options()
+@direct_change("create a cluster on this node")
 def init(
     session: Session,
     cluster_name: str | None,
@@ -126,6 +128,7 @@ def init(
     help="Join as a witness, which votes but never runs resources.",
 )
 @session_options()
+@direct_change("join this node to a cluster")
 def join(
     session: Session,
     token: str,
@@ -161,8 +164,8 @@ def join(
     help="Skip a safety check. quorum: leave even if the cluster loses quorum;"
     " last-home: leave even if a resource has no other eligible node.",
 )  # fmt: skip
-@yes_option
 @session_options()
+@direct_change("remove this node from the cluster")
 def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
     """Remove this node from the cluster; its resources move or stop.
 

@@ -6,7 +6,8 @@ import click
 
 from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Group
-from clusterd.cli.options import session_options, yes_option
+from clusterd.cli.direct_changes import direct_change
+from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
 
 ROTATE_TIMEOUT = 120.0
@@ -44,8 +45,8 @@ def key() -> None:
     help="Skip a safety check. remotes: also leave out online remote members that do"
     " not respond; they lose their leases.",
 )  # fmt: skip
-@yes_option
 @session_options()
+@direct_change("rotate the cluster CA")
 def rotate(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
     """Create a new CA and stop trusting the old one.
 

@@ -6,7 +6,8 @@ import click
 
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
-from clusterd.cli.options import complete_nodes, session_options, yes_option
+from clusterd.cli.direct_changes import direct_change
+from clusterd.cli.options import complete_nodes, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Put
 from clusterd.config.editing.document import Path
@@ -83,6 +84,7 @@ def rename(session: Session, name: str, **options: Unpack[ConfigEditOptions]) ->
 @click.command(cls=Command)
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @session_options()
+@direct_change("transfer the coordinator role")
 def hand_over(session: Session, node: str | None) -> None:
     """Make NODE, or any eligible node, the coordinator (Raft leader).
 
@@ -100,8 +102,8 @@ def hand_over(session: Session, node: str | None) -> None:
 
 
 @click.command(cls=Command)
-@yes_option
 @session_options()
+@direct_change("remove all other nodes and continue with this one")
 def recover(session: Session, *, yes: bool) -> None:
     """Continue with this node alone after a majority is permanently lost.
 
@@ -137,8 +139,8 @@ def recover(session: Session, *, yes: bool) -> None:
 
 
 @click.command(cls=Command)
-@yes_option
 @session_options()
+@direct_change("delete the cluster on all nodes")
 def destroy(session: Session, *, yes: bool) -> None:
     """Delete the cluster and its configuration on all nodes.
 

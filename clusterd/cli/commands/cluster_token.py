@@ -7,6 +7,7 @@ import click
 
 from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Command
+from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock, format_span
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import Duration, session_options
@@ -67,6 +68,7 @@ class RevokedTokenDocument(TypedDict):
 @click.option("--list", "is_list", is_flag=True, help="List the unexpired tokens.")
 @click.option("--revoke", metavar="ID", help="Revoke the token with this ID.")
 @session_options()
+@direct_change("create, list or revoke join tokens")
 def token(
     session: Session,
     valid_for: float,

@@ -1,15 +1,18 @@
 """`clusterctl cluster upgrade`: check and finalize a rolling upgrade."""
 
-from typing import TypedDict, cast
+from typing import TypedDict, Unpack, cast
 
 import click
 
 from clusterd.api.protocol import Exit
+from clusterd.cli.changes import ChangeOptions, wants_wait
 from clusterd.cli.click_types import DefaultGroup
 from clusterd.cli.commands.cluster_health import HEALTH_TIMEOUT
+from clusterd.cli.errors import api_error
 from clusterd.cli.layout import BLANK_LINE, line, table
-from clusterd.cli.options import DOCUMENT_FORMATS, session_options
+from clusterd.cli.options import DOCUMENT_FORMATS, change_command, session_options
 from clusterd.cli.session import Session
+from clusterd.cli.waiting import wait_settled
 
 
 class VersionOfNodeDocument(TypedDict):
@@ -80,14 +83,35 @@ def _advice(state: UpgradeDocument) -> str:
 
 
 @upgrade.command()
-@session_options()
-def finalize(session: Session) -> None:
+@change_command
+def finalize(session: Session, **options: Unpack[ChangeOptions]) -> int:
     """Enable the new clusterd version's features; downgrading is then impossible.
 
     Examples:
       clusterctl cluster upgrade finalize
     """
+    if options["dry_run"]:
+        return _preview_finalize(session)
+    # A cluster is finalized only once, so a retry needs no request ID.
     result = cast("FinalizedDocument", session.change("upgrade-finalize", {}))
     already = "" if result["changed"] else " already"
     text = f"the upgrade to {result['version']} is{already} finalized"
     session.print_result(FinalizedDocument, result, text)
+    if not wants_wait(session, options):
+        return Exit.DONE
+    index = session.status()["index"]
+    return wait_settled(session, index, options["wait_for"]).exit_code
+
+
+def _preview_finalize(session: Session) -> int:
+    state = cast("UpgradeDocument", session.query("upgrade", {}, HEALTH_TIMEOUT))
+    remotes = {e["name"] for e in session.status()["nodes"] if e.get("remote")}
+    silent = {e["name"] for e in state["nodes"] if not e["version"]}
+    if behind := [e for e in state["behind"] if e not in remotes & silent]:
+        text = f"not every member runs clusterd {state['version']}: {', '.join(behind)}"
+        raise api_error("E-VERSIONS", text, "clusterctl cluster upgrade", Exit.NOT_SAFE)
+    is_due = not state["finalized"]
+    text = f"the upgrade to {state['version']} {'would be' if is_due else 'is already'}"
+    result = FinalizedDocument(changed=False, version=state["version"])
+    session.print_result(FinalizedDocument, result, f"{text} finalized")
+    return Exit.DIFFERS if is_due else Exit.DONE

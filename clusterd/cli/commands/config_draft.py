@@ -14,6 +14,7 @@ from clusterd.cli.config_changes import (
     submit_config,
 )
 from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.drafts import Draft, active_draft, load_draft
 from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import FORMATS, completer, session_options
@@ -63,6 +64,7 @@ def _select_draft(name: str | None) -> Draft:
 @draft.command()
 @click.argument("name")
 @session_options("text", "json", "yaml")
+@direct_change("create draft {name} and use it")
 def new(session: Session, name: str) -> None:
     """Copy the configuration to draft NAME, which later commands then edit.
 
@@ -85,6 +87,7 @@ def new(session: Session, name: str) -> None:
 @draft.command()
 @_NAME
 @session_options("text", "json", "yaml")
+@direct_change("change the draft in use")
 def use(session: Session, name: str | None) -> None:
     """Make later commands edit draft NAME; without NAME, the live configuration.
 
@@ -157,6 +160,7 @@ def commit(
 @draft.command()
 @_NAME
 @session_options("text", "json", "yaml")
+@direct_change("delete the draft")
 def drop(session: Session, name: str | None) -> None:
     """Delete a configuration draft without applying it.
 

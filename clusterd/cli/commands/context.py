@@ -10,6 +10,7 @@ from clusterd.api.access_file import AccessFileError, parse_access_file
 from clusterd.cli import contexts
 from clusterd.cli.click_types import Group
 from clusterd.cli.current_context import current_name
+from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError, os_error_text
 from clusterd.cli.options import FORMATS, completer, session_options
 from clusterd.cli.session import Session
@@ -48,6 +49,7 @@ def context() -> None:
     "--name", help="Local name for the remote cluster.  [default: the cluster's name]"
 )
 @session_options()
+@direct_change("save {file} as a context and use it")
 def add(session: Session, file: str, name: str | None) -> None:
     """Save a remote cluster's credentials FILE (- for stdin) and use that cluster.
 
@@ -78,6 +80,7 @@ def add(session: Session, file: str, name: str | None) -> None:
     "--none", "is_none", is_flag=True, help="Send further commands to the local daemon."
 )
 @session_options()
+@direct_change("change the current context")
 def use(session: Session, name: str | None, *, is_none: bool) -> None:
     """Send further commands to the remote cluster saved as context NAME.
 
@@ -118,6 +121,7 @@ def list_contexts(session: Session) -> None:
 @context.command()
 @click.argument("name", shell_complete=complete_contexts)
 @session_options()
+@direct_change("delete context {name}")
 def remove(session: Session, name: str) -> None:
     """Delete a context (a saved remote cluster) from this machine.
 

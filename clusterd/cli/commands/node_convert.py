@@ -12,7 +12,8 @@ from clusterd.cli.commands.cluster_key import (
     AuthorityDocument,
     print_rotation,
 )
-from clusterd.cli.options import complete_nodes, session_options, yes_option
+from clusterd.cli.direct_changes import direct_change
+from clusterd.cli.options import complete_nodes, session_options
 from clusterd.cli.session import Session
 
 _SECONDS_PER_NODE = 40.0
@@ -38,8 +39,8 @@ class ConversionDocument(AuthorityDocument):
     " node;"
     " remotes: as for `cluster key rotate`.",
 )  # fmt: skip
-@yes_option
 @session_options()
+@direct_change("convert {names} to remote members and rotate the CA")
 def convert(
     session: Session, names: tuple[str, ...], override: tuple[str, ...], *, yes: bool
 ) -> None:

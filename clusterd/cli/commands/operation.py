@@ -7,6 +7,7 @@ import click
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.status import all_names, filter_status
+from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.layout import Lines, Span, Style, indented, line, table
 from clusterd.cli.options import (
@@ -163,6 +164,7 @@ def _render_detail(detail: OperationDetailDocument, now: float, width: int) -> L
     "--node", help="Cancel only on the given node.", shell_complete=complete_nodes
 )
 @session_options()
+@direct_change("cancel the running operations of {resource}")
 def cancel(session: Session, resource: str, node: str | None) -> None:
     """Cancel running operations of RESOURCE: kill the agent and record a failure.
 

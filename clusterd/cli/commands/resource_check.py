@@ -10,6 +10,7 @@ from clusterd.cli.commands.agent_run import run
 from clusterd.cli.commands.status import find_top_level
 from clusterd.cli.config_changes import translate_edit_errors
 from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import api_error
 from clusterd.cli.options import complete_resources, session_options
 from clusterd.cli.session import Session
@@ -44,6 +45,7 @@ def check(ctx: click.Context, session: Session, name: str) -> int:
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("action")
 @session_options()
+@direct_change("run {action} of {name} on this node")
 @click.pass_context
 def debug(ctx: click.Context, session: Session, name: str, action: str) -> int:
     """Run ACTION of resource NAME on this node and show the agent's output.

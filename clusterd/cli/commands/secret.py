@@ -7,6 +7,7 @@ import click
 
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Group
+from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
@@ -37,6 +38,7 @@ def secret() -> None:
 @secret.command("set")
 @click.argument("name")
 @session_options()
+@direct_change("store secret {name} on all nodes")
 def set_secret(session: Session, name: str) -> int:
     """Store secret NAME on all nodes, reading it from a prompt or stdin.
 
@@ -64,6 +66,7 @@ def set_secret(session: Session, name: str) -> int:
 @secret.command()
 @click.argument("name")
 @session_options()
+@direct_change("delete secret {name} from all nodes")
 def delete(session: Session, name: str) -> int:
     """Delete secret NAME from all nodes, unless a load balancer uses it.
 

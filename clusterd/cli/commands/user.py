@@ -7,6 +7,7 @@ import click
 
 from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Group
+from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock
 from clusterd.cli.options import FORMATS, Duration, session_options
 from clusterd.cli.session import Session, now_wall
@@ -71,6 +72,7 @@ def user() -> None:
     " year]",
 )
 @session_options("table", "json", "yaml")
+@direct_change("create or replace user {name} with role {role}")
 def create(session: Session, name: str, role: str, valid_for: float | None) -> None:
     """Create user NAME and print their access file (credentials).
 
@@ -121,6 +123,7 @@ def list_users(session: Session) -> None:
 @user.command()
 @click.argument("name")
 @session_options()
+@direct_change("remove user {name}")
 def remove(session: Session, name: str) -> None:
     """Remove a user and revoke their access immediately.
 

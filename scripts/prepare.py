@@ -44,7 +44,7 @@ SERVICES = {
 }
 """Services that tests run in their own namespaces, and their Debian packages."""
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
-SOURCES = ("clusterd", "resource_agents")
+SOURCES = ("clusterd", "resource_agents", "packaging/systemd", "examples", "docs/man")
 QUIET_PIP = {"PIP_ROOT_USER_ACTION": "ignore", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
 
 

@@ -6,6 +6,7 @@ import errno
 import gc
 import os
 import resource
+import runpy
 import signal
 import socket
 import sys
@@ -42,6 +43,12 @@ class NotAWitnessError(Exception):
 CANNOT_RUN = 78
 """Exit status for errors that a restart cannot fix (EX_CONFIG in sysexits.h)."""
 MUST_RESTART = 1
+SUBCOMMANDS = {
+    "install": "install the systemd units and manual pages; start the service",
+    "uninstall": "stop the service and remove those files; keep the data",
+    "try": "start a temporary cluster on this machine, without root",
+    "examples": "print the directory with the example configurations",
+}
 OPEN_FILES = 65536
 """As in the packaged unit. A shell's limit of 1,024 would admit 256 connections."""
 GC_THRESHOLD = 20_000
@@ -56,6 +63,9 @@ def main() -> None:
     """Run the daemon until it is stopped."""
     if not __debug__:
         sys.exit("clusterd requires Python assertions: do not run it with python -O")
+    if sys.argv[1:2] and sys.argv[1] in SUBCOMMANDS:
+        # A separate program: it imports the CLI, which the daemon must not load.
+        runpy.run_module("clusterd.installer", run_name="__main__")
     options = _parse_arguments(sys.argv[1:])
     listening = wait_for_predecessor()
     journal.configure(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
@@ -224,11 +234,13 @@ def _log_api_error(request: str, error: BaseException) -> None:
 def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
         description="The cluster daemon. It replicates the cluster state, runs the"
-        " resources assigned to this node, and stops those that must not run twice when"
-        " the node loses quorum.",
+        " resources\nassigned to this node, and stops those that must not run twice"
+        " when the node\nloses quorum.\n\nsubcommands (each has --help):\n"
+        + "\n".join(f"  {name:<11}{text}" for name, text in SUBCOMMANDS.items()),
         epilog="Manage it with clusterctl. A new node waits for `clusterctl cluster "
-        "init` or `clusterctl cluster join TOKEN`.",
+        "init` or\n`clusterctl cluster join TOKEN`.",
     )
     defaults = Paths()
     parser.add_argument(

@@ -24,7 +24,6 @@ from scripts.lab.waiting import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.prefix) / "bin"
-INSTALLED_AGENTS = Path(sys.prefix) / "lib/ocf/resource.d/clusterd"
 DAEMON = "bin/clusterd( |$)"
 """Pattern for the daemon's command line; it does not match its child processes."""
 PERIOD = 0.3
@@ -49,8 +48,6 @@ class Cluster:
         self._agents = lab.directory / "agents"
         self._agents.mkdir()
         (self._agents / "example").symlink_to(ROOT / "examples/agents")
-        if not INSTALLED_AGENTS.is_dir():  # An editable installation.
-            (self._agents / "clusterd").symlink_to(ROOT / "resource_agents")
 
     @property
     def programs(self) -> Path:

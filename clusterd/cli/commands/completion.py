@@ -13,20 +13,24 @@ _BASH_PRELUDE = "COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n"
 
 @click.command(cls=Command)
 @click.argument("shell", type=click.Choice(_SHELLS))
-@click.pass_context
-def completion(ctx: click.Context, shell: str) -> None:
+def completion(shell: str) -> None:
     """Print the completion script for bash, fish or zsh.
 
     Examples:
       source <(clusterctl completion bash)
       clusterctl completion fish | source
     """
+    Session().write(completion_script(shell))
+
+
+def completion_script(shell: str) -> str:
+    """Return the completion script for one of the supported shells."""
     kind = get_completion_class(shell)
     assert kind is not None, "click supports every shell in _SHELLS"
-    root = ctx.find_root().command
-    script = kind(root, {}, "clusterctl", "_CLUSTERCTL_COMPLETE")
+    # The script only names the program, which it calls for the candidates.
+    script = kind(click.Command("clusterctl"), {}, "clusterctl", "_CLUSTERCTL_COMPLETE")
     # script.source() would start bash just to warn about old versions.
     text = script.source_template % script.source_vars()
     if shell == "bash":
         text = _BASH_PRELUDE + text
-    Session().write(text.rstrip("\n"))
+    return text.rstrip("\n")

@@ -1,0 +1,1 @@
+"""The subcommands `clusterd install`, `uninstall`, `try` and `examples`."""

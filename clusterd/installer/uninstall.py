@@ -1,0 +1,149 @@
+"""`clusterd uninstall`: stop the service and remove the system files; data stays."""
+
+import contextlib
+import socket
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import cast
+
+from clusterd.api.client import ApiError, LocalClient
+from clusterd.daemon.paths import Paths
+from clusterd.host import guard_protocol, runner_protocol
+from clusterd.host.package_data import PackageData
+from clusterd.host.unit_files import is_systemd_running
+from clusterd.installer.errors import InstallerError
+from clusterd.installer.install import ROOT, check_target
+from clusterd.installer.manifest import Manifest
+from clusterd.installer.service import DAEMON, DRAIN, systemctl, unit_property
+from clusterd.installer.system_files import (
+    DEBIAN_PREFIX,
+    LOCAL,
+    scripts_directory,
+    system_files,
+)
+from clusterd.state.documents import ResourceDocument, StatusDocument
+
+_HELPER_TIMEOUT = 10.0
+
+
+def uninstall(
+    data: PackageData, root: Path, report: Callable[[str], None], *, force: bool = False
+) -> None:
+    """Undo `install`. Without `force`, refuse while resources may be running here.
+
+    Raises InstallerError and OSError.
+    """
+    check_target(data, root)
+    manifest = Manifest(root, report)
+    paths = Paths()
+    units = sorted(each.name for each in data.units.glob("*.service"))
+    is_live = root == ROOT and is_systemd_running()
+    if root == ROOT and not force:
+        check_idle(paths)
+    if is_live:
+        _stop(units, paths, report)
+    for link in (root / LOCAL.units).glob("*.wants/*"):
+        if link.name in units:
+            link.unlink()
+    if data.prefix != DEBIAN_PREFIX:  # Otherwise dpkg removes the files.
+        files = system_files(data, LOCAL, scripts_directory(data))
+        report(f"removed {manifest.remove(files, {})} files")
+    if is_live:
+        systemctl("daemon-reload")
+    report(f"kept the data in {paths.data} and {paths.secrets.parent}")
+
+
+def check_idle(paths: Paths) -> None:
+    """Raise InstallerError unless this node is known to run no resource."""
+    try:
+        status = _status(paths)
+    except ApiError as error:
+        if not _is_listening(paths.runner):  # No agent has run since boot.
+            return
+        raise InstallerError(
+            f"resources may be running on this node: {error.fault.text};"
+            " nothing was changed",
+            "`systemctl start clusterd` and try again, or `clusterd uninstall --force`",
+        ) from None
+    if status is not None and (active := _active_here(status)):
+        raise InstallerError(
+            f"resources are running on this node: {', '.join(active)};"
+            " nothing was changed",
+            f"move them with `clusterctl standby {status['node']} --wait`, or run"
+            " `clusterd uninstall --force`",
+        )
+
+
+def _stop(units: list[str], paths: Paths, report: Callable[[str], None]) -> None:
+    loaded = [e for e in units if unit_property(e, "LoadState") != "not-found"]
+    if DRAIN in loaded:
+        systemctl("stop", DRAIN)  # Puts the node in standby and waits, as at shutdown.
+    try:
+        status = _status(paths)
+    except ApiError:
+        if _is_listening(paths.runner):
+            report(
+                "warning: the daemon did not respond; resources may still be running"
+            )
+    else:
+        for line in _consequences(status) if status else ():
+            report(line)
+    if loaded:
+        systemctl("stop", *loaded)
+    # The guard and the runner outlive the daemon by design.
+    _send(paths.guard, socket.SOCK_SEQPACKET, guard_protocol.encode({"verb": "end"}))
+    end = runner_protocol.encode(runner_protocol.End())
+    _send(paths.runner, socket.SOCK_STREAM, end)
+    if DAEMON in loaded:
+        report("stopped and disabled the service")
+
+
+def _consequences(status: StatusDocument) -> Iterator[str]:
+    node = status["node"]
+    if active := _active_here(status):
+        yield (
+            f"warning: not stopped by the cluster: {', '.join(active)}. Exclusive"
+            " resources are stopped as on quorum loss; others keep running unmanaged"
+        )
+    yield (
+        f"{node} remains a member of cluster {status['cluster']}. To remove it, run"
+        f" `clusterctl node remove {node}` on another node; to bring it back,"
+        f" `clusterd install` and `clusterctl online {node}`"
+    )
+
+
+def _status(paths: Paths) -> StatusDocument | None:
+    """Return the status, or None if the node is in no cluster. Raises ApiError."""
+    try:
+        answer = LocalClient(str(paths.api_socket)).request("status")
+    except ApiError as error:
+        if error.fault.code == "E-NO-CLUSTER":
+            return None
+        raise
+    return cast("StatusDocument", answer)
+
+
+def _active_here(status: StatusDocument) -> list[str]:
+    def is_here(resources: Iterable[ResourceDocument]) -> bool:
+        return any(
+            status["node"] in each["nodes"] or is_here(each["members"])
+            for each in resources
+        )
+
+    return [each["name"] for each in status["resources"] if is_here([each])]
+
+
+def _is_listening(path: Path) -> bool:
+    # A connection would make the runner drop its daemon, so read the socket table.
+    lines = Path("/proc/net/unix").read_text(errors="replace").splitlines()
+    return any(line.endswith(f" {path}") for line in lines)
+
+
+def _send(path: Path, kind: socket.SocketKind, message: bytes) -> None:
+    """Send a helper its last request, and give it time to exit."""
+    with socket.socket(socket.AF_UNIX, kind) as peer, contextlib.suppress(OSError):
+        peer.settimeout(_HELPER_TIMEOUT)
+        peer.connect(str(path))
+        peer.sendall(message)
+        while peer.recv(1 << 16):
+            continue

@@ -1,6 +1,5 @@
 """The stream between a remote member and a voter: delivery, limits and refusals."""
 
-import asyncio
 import contextlib
 from dataclasses import replace
 
@@ -119,12 +118,15 @@ async def attached():
         yield voter, remote
 
 
-async def refusal(voter, frames, shown=None):
+async def refusal(voter, frames, shown=None, *, is_refused_at_once=False):
     """Send raw frames on a new stream, and return the error that ends it."""
     shown = shown or remote_credentials(R1)
     async with open_channel(voter.address, N1, shown) as channel:
-        call = channel.stream_stream(f"/{ATTACH_SERVICE}/{ATTACH_METHOD}")(None)
-        with contextlib.suppress(asyncio.InvalidStateError, grpc.aio.AioRpcError):
+        method = f"/{ATTACH_SERVICE}/{ATTACH_METHOD}"
+        if is_refused_at_once:  # A write after the refusal would hide it as INTERNAL.
+            call = channel.unary_stream(method)(*frames)
+        else:
+            call = channel.stream_stream(method)(None)
             for each in frames:
                 await call.write(each)
         with contextlib.suppress(grpc.aio.AioRpcError):
@@ -235,7 +237,8 @@ def test_bad_frame_closes_the_stream_and_delays_the_next(frame, reason, monkeypa
         voter = Voter()
         async with running(voter):
             assert reason in await refusal(voter, [HELLO, frame])
-            assert "try again later" in await refusal(voter, [HELLO])
+            again = await refusal(voter, [HELLO], is_refused_at_once=True)
+            assert "try again later" in again
             assert voter.messages == []
 
     run(scenario)
@@ -245,7 +248,9 @@ def test_stream_needs_a_remote_certificate_for_the_name_in_the_handshake():
     async def scenario():
         voter = Voter()
         async with running(voter):
-            full = await refusal(voter, [HELLO], credentials(R1))
+            full = await refusal(
+                voter, [HELLO], credentials(R1), is_refused_at_once=True
+            )
             other = await refusal(voter, [HELLO], remote_credentials(R2))
 
             assert "only remote members" in full

@@ -94,7 +94,8 @@ async def call_method(address, method, remote, message):
     """Return the status code and the responses of a call with one message."""
     responses = []
     async with open_channel(address, "n1", load_credentials(remote.data / "tls")) as to:
-        call = to.stream_stream(method)(iter([message]), timeout=10)
+        # A streamed request that is written after the refusal hides it as INTERNAL.
+        call = to.unary_stream(method)(message, timeout=10)
         with contextlib.suppress(grpc.aio.AioRpcError):
             responses += [each async for each in call]
         return await call.code(), responses

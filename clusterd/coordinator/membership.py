@@ -90,11 +90,12 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
     if member.name == context.node or not _is_silent_for_majority(context, member):
         return None
     age = context.membership.silence(member.name, context.now)[context.node]
+    loss = context.timing_of(member).loss
+    reason = f"no heartbeat for {age:.1f} s"
+    if age <= loss:
+        reason = f"a majority of the voters has had no heartbeat for {loss:.1f} s"
     return Evict(
-        node=member.name,
-        session=member.session,
-        reason=f"no heartbeat for {age:.1f} s",
-        wall=context.wall,
+        node=member.name, session=member.session, reason=reason, wall=context.wall
     )
 
 

@@ -23,6 +23,8 @@ class Peer:
     heard_at: float
     """When its last renewal arrived; this node's start if none has."""
     ever_heard: bool = False
+    expected_since: float | None = None
+    """When this node began to wait for the renewals of a remote member."""
     heard_since: float = 0.0
     """When the current uninterrupted series of renewals began."""
     acked_at: float = 0.0

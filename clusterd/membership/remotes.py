@@ -52,10 +52,13 @@ class RemoteSilence:
         self._listening_at = now
 
     def of(self, node: NodeName, now: float) -> float:
-        """Return the seconds of silence of a remote member."""
+        """Return the seconds of silence of a remote member, at most since it joined."""
+        peer = self._peers.get(node)
+        if peer.expected_since is None:
+            peer.expected_since = peer.heard_at if peer.ever_heard else now
         if now - self._listening_at > REMOTE.heartbeat:
             return 0.0
-        return now - max(self._peers.get(node).heard_at, self._listening_since)
+        return now - max(peer.heard_at, peer.expected_since, self._listening_since)
 
     def report_soon(self) -> None:
         """Make the next heartbeat carry a report."""

@@ -49,6 +49,10 @@ CONNECT_TIMEOUT = 4.0
 BACK_OFF_STEP = 1.0
 BACK_OFF_MAX = 3.0
 """Seconds; the pause is random, so that remote members do not dial together."""
+STAGGER_STEP = 0.01
+STAGGER_MAX = 8.0
+"""A member that still reaches a majority waits one step longer per member ID, modulo
+this many seconds. A voter that returns then gets about 100 handshakes per second."""
 QUIET_HEARTBEATS = 1.25
 """Without a frame for this long a ping is sent; after as long again, it redials."""
 
@@ -85,9 +89,15 @@ class _VoterLink:
     """Keeps one stream to one voter connected, trying its addresses in turn."""
 
     def __init__(
-        self, local: LocalNode, voter: NodeName, address: str, handlers: VoterHandlers
+        self,
+        local: LocalNode,
+        voter: NodeName,
+        address: str,
+        handlers: VoterHandlers,
+        has_majority: Callable[[], bool],
     ) -> None:
         self._local = local
+        self._has_majority = has_majority
         self._voter = voter
         self._handlers = handlers
         self.address = address
@@ -133,6 +143,14 @@ class _VoterLink:
             self._failures += 1
             longest = min(BACK_OFF_MAX, self._failures * BACK_OFF_STEP)
             await asyncio.sleep(_JITTER.uniform(longest / 10, longest))
+            await self._stagger()
+
+    async def _stagger(self) -> None:
+        """Wait for this member's turn, unless it needs the stream for its lease."""
+        left = self._local.raft_id * STAGGER_STEP % STAGGER_MAX
+        while left > 0 and self._has_majority():
+            await asyncio.sleep(min(left, BACK_OFF_STEP))
+            left -= BACK_OFF_STEP
 
     async def _attempt(self) -> None:
         """Connect, run the stream until it is lost, and log the cause."""
@@ -256,6 +274,9 @@ class RemoteClient:
         """The voters to which there is a stream."""
         return tuple(name for name, link in self._links.items() if link.calls)
 
+    def _has_majority(self) -> bool:
+        return 2 * len(self.connected) > len(self._links)
+
     def set_voters(self, voters: Mapping[NodeName, str]) -> None:
         """Set the voters and their addresses; unchanged ones keep their streams."""
         for name, link in list(self._links.items()):
@@ -263,7 +284,9 @@ class RemoteClient:
                 self._links.pop(name).task.cancel()
         for name, address in voters.items():
             if name not in self._links and name != self._local.node:
-                link = _VoterLink(self._local, name, address, self._handlers)
+                link = _VoterLink(
+                    self._local, name, address, self._handlers, self._has_majority
+                )
                 self._links[name] = link
                 self._tasks.add(link.task)
                 link.task.add_done_callback(self._tasks.discard)

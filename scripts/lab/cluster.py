@@ -43,6 +43,8 @@ class Cluster:
         """Command prefix for daemons started from now on."""
         self.options: Sequence[str] = ()
         """Further options for daemons started from now on."""
+        self.poll_interval = PERIOD
+        """Seconds between the checks of `wait`."""
         self.remotes: list[Host] = []
         """The nodes that are remote members; cluster-wide requests avoid them."""
         self._agents = lab.directory / "agents"
@@ -261,7 +263,7 @@ class Cluster:
             what,
             condition,
             timeout=timeout,
-            interval=PERIOD,
+            interval=self.poll_interval,
             describe=lambda: "; ".join(self.describe_state()),
             logs=[self.log_of(node) for node in self.lab.nodes],
             error=LabError,

@@ -7,13 +7,16 @@ requests the VIP every 10 ms. All share this machine's cores.
 
 import argparse
 import sys
+import time
 from itertools import pairwise
 from statistics import median
 
+from clusterd.safety.timing import REMOTE
 from scripts.lab.demo.faults import BY_NAME
 from scripts.lab.demo.trial import run_trial
 from scripts.lab.host import Host, LabError
-from scripts.lab.testbed import wall_now
+from scripts.lab.testbed import boot_now, wall_now
+from scripts.lab.traffic import outage
 from tests.bench.idle import OWN_PARTS, observe
 from tests.bench.remotes import generator
 from tests.bench.remotes.fleet_lab import FleetLab, fleet_lab, say
@@ -23,6 +26,9 @@ VANISHING_SHARE = 10
 """One in this many members loses power at the end."""
 MEMBERS_PER_PROCESS = 225
 """One event loop with several hundred more misses its connection timeouts."""
+RETURN_MAX = 500
+"""A voter returns only up to this size: on two cores, the generator cannot do more TLS
+handshakes in time. Above it there is one power cut, and the coordinator stays off."""
 STARTED_TOGETHER = 5
 REAL_IDLE_SECONDS = 30.0
 """One monitor interval."""
@@ -77,7 +83,10 @@ def _generated(fleet: FleetLab, sizes: list[int], repeats: int) -> None:
         )
         fleet.report_idle_voters()
         fleet.report_status_time()
-    _power_cuts(fleet, repeats, alone)
+    if sizes[-1] <= RETURN_MAX:
+        _power_cuts(fleet, repeats, alone)
+    elif repeats:
+        _lose_coordinator(fleet, alone)
     _vanish(fleet, vanishing, {generator.member_name(each) for each in range(gone)})
 
 
@@ -116,6 +125,21 @@ def _power_cuts(
             f" {_false_losses(fleet, began, set())}; {fleet.worst_stall(began)}"
         )
     return medians
+
+
+def _lose_coordinator(fleet: FleetLab, alone: dict[str, float]) -> None:
+    """Cut the coordinator's power, and watch until every lease had to be renewed."""
+    name, testbed = "power-cut-coordinator", fleet.testbed
+    node = BY_NAME[name].choose(testbed)
+    began, start = wall_now(), boot_now()
+    node.power_cut()
+    time.sleep(2 * REMOTE.lease)
+    seconds = outage(testbed.traffic.since(start)).seconds
+    say(
+        f"  {name}, once: outage {seconds:.2f} s, {seconds / alone[name]:.2f} times"
+        f" that without; two holders for {testbed.holders.overlap_seconds(start):.3f}"
+        f" s; {_false_losses(fleet, began, set())}; {fleet.worst_stall(began)}"
+    )
 
 
 def _hears_all(fleet: FleetLab) -> bool:

@@ -28,9 +28,9 @@ CLONED = ("compute", "network")
 MONITOR_INTERVAL = "30s"
 IDLE_SECONDS = 20.0
 STATUS_CALLS = 5
-TIMEOUT = 300.0
-POLL_INTERVAL = 2.0
-"""Seconds; frequent requests would slow the voter down."""
+TIMEOUT = 900.0
+POLL_INTERVAL = 3.0
+"""Seconds; frequent requests would keep a voter, and so one of the cores, busy."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,6 +168,7 @@ def fleet_lab(voters: int) -> Iterator[FleetLab]:
         screen, keep=False, timing="fast", prefix=prefix, nodes=voters
     ) as cluster:
         cluster.apply(CONTROL_PLANE)
+        cluster.poll_interval = POLL_INTERVAL
         with observed(cluster, screen) as testbed:
             yield FleetLab(testbed)
 

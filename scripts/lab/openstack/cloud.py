@@ -29,8 +29,8 @@ from scripts.lab.waiting import wait_until
 START_TIMEOUT = 420.0
 """Seconds for all services to start."""
 QUEUE_POLICY = (
-    *("rabbitmqctl", "set_policy", "--apply-to", "queues", "transient"),
-    *("^reply_|_fanout_", '{"ha-mode": "all", "ha-sync-mode": "automatic"}'),
+    *("rabbitmqctl", "set_policy", "--apply-to", "queues", "mirrored"),
+    *("^", '{"ha-mode": "all", "ha-sync-mode": "automatic"}'),
 )
 
 T = TypeVar("T")

@@ -4,6 +4,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
+from clusterd.api.backup_support import BackupSupport
 from clusterd.config.loader import Loaded
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
@@ -217,6 +218,9 @@ class Backend(Protocol):
 
     async def convert(self, node: NodeName, author: str) -> None:
         """Convert a non-voter to a remote member, and wait until it runs as one."""
+
+    def backup_support(self) -> BackupSupport:
+        """Return the daemon's part of backup and restore."""
 
     def secret_names(self) -> tuple[str, ...]:
         """Return the names of the secrets that this node stores."""

@@ -3,6 +3,7 @@
 ERROR_CODES = {
     "E-ADDRESS": "The node's cluster address is invalid or could not be detected.",
     "E-AGENT": "The agent or one of its parameters is invalid.",
+    "E-BACKUP": "The backup cannot be made, read, decrypted or restored.",
     "E-BALANCER": "HAProxy rejected the command or the load balancer's configuration.",
     "E-BUSY": "Too many requests are in progress; try again.",
     "E-CONFIGURED": "The setting is in the configuration file and must be changed"

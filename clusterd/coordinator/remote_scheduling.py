@@ -84,7 +84,9 @@ class RemoteScheduler:
         partition = self.partition
         if not state.remotes and not partition.remotes:
             return command
-        if isinstance(command, commands.Configure | commands.TakeOver):
+        if isinstance(
+            command, commands.Configure | commands.Restore | commands.TakeOver
+        ):
             first = partition.reconfigure(state)
             self._replan_all()
             self.replan(first)
@@ -155,7 +157,7 @@ class RemoteScheduler:
                 # A batch that was planned before this commit did not see the restart.
                 return bool(self.partition.samples and self._main.waiting)
             case _:
-                return isinstance(command, commands.Finalize)
+                return isinstance(command, commands.Finalize | commands.ConfirmRestore)
         top = resource and state.configuration.top_of(resource)
         return not node and (not top or top.name in self.partition.hosted)
 

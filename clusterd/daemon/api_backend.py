@@ -22,6 +22,7 @@ from clusterd.api.status_reader import read_status
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
 from clusterd.daemon import peer_commands
+from clusterd.daemon.backup import DaemonBackupSupport
 from clusterd.daemon.balancers import Wanted, query_balancers
 from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
@@ -91,6 +92,7 @@ class DaemonBackend:
 
     def __init__(self, lifecycle: Lifecycle) -> None:
         self._lifecycle = lifecycle
+        self._backup_support = DaemonBackupSupport(lifecycle)
         self._metrics = Metrics(lambda: lifecycle.any_engine)
 
     @property
@@ -318,6 +320,10 @@ class DaemonBackend:
     async def convert(self, node: NodeName, author: str) -> None:
         """Convert a non-voter to a remote member, and wait until it runs as one."""
         await self._lifecycle.convert(node, author)
+
+    def backup_support(self) -> DaemonBackupSupport:
+        """Return the daemon's part of backup and restore."""
+        return self._backup_support
 
     def secret_names(self) -> tuple[str, ...]:
         """Return the names of the secrets that this node stores."""

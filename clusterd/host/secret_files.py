@@ -59,7 +59,12 @@ def _has(directory: Path, name: str) -> bool:
     return True
 
 
+def is_secret_file_name(name: str) -> bool:
+    """Tell whether a secret of this name can be stored."""
+    return name[:1] not in ("", ".") and "/" not in name and "\0" not in name
+
+
 def _file(directory: Path, name: str) -> Path:
-    if not name or "/" in name or name.startswith("."):
+    if not is_secret_file_name(name):
         raise SecretUnavailableError(f"`{name}` is not a valid secret name")
     return directory / name

@@ -51,6 +51,11 @@ class Hold:
     index: int = 0
     """The log index at which `constraint` was last changed."""
 
+    @property
+    def is_cluster_maintenance(self) -> bool:
+        """Whether it puts the whole cluster into maintenance."""
+        return self.kind is HoldKind.MAINTENANCE and not (self.node or self.resource)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Move:

@@ -215,7 +215,7 @@ class FencingDriver:
 
     def _reason_not_to_fence(self, fencing: Fencing, state: Replicated) -> str:
         """Return why an online node must not be fenced, or "" if it may be."""
-        if not self.can_fence(fencing.target, state.configuration):
+        if not self.can_fence(fencing.target, state):
             return "no fence device can fence the node; see `clusterctl fencing status`"
         is_exempt = fencing.by_operator or _is_remote(state, fencing.target)
         if not is_exempt and not state.can_lose_one:
@@ -283,7 +283,7 @@ class FencingDriver:
                 # It is in maintenance and would not be recovered elsewhere.
                 and not _is_suspended(context.state, member, name)
             ]
-            if not held or not self.can_fence(member.name, configuration):
+            if not held or not self.can_fence(member.name, context.state):
                 continue
             if self._may_propose("fence", member.name, context.now):
                 yield StartFencing(
@@ -347,8 +347,11 @@ class FencingDriver:
             return True
         return not _is_online(member) and ended[-1].session != member.session
 
-    def can_fence(self, target: NodeName, configuration: Configuration) -> bool:
+    def can_fence(self, target: NodeName, state: Replicated) -> bool:
         """Return whether some device may be able to fence the node."""
+        if state.awaits_confirmation:
+            return False  # The restored devices may still control the old hosts.
+        configuration = state.configuration
         if self._fencer is None or configuration.properties.fencing is False:
             return False
         action = configuration.properties.default_fence_action

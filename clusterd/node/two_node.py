@@ -152,7 +152,7 @@ class TwoNodeTakeover:
         if self._state is None or self._state.fencing_of(partner) is not None:
             return
         configuration = self._state.configuration
-        if self._fencing.can_fence(partner, configuration):
+        if self._fencing.can_fence(partner, self._state):
             self._apply(
                 StartFencing(
                     target=partner,

@@ -10,6 +10,7 @@ from typing import assert_never
 from clusterd.state import command as commands
 from clusterd.state import configuration, enrolment, membership
 from clusterd.state.attributes import set_attributes
+from clusterd.state.backup import confirm_restore, restore
 from clusterd.state.command import Command, Proposal
 from clusterd.state.deduplication import LATE, cache_reply, cached_reply, is_late
 from clusterd.state.destroy import DESTROYED, audit, destroy
@@ -91,6 +92,10 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return set_attributes(state, command)
         case commands.Found():
             return membership.bootstrap(state, command)
+        case commands.Restore():
+            return restore(state, command)
+        case commands.ConfirmRestore():
+            return confirm_restore(state, command)
         case commands.Finalize():
             return finalize(state, command)
         case commands.IssueToken():

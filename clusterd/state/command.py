@@ -19,6 +19,7 @@ from clusterd.model.rollout import Rollout
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import User, UserToken
 from clusterd.safety.timing import Timing
+from clusterd.state.replicated import Replicated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -511,6 +512,29 @@ class ConfirmTiming:
     wall: float = 0.0
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Restore:
+    """Restore a backup, if the configuration version is still `base` (format 2).
+
+    `saved` and `fingerprint` are those of `state.backup.Backup`.
+    """
+
+    saved: Replicated
+    fingerprint: str
+    base: int
+    author: str = ""
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConfirmRestore:
+    """Record that the cluster of a restored backup is permanently off (format 2)."""
+
+    author: str = ""
+    message: str = ""
+    wall: float = 0.0
+
+
 Command: TypeAlias = (
     Found
     | Finalize
@@ -553,6 +577,8 @@ Command: TypeAlias = (
     | ChangeSessions
     | SetTiming
     | ConfirmTiming
+    | Restore
+    | ConfirmRestore
 )
 
 

@@ -31,6 +31,11 @@ from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.runtime_constraints import refuse_orphans
 
 VERSIONS_KEPT = 20
+UNCONFIRMED_RESTORE = not_safe(
+    "the cluster was restored from a backup, and stays in maintenance until you confirm"
+    " that the old cluster is permanently off",
+    hint="clusterctl cluster confirm-restore",
+)
 
 
 def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]:
@@ -69,9 +74,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         configuration=command.configuration,
         versions=(*state.versions, version)[-VERSIONS_KEPT:],
     )
-    changed = suspend_for_maintenance(
-        inherit_from_removed(drop_unconfigured_needs(end_pauses(changed)))
-    )
+    changed = after_configuration_change(changed)
     event = entry(
         "configured",
         f"configuration v{version.version}",
@@ -82,9 +85,18 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
     return accept(changed, event, detail=version.version)
 
 
+def after_configuration_change(state: Replicated) -> Replicated:
+    """Bring the status in line with a configuration that was just installed."""
+    return suspend_for_maintenance(
+        inherit_from_removed(drop_unconfigured_needs(end_pauses(state)))
+    )
+
+
 def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
     """Set a hold, replacing one with the same kind, node and resource."""
     hold = command.hold
+    if hold.is_cluster_maintenance and state.awaits_confirmation:
+        return state, UNCONFIRMED_RESTORE
     if hold.node is not None and state.member(hold.node) is None:
         return state, unknown_node(hold.node)
     if hold.resource is not None and not state.configuration.top_of(hold.resource):
@@ -114,6 +126,8 @@ def clear_hold(state: Replicated, command: ClearHold) -> tuple[Replicated, Reply
     gone = tuple(h for h in state.status.holds if _matches(h, command))
     if not gone:
         return state, Accepted(index=state.index)
+    if state.awaits_confirmation and any(h.is_cluster_maintenance for h in gone):
+        return state, UNCONFIRMED_RESTORE
     kept = tuple(h for h in state.status.holds if h not in gone)
     events = [
         entry(

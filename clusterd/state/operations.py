@@ -80,6 +80,8 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
             return refusal[0]
     if operation.operation not in (*_STARTS, "promote"):
         return None
+    if state.awaits_confirmation:
+        return "the restore from a backup is not confirmed"
     return _check_exclusive(state, operation)
 
 

@@ -14,6 +14,7 @@ from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.restore import RestoreRecord
 from clusterd.model.status import Status
 from clusterd.model.user import User, UserToken
 from clusterd.safety.timing_change import ClusterTiming
@@ -86,6 +87,13 @@ class Replicated:
     """None while the profile is that of the members' identity files (format 2)."""
     user_tokens: tuple[UserToken, ...] = ()
     """The oldest first; expired ones are dropped when one is added (format 2)."""
+    restored: RestoreRecord | None = None
+    """The latest restore from a backup (format 2)."""
+
+    @property
+    def awaits_confirmation(self) -> bool:
+        """Whether a backup was restored whose old cluster may still be running."""
+        return self.restored is not None and not self.restored.is_confirmed
 
     @property
     def version(self) -> int:

@@ -72,6 +72,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import Vitals, VitalsResponse
+from tests.fakes.backup import FakeBackupSupport
 from tests.fakes.proxy_fleet import FakeProxies
 
 START_WALL = 1_700_000_000.0
@@ -152,6 +153,7 @@ class FakeBackend:
     """The proxies of declared load balancers."""
     candidates: list[NodeName] = field(default_factory=list)
     """The nodes that were asked to take over as leader."""
+    backups: FakeBackupSupport = field(default_factory=FakeBackupSupport)
     replicated: Replicated = field(default_factory=Replicated)
     _changed: asyncio.Event = field(default_factory=asyncio.Event)
     _numbers: int = 0
@@ -482,6 +484,11 @@ class FakeBackend:
         token = IssueToken(digest=node, expires_wall=self.wall + 1, author=author)
         self.commit(replace(token, kind=MemberKind.REMOTE, converts=node))
         self.commit(AddMember(token_digest=node, node=node, address=""))
+
+    def backup_support(self) -> FakeBackupSupport:
+        self.backups.secrets = self.secrets
+        self.backups.fingerprint = fingerprint(self.authority.certificate)
+        return self.backups
 
     def secret_names(self) -> tuple[str, ...]:
         return tuple(name for name, value in self.secrets.items() if value is not None)

@@ -5,6 +5,7 @@ Importing this package loads the scheduler, so clients must not import it.
 
 from clusterd.api.handlers import (
     attributes,
+    backup,
     balancers,
     ca,
     cib,
@@ -27,6 +28,7 @@ GROUPS = (
     status.methods,
     events.methods,
     cluster.methods,
+    backup.methods,
     timing.methods,
     tokens.methods,
     ca.methods,

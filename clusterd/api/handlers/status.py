@@ -9,6 +9,7 @@ from typing import cast
 from clusterd import __version__
 from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.context import RequestContext
+from clusterd.api.old_cluster import old_cluster_checks
 from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.api.registry import MethodGroup, Web
@@ -115,6 +116,7 @@ async def check_health(context: RequestContext) -> Json:
     )
     backend = context.backend
     document = health_document(backend.state(), found, backend.live().timing)
+    document["checks"] += await old_cluster_checks(backend)
     if live.is_remote:
         checks = document["checks"]
         document["checks"] = [e for e in checks if e["check"] not in _CLUSTER_CHECKS]

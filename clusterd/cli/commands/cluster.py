@@ -60,6 +60,7 @@ cluster.add_command(info)
 cluster.add_lazy_commands(
     "cluster_lifecycle", "start", "stop", "hand-over", "recover", "destroy", "rename"
 )
+cluster.add_lazy_commands("cluster_backup", "backup", "restore", "confirm-restore")
 cluster.add_lazy_commands("cluster_token", "token")
 cluster.add_lazy_commands("cluster_key", "key")
 cluster.add_lazy_commands("cluster_timing", "timing")

@@ -145,8 +145,8 @@ def destroy(session: Session, *, yes: bool) -> None:
     """Delete the cluster and its configuration on all nodes.
 
     Requires quorum, and all resources must be stopped. Each node also deletes its
-    secrets and saved scheduler inputs. To keep the configuration, run `config export`
-    first.
+    secrets and saved scheduler inputs. To keep the configuration and the secrets, run
+    `cluster backup` first.
 
     Examples:
       clusterctl cluster stop --wait

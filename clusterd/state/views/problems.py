@@ -62,6 +62,7 @@ def problems(
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)
     found = [
+        *_unconfirmed_restore(state),
         *node_problems(state, local),
         *restart_loops(state),
         *_resources(state, resources, failed),
@@ -98,6 +99,14 @@ def _problem(
         "since_wall": since_wall,
         "next": hint,
     }
+
+
+def _unconfirmed_restore(state: Replicated) -> Iterator[ProblemDocument]:
+    if state.awaits_confirmation:
+        text = "restored from a backup: no resource is started and no node is fenced"
+        cause = "the old cluster may still run the same resources"
+        hint = "once it is permanently off: clusterctl cluster confirm-restore"
+        yield _problem("error", "restore", text, cause, hint)
 
 
 def _unreleased(local: LocalView) -> Iterator[ProblemDocument]:

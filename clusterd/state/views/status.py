@@ -92,7 +92,7 @@ def _status_document(
         "config": _config(replicated),
         "nodes": [_node(m, replicated, local, counts) for m in replicated.members],
         "holds": [
-            *map(hold_document, replicated.status.holds),
+            *_hold_documents(replicated),
             *drain_documents(replicated),
         ],
         "resources": resources,
@@ -281,6 +281,14 @@ def _instance_nodes(resources: Iterable[ResourceDocument]) -> list[str]:
         inner = each["members"]
         nodes.extend(_instance_nodes(inner) if inner else each["nodes"])
     return nodes
+
+
+def _hold_documents(state: Replicated) -> Iterator[HoldDocument]:
+    for hold in state.status.holds:
+        document = hold_document(hold)
+        if hold.is_cluster_maintenance and state.awaits_confirmation:
+            document["undo"] = "clusterctl cluster confirm-restore"
+        yield document
 
 
 def hold_document(hold: Hold) -> HoldDocument:

@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from clusterd.fencing.agent_result import Answer
 from clusterd.model.configuration import Configuration, Properties
 from clusterd.model.fencing import FenceAction, FencingState
@@ -10,7 +12,14 @@ from clusterd.model.names import NodeName
 from clusterd.model.resource import Meta, Primitive, Release
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.two_node import lost_partner
-from clusterd.state.command import IssueToken, RemoveMember, SetHold
+from clusterd.state.backup import saved_part
+from clusterd.state.command import (
+    ConfirmRestore,
+    IssueToken,
+    RemoveMember,
+    Restore,
+    SetHold,
+)
 from clusterd.state.command import Release as Released
 from clusterd.state.reply import Accepted, Refused
 from tests.unit.node.harness import N1, N2, N3, WALL, World, one_vip
@@ -63,6 +72,26 @@ def test_survivor_fences_partner_and_takes_over() -> None:
     assert member is not None
     assert (member.state, member.proof) == (MemberState.OFFLINE, Proof.FENCED)
     assert isinstance(world.request(survivor, TOKEN), Accepted), "it decides alone"
+
+
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_restored_fence_device_is_used_only_after_confirmation(
+    *,
+    is_confirmed: bool,
+) -> None:
+    world = _two(release=Release.FENCE)
+    state = world.state(N1)
+    world.request(
+        N1, Restore(saved=saved_part(state), fingerprint="", base=state.version)
+    )
+    if is_confirmed:
+        world.request(N1, ConfirmRestore())
+    world.settle()
+
+    _lose(world, N2)
+    world.run(15.0)
+
+    assert _shots(world) == [N2] * is_confirmed
 
 
 def test_survivor_without_device_waits_and_warns_once() -> None:

@@ -1,0 +1,318 @@
+"""API methods that back up the cluster and restore it.
+
+The content travels unencrypted, in parts; the client encrypts the file.
+"""
+
+import asyncio
+import base64
+import contextlib
+import hashlib
+from collections.abc import Generator, Iterator, Mapping
+from dataclasses import replace
+from typing import TypeVar, cast
+
+from clusterd.api.backend import Backend
+from clusterd.api.change import Change, commit_change
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import (
+    RequestRefusedError,
+    not_finalized,
+    not_safe,
+    request_error,
+    usage_error,
+)
+from clusterd.api.handlers.cluster import audit
+from clusterd.api.handlers.config import reload_agent_metadata
+from clusterd.api.old_cluster import probe_old_members
+from clusterd.api.preview import simulate_commands
+from clusterd.api.protocol import Exit, Json
+from clusterd.api.registry import CHANGE_RESULT, Emit, MethodGroup
+from clusterd.host.secret_files import is_secret_file_name
+from clusterd.model.attribute import AttributeKind
+from clusterd.model.membership import MemberState
+from clusterd.model.user import Role
+from clusterd.state.backup import Backup, is_empty, saved_part
+from clusterd.state.command import ConfirmRestore, Restore
+from clusterd.state.formats import FORMAT, FORMAT_2
+from clusterd.state.name_lists import abbreviate
+from clusterd.state.replicated import Replicated
+from clusterd.wire.backup import BACKUP_BYTES, BACKUPS, PART_BYTES
+from clusterd.wire.errors import WireError
+
+methods = MethodGroup("Backup and restore")
+
+T = TypeVar("T")
+
+
+@methods.stream("backup", Role.ADMIN, args="", result="digest warnings")
+async def back_up(context: RequestContext, emit: Emit) -> Json:
+    """Send the content of a backup, including this node's secrets in plain text.
+
+    Each event is a part in base64; `digest` is the SHA-256 of all parts. This also
+    works without quorum, with a warning.
+    """
+    context.state()
+    context.refuse_on_witness("make a backup")
+    backend, support = context.backend, context.backend.backup_support()
+    warnings = [
+        f"secret {name} is missing on this node, and therefore in the backup"
+        for name in support.missing_secrets()
+    ]
+    if backend.live().has_quorum:
+        await audit(context, "backup")  # The commit also brings this node up to date.
+    else:
+        warnings.append("this node has no quorum, so recent changes may be missing")
+    secrets = await support.read_secrets()
+    backup = Backup(
+        state=saved_part(context.state()),
+        secrets=secrets,
+        fingerprint=support.ca_fingerprint(),
+        timing=backend.live().timing,
+        node=backend.live().node,
+        author=context.request.author,
+        wall=backend.now_wall(),
+    )
+    content = await _run_steps(BACKUPS.pack_in_steps(backup))
+    if len(content) > BACKUP_BYTES:
+        text = f"the backup would exceed the limit of {BACKUP_BYTES} bytes"
+        raise request_error("E-BACKUP", text, "clusterctl config export")
+    digest = hashlib.sha256()
+    for offset in range(0, len(content), PART_BYTES):
+        part = content[offset : offset + PART_BYTES]
+        digest.update(part)
+        await emit(base64.b64encode(part).decode())
+        await asyncio.sleep(0)
+    return {"digest": digest.hexdigest(), "warnings": [*warnings]}
+
+
+@methods.request("restore-upload", Role.ADMIN, args="digest offset part", result="size")
+async def upload(context: RequestContext) -> Json:
+    """Receive a base64 `part` of the backup whose SHA-256 is `digest`, for `restore`.
+
+    Parts must arrive in order and at the same node, which keeps them for a minute.
+    """
+    context.state()
+    arguments = context.arguments
+    try:
+        part = base64.b64decode(arguments.text("part"), validate=True)
+    except ValueError:
+        raise usage_error("`part` must be base64") from None
+    digest, offset = arguments.text("digest"), arguments.integer("offset") or 0
+    return {"size": context.backend.backup_support().upload.add(digest, offset, part)}
+
+
+@methods.request(
+    "restore",
+    Role.ADMIN,
+    args="digest replace? override? dry_run? request_id?",
+    result="index changed version old_members tickets users warnings",
+)
+async def restore(context: RequestContext) -> Json:
+    """Restore the uploaded backup; no resource starts until `restore-confirm`.
+
+    Refused if the cluster is not empty, unless `replace` is set, and if it lacks a node
+    of the backup, unless `override` lists `nodes`. `tickets` were granted in the backup
+    and are now in standby. `users` need new credentials.
+    """
+    support = context.backend.backup_support()
+    content = await support.upload.take(context.arguments.text("digest"))
+    backup = await _decode(content)
+    async with support.restoring:
+        context.state()
+        context.refuse_on_witness("restore a backup")
+        secrets, state = await support.read_secrets(), context.state()
+        is_repeated = context.previous_reply() is not None
+        if not is_repeated:
+            _check_restorable(context, state, backup, secrets)
+        command = Restore(
+            saved=backup.state,
+            fingerprint=backup.fingerprint,
+            base=state.version,
+            author=context.request.author,
+            wall=context.backend.now_wall(),
+        )
+        after = state if is_repeated else simulate_commands(state, [command])
+        if after.restored is None:
+            raise usage_error("this request ID was used for another request")
+        old_members = await probe_old_members(context.backend, after.restored)
+        index, commits = (
+            state.index,
+            not (is_repeated or context.arguments.flag("dry_run")),
+        )
+        if commits:
+            index = await _commit(context, command, backup.secrets, secrets)
+    return {
+        "index": index,
+        "changed": commits,
+        "version": after.version,
+        "old_members": cast("Json", old_members),
+        "tickets": [*sorted(_granted(backup.state) - _granted(after))],
+        "users": [
+            {"name": each.name, "role": each.role.value}
+            for each in after.users
+            if not each.fingerprint
+        ],
+        "warnings": [*_warnings(backup, after, context.backend)],
+    }
+
+
+@methods.request(
+    "restore-confirm",
+    Role.ADMIN,
+    args="override? message? dry_run? preview? request_id?",
+    result=CHANGE_RESULT,
+)
+async def confirm_restore(context: RequestContext) -> Json:
+    """Declare that the old cluster is permanently off, and let resources start.
+
+    Refused while clusterd responds at an address of the old cluster, unless `override`
+    lists `old-cluster`. `summary` has the result for each address.
+    """
+    state, arguments = context.state(), context.arguments
+    if state.restored is None or state.restored.is_confirmed:
+        change = Change(summary=("no restore is waiting for confirmation",))
+        return await commit_change(context, state, change)
+    found = await probe_old_members(context.backend, state.restored)
+    lines = [f"old {e['name']} at {e['address']}: {e['text']}" for e in found]
+    running = [line for line, e in zip(lines, found, strict=True) if e["running"]]
+    if running and "old-cluster" not in arguments.texts("override"):
+        raise not_safe(
+            f"resources could run twice, so nothing was started: {'; '.join(running)}",
+            "destroy the old cluster or power it off; if it cannot run the same"
+            " resources: --override old-cluster",
+        )
+    command = ConfirmRestore(
+        author=context.request.author,
+        message=arguments.message(),
+        wall=context.backend.now_wall(),
+    )
+    change = Change(commands=(command,), summary=tuple(lines))
+    return await commit_change(context, context.state(), change)
+
+
+async def _decode(content: bytes) -> Backup:
+    hint = "if a newer clusterd made the backup, upgrade this cluster first"
+    try:
+        backup = await _run_steps(BACKUPS.unpack_in_steps(content))
+    except WireError as error:
+        text = f"cannot read the backup: {error}"
+        raise request_error("E-BACKUP", text, hint) from None
+    if backup.state.format > FORMAT:
+        text = f"the backup has log format {backup.state.format}, which is unknown here"
+        raise request_error("E-BACKUP", text, hint)
+    if not backup.state.cluster:
+        raise request_error("E-BACKUP", "the backup contains no cluster")
+    for name in backup.secrets:
+        if not is_secret_file_name(name):
+            raise request_error("E-BACKUP", f"invalid secret name {name!r} in backup")
+    return backup
+
+
+def _check_restorable(
+    context: RequestContext,
+    state: Replicated,
+    backup: Backup,
+    secrets: Mapping[str, str],
+) -> None:
+    context.require_quorum()
+    if state.format < max(FORMAT_2, backup.state.format):
+        raise not_finalized()
+    overwrites = any(secrets.get(k, v) != v for k, v in backup.secrets.items())
+    if (overwrites or not is_empty(state)) and not context.arguments.flag("replace"):
+        raise request_error(
+            "E-EXISTS",
+            f"cluster {state.cluster} is not empty; nothing was restored",
+            "to overwrite its configuration, holds, attributes, files and secrets:"
+            " --replace",
+            Exit.CONFLICT,
+        )
+    away = [e.name for e in state.full_members if e.state is not MemberState.ONLINE]
+    if away:
+        text = f"a restore needs every node online, but not: {abbreviate(away)}"
+        raise not_safe(text, "clusterctl node list")
+    absent = _absent_nodes(backup.state, state)
+    if absent and "nodes" not in context.arguments.texts("override"):
+        raise not_safe(
+            f"the backup has nodes that this cluster lacks: {abbreviate(absent)};"
+            " nothing was restored",
+            "join hosts under these names (cluster join --name NAME); to restore"
+            " without their holds and attributes: --override nodes",
+        )
+
+
+def _absent_nodes(saved: Replicated, state: Replicated) -> list[str]:
+    return [each.name for each in saved.hosts if state.member(each.name) is None]
+
+
+async def _commit(
+    context: RequestContext,
+    command: Restore,
+    secrets: Mapping[str, str],
+    before: Mapping[str, str],
+) -> int:
+    """Distribute the secrets and commit; take the secrets back if that is refused."""
+    written: list[str] = []
+    try:
+        for name, value in secrets.items():
+            written.append(name)
+            await _set_secret(context, name, value)
+        index = (await context.commit(command)).index
+    except RequestRefusedError as error:
+        if error.fault.is_unknown:
+            raise  # The command may still be applied, and then needs the secrets.
+        left = []
+        for name in written:
+            try:
+                await _set_secret(context, name, before.get(name))
+            except RequestRefusedError:
+                left.append(name)
+        if not left:
+            raise
+        text = f"{error.fault.text}. Secrets may now differ between nodes: "
+        fault = replace(error.fault, text=text + abbreviate(left))
+        raise RequestRefusedError(fault) from None
+    if command.saved.format < FORMAT_2:
+        with contextlib.suppress(RequestRefusedError):  # The next change does it too.
+            await reload_agent_metadata(context)
+    return index
+
+
+async def _set_secret(context: RequestContext, name: str, value: str | None) -> None:
+    try:
+        missed = ", ".join(await context.backend.set_secret(name, value))
+    except OSError as error:
+        missed = f"this node ({error.strerror})"
+    if missed:
+        text = f"secret {name} could not be stored on {missed}; nothing was restored"
+        raise request_error("E-BACKUP", text, "clusterctl cluster health")
+
+
+def _granted(state: Replicated) -> set[str]:
+    tickets = (e for e in state.status.attributes if e.kind is AttributeKind.TICKET)
+    return {each.name for each in tickets if each.value != "standby"}
+
+
+def _warnings(backup: Backup, after: Replicated, backend: Backend) -> Iterator[str]:
+    if absent := _absent_nodes(backup.state, after):
+        yield (
+            "not members, so their holds and attributes are left out:"
+            f" {abbreviate(absent)}; review the configuration for these names"
+        )
+    is_same_cluster = backup.fingerprint == backend.backup_support().ca_fingerprint()
+    if after.configuration.devices and not is_same_cluster:
+        yield (
+            "the fence devices may still control the old hosts; correct them before you"
+            " confirm"
+        )
+    if backup.timing != (timing := backend.live().timing):
+        yield f"the timing profile was {backup.timing}, and here it is {timing}"
+
+
+async def _run_steps(steps: Generator[None, None, T]) -> T:
+    """Let the event loop run between the steps of a conversion."""
+    while True:
+        try:
+            next(steps)
+        except StopIteration as done:
+            return cast("T", done.value)
+        await asyncio.sleep(0)

@@ -1,0 +1,1 @@
+"""Tests that execute the commands of the how-to pages."""

@@ -134,7 +134,7 @@ def _install(extras: str) -> None:
         words = "clusterd and the test tools" if extras else "clusterd"
         _log(f"installing {words} into .venv (the first time takes a minute)")
         _call([*pip, "--upgrade", "pip", "setuptools"], QUIET_PIP)
-        _call([*pip, f"{ROOT}{extras}"], QUIET_PIP)
+        _call([*pip, f"{ROOT}{extras or '[web]'}"], QUIET_PIP)
     shutil.rmtree(ROOT / "build", ignore_errors=True)
     STAMP.write_text(" ".join([*wanted, "dev" if extras or old_extras else "run"]))
 

@@ -5,6 +5,7 @@ A change builder is a pure function from a request and the replicated state to a
 RequestRefusedError if the request is invalid or unsafe.
 """
 
+import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeAlias, cast
@@ -18,6 +19,7 @@ from clusterd.api.preview import (
     state_after_move,
 )
 from clusterd.api.protocol import Json, Request
+from clusterd.api.state_parts import join_state, scheduler_state, split_state
 from clusterd.model.transition import ActionKind
 from clusterd.state.command import Command, Forget, StartMove
 from clusterd.state.replicated import Replicated
@@ -74,8 +76,19 @@ async def commit_change(
             index = (await context.commit(command, left)).index
     response = change_response(change, index, plan=plan, is_dry=is_dry)
     if is_dry and context.arguments.flag("with_state"):
-        response["state"] = cast("Json", to_data(simulated, Replicated))
+        response["state"] = await _encode_state(context, simulated)
     return response
+
+
+async def _encode_state(context: RequestContext, state: Replicated) -> Json:
+    """Encode a state; the web process gets only the scheduler's part, in steps."""
+    if context.caller.token is None:
+        return cast("Json", to_data(state, Replicated))
+    parts = []
+    for part in split_state(scheduler_state(state)):
+        parts.append(part)
+        await asyncio.sleep(0)
+    return join_state(parts)
 
 
 def change_response(

@@ -160,6 +160,8 @@ class WebServer(ApiServer):
                 f" `{method.name}`"
             )
         declared = {each.rstrip("?") for each in method.args.split()}
+        if method.build is not None:
+            declared.add("with_state")
         if unknown := sorted(request.args.keys() - declared):
             raise usage_error(
                 f"`{method.name}` has no argument `{unknown[0][:ORIGIN_MAX]}`"

@@ -40,6 +40,7 @@ OTHER_COMMANDS = {
     "fencing": ("fencing:fencing", "Inspect, test and configure fencing."),
     "agent": ("agent:agent", "List, run, check and create resource agents."),
     "user": ("user:user", "Manage users for remote access."),
+    "ui": ("user_token:ui", "Print a login link for the dashboard."),
     "context": ("context:context", "Select a remote cluster to work with."),
     "operation": ("operation:operation", "Show or cancel running operations."),
     "report": ("report:report", "Collect a diagnostic archive."),

@@ -53,7 +53,7 @@ def documents_schema_text() -> str:
 def documents_schema() -> dict[str, Any]:
     """Return the schema of all documents; `kind` selects the definition."""
     kinds = dict(sorted(_printed_kinds(), key=itemgetter(0)))
-    builder = _SchemaBuilder()
+    builder = SchemaBuilder()
     schemas = {kind: builder.schema(hint) for kind, hint in kinds.items()}
     return {
         "$schema": DIALECT,
@@ -97,10 +97,11 @@ class _ListOf:
         self.shape = shape
 
 
-class _SchemaBuilder:
+class SchemaBuilder:
     """Converts types to schemas, with one `$defs` entry per TypedDict or dataclass."""
 
-    def __init__(self) -> None:
+    def __init__(self, prefix: str = "#/$defs/") -> None:
+        self._prefix = prefix
         self.definitions: dict[str, dict[str, Any]] = {}
         self._known: dict[str, type] = {}
 
@@ -139,7 +140,7 @@ class _SchemaBuilder:
             self._known[name] = shape
             self.definitions[name] = self._object(shape)
         assert self._known[name] is shape, f"two types have the kind {name}"
-        return {"$ref": f"#/$defs/{name}"}
+        return {"$ref": f"{self._prefix}{name}"}
 
     def _object(self, shape: type) -> dict[str, Any]:
         hints = get_type_hints(shape, include_extras=True)

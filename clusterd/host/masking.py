@@ -13,6 +13,7 @@ _SECRETS = (
     # YAML and JSON, also inside of braces; then `key=value` of command lines.
     re.compile(rf'(["\']?{_WORD}["\']?\s*:\s+)("(?:[^"\\]|\\.)*"|[^\s,}}\]]+)', re.I),
     re.compile(rf"(\b{_WORD}=)(\S+)", re.I),
+    re.compile(r"(cdt_)([0-9a-f]{64})"),  # A user token.
 )
 
 

@@ -5,6 +5,7 @@ import logging
 from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from typing import Any
 
 from fastapi import FastAPI, Request, Response
 from fastapi.exceptions import RequestValidationError
@@ -14,12 +15,20 @@ from starlette.exceptions import HTTPException
 from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import error_document
-from clusterd.web import dashboard, login, octavia, probes
+from clusterd.web import dashboard, login, octavia, probes, rest
 from clusterd.web.errors import WebError, http_status
 from clusterd.web.middleware import RequestChecks
+from clusterd.web.openapi import complete_document
 from clusterd.web.services import Services
 
 _log = logging.getLogger(__name__)
+
+
+class _Application(FastAPI):
+    def openapi(self) -> dict[str, Any]:
+        document = super().openapi()
+        complete_document(document)
+        return document
 
 
 def create_app(services: Services, host_names: Collection[str] = ()) -> FastAPI:
@@ -32,7 +41,7 @@ def create_app(services: Services, host_names: Collection[str] = ()) -> FastAPI:
         feeding.cancel()
         await asyncio.wait([feeding])
 
-    app = FastAPI(
+    app = _Application(
         title="clusterd",
         version=__version__,
         lifespan=lifespan,
@@ -42,7 +51,7 @@ def create_app(services: Services, host_names: Collection[str] = ()) -> FastAPI:
         redirect_slashes=False,
     )
     app.state.services = services
-    for module in (probes, login, octavia, dashboard):
+    for module in (probes, login, rest, octavia, dashboard):
         app.include_router(module.router)
     for kind in (ApiError, HTTPException, RequestValidationError):
         app.add_exception_handler(kind, _handle_error)

@@ -18,6 +18,7 @@ from clusterd.api.client import ApiError
 from clusterd.api.errors import unauthenticated
 from clusterd.api.protocol import Json
 from clusterd.model.user import Role, TokenScope
+from clusterd.web.daemon_client import OnEvent
 from clusterd.web.errors import WebError
 from clusterd.web.feed import StatusFeed
 from clusterd.web.services import Services, services_of
@@ -55,6 +56,7 @@ class WebCaller:
         method: str,
         params: Mapping[str, Json] | None = None,
         seconds: float = CALL_SECONDS,
+        on_event: OnEvent | None = None,
     ) -> Json:
         """Send one API request as this user; the daemon authorizes. Raises ApiError."""
         request = protocol.Request(
@@ -64,7 +66,7 @@ class WebCaller:
             timeout=seconds,
             token=self.token,
         )
-        return await self.services.daemon.call(request)
+        return await self.services.daemon.call(request, on_event)
 
     async def verify(self) -> None:
         """Raise ApiError if the token has been revoked or has expired."""

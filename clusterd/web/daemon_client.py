@@ -20,11 +20,12 @@ from clusterd.api.protocol import (
     encode_request,
 )
 from clusterd.web.errors import WebError
+from clusterd.web.request_queue import RequestQueue
+
+OnEvent = Callable[[Json], None]
 
 FEED_REQUESTS = 2
 """The places that users' requests leave to the feed: its stream and its status."""
-WAITING_MAX = 200
-"""Requests that may wait for a place; further ones are refused at once."""
 ANONYMOUS_REQUESTS = 2
 """The places for checking credentials, so that wrong ones cannot take them all."""
 
@@ -34,28 +35,33 @@ class DaemonClient:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._users = _Queue(WEB_REQUESTS_MAX - FEED_REQUESTS - ANONYMOUS_REQUESTS)
-        self._logins = _Queue(ANONYMOUS_REQUESTS)
+        self._users = RequestQueue(
+            WEB_REQUESTS_MAX - FEED_REQUESTS - ANONYMOUS_REQUESTS
+        )
+        self._logins = RequestQueue(ANONYMOUS_REQUESTS)
 
-    async def call(self, request: Request) -> Json:
+    async def call(self, request: Request, on_event: OnEvent | None = None) -> Json:
         """Send the request of an authenticated user. Raises ApiError."""
-        return await self._users.run(self, request)
+        async with self._users.place(request.timeout):
+            return await self.send(request, on_event)
 
     async def authenticate(self, request: Request) -> Json:
         """Send a request whose credentials may be wrong. Raises ApiError."""
-        return await self._logins.run(self, request)
+        async with self._logins.place(request.timeout):
+            return await self.send(request)
 
     async def send(
-        self, request: Request, on_event: Callable[[Json], None] | None = None
+        self,
+        request: Request,
+        on_event: OnEvent | None = None,
+        *,
+        is_endless: bool = False,
     ) -> Json:
-        """Send a request without queueing. Raises ApiError.
-
-        With `on_event`, the request has no timeout.
-        """
+        """Send a request without queueing. Raises ApiError."""
         line = _encode(request)
         is_sent = False
         try:
-            async with asyncio.timeout(None if on_event else request.timeout + GRACE):
+            async with asyncio.timeout(None if is_endless else request.timeout + GRACE):
                 reader, writer = await asyncio.open_unix_connection(
                     self._path, limit=RESPONSE_BYTES
                 )
@@ -77,35 +83,6 @@ class DaemonClient:
         raise ApiError(replace(fault, is_unknown=is_sent))
 
 
-class _Queue:
-    """A bounded queue for a number of places."""
-
-    def __init__(self, places: int) -> None:
-        self._places = asyncio.Semaphore(places)
-        self._waiting = 0
-
-    async def run(self, client: DaemonClient, request: Request) -> Json:
-        if self._waiting >= WAITING_MAX:
-            raise busy_error()
-        self._waiting += 1
-        try:
-            async with asyncio.timeout(request.timeout):
-                await self._places.acquire()
-        except TimeoutError:
-            raise busy_error() from None
-        finally:
-            self._waiting -= 1
-        try:
-            return await client.send(request)
-        finally:
-            self._places.release()
-
-
-def busy_error() -> WebError:
-    """Return the error for a request that was not started because of the load."""
-    return WebError(503, "E-BUSY", "too many requests are in progress; try again")
-
-
 def _encode(request: Request) -> bytes:
     with suppress(ProtocolError):
         if len(line := encode_request(request)) <= WEB_REQUEST_BYTES:
@@ -113,9 +90,7 @@ def _encode(request: Request) -> bytes:
     raise WebError(413, "E-TOO-LARGE", f"the request exceeds {WEB_REQUEST_BYTES} bytes")
 
 
-async def _read_result(
-    reader: asyncio.StreamReader, on_event: Callable[[Json], None] | None
-) -> Json:
+async def _read_result(reader: asyncio.StreamReader, on_event: OnEvent | None) -> Json:
     while True:
         match response := decode_response(await reader.readuntil(b"\n")):
             case Event(data=data):

@@ -136,5 +136,5 @@ class StatusFeed:
         while True:
             is_first = True
             with suppress(ApiError):
-                await self._daemon.send(request, add)
+                await self._daemon.send(request, add, is_endless=True)
             await asyncio.sleep(RECONNECT_SECONDS)

@@ -26,8 +26,6 @@ def main() -> None:
             f"the extra `web` is not installed (missing: {', '.join(missing)})\n"
             f"  hint: {sys.executable} -m pip install 'clusterd[web]'"
         )
-    from clusterd.web.server import HttpServer  # noqa: PLC0415
-
     if options.tls_key and not options.tls_cert:
         _fail("--tls-key requires --tls-cert")
     host, port = options.listen
@@ -37,6 +35,8 @@ def main() -> None:
             "  hint: add --tls-cert FILE --tls-key FILE, or keep the default address"
             " and use an SSH tunnel"
         )
+    from clusterd.web.server import HttpServer  # noqa: PLC0415
+
     logging.basicConfig(level=logging.WARNING, format="%(levelname)s %(message)s")
     names = [*options.host_name, socket.gethostname()]
     server = HttpServer(options.socket, names, options.tls_cert, options.tls_key)

@@ -7,6 +7,7 @@ from fastapi import Request
 from clusterd.web.daemon_client import DaemonClient
 from clusterd.web.feed import StatusFeed
 from clusterd.web.identities import IdentityCache
+from clusterd.web.request_queue import RequestQueue
 
 
 class Services:
@@ -16,6 +17,7 @@ class Services:
         self.daemon = DaemonClient(socket)
         self.identities = IdentityCache(self.daemon)
         self.feed = StatusFeed(self.daemon, self.identities.on_event)
+        self.analyses = RequestQueue(1)
 
 
 def services_of(request: Request) -> Services:

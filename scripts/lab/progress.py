@@ -79,7 +79,7 @@ class Screen:
 
     def say(self, text: str) -> None:
         """Print a permanent line."""
-        self._console.print(Text(text))
+        self._console.print(Text(text), soft_wrap=True)  # Links stay on one line.
 
     def _render(self) -> Group:
         parts: list[Table | Spinner] = []

@@ -30,6 +30,7 @@ class Lab:
         self.nodes: list[Host] = []
         self.client: Host | None = None
         self._others: list[Host] = []
+        self._processes: list[subprocess.Popen[bytes]] = []
 
     def start(self) -> None:
         """Build the switch and boot every host."""
@@ -71,8 +72,24 @@ class Lab:
         subprocess.run([*inside, "add", port, *peer], check=True)
         subprocess.run([*inside, "set", port, "master", "br0", "up"], check=True)
 
+    def spawn(self, command: list[str], log: Path) -> subprocess.Popen[bytes]:
+        """Start a process outside all hosts, which ends with the lab."""
+        with log.open("ab") as out:
+            process = subprocess.Popen(
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=out,
+                stderr=out,
+                start_new_session=True,
+            )
+        self._processes.append(process)
+        return process
+
     def destroy(self) -> None:
-        """Kill all hosts and the switch."""
+        """Kill all hosts, the switch and the spawned processes."""
+        for process in self._processes:
+            process.kill()
+            process.wait()
         hosts = [*self.nodes, *self._others, *([self.client] if self.client else [])]
         for host in hosts:
             host.kill()
@@ -85,6 +102,7 @@ class Lab:
         """Return the shell command that destroys a lab that was kept."""
         hosts = [*self.nodes, *self._others, *([self.client] if self.client else [])]
         pids = [host.outer_pid for host in hosts if host.outer_pid is not None]
+        pids += [each.pid for each in self._processes if each.poll() is None]
         if self._switch is not None:
             pids.append(self._switch.pid)
         return f"kill -9 {' '.join(map(str, pids))}; rm -r {self.directory}"

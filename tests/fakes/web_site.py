@@ -1,7 +1,6 @@
 """The web process and the daemon's web socket over a FakeBackend, in one thread."""
 
 import asyncio
-import secrets
 import socket
 import threading
 from collections.abc import Callable, Coroutine, Iterator
@@ -11,45 +10,18 @@ from typing import TypeVar
 
 import httpx
 
-from clusterd.api.authorization import token_digest
 from clusterd.api.web_server import WebBudget, WebServer
-from clusterd.host.clock import wall_time
 from clusterd.model.note import Note
-from clusterd.model.user import Role, TokenKind, TokenScope, UserToken
-from clusterd.state.command import AddUserToken
-from clusterd.state.reply import Accepted
+from clusterd.model.user import Role
 from clusterd.web.auth import csrf_token
 from clusterd.web.server import HttpServer
 from tests.fakes.backend import FakeBackend
+from tests.fakes.user_tokens import add_token
 
 T = TypeVar("T")
 
 TIMEOUT = 60.0
 UNLIMITED = WebBudget(loop_burst=1e6, planner_burst=1e6)
-
-
-def add_token(
-    backend: FakeBackend,
-    role: Role,
-    *,
-    scope: TokenScope = TokenScope.ALL,
-    valid_for: float = 3600.0,
-    kind: TokenKind = TokenKind.API,
-    user: str = "",
-) -> str:
-    """Commit a token and return it. A negative `valid_for` makes it expired."""
-    secret = secrets.token_hex(32)
-    clocks = (backend.wall, wall_time())  # The web process uses the real one.
-    token = UserToken(
-        digest=token_digest(secret),
-        kind=kind,
-        user=user or f"{role.value}-user",
-        role=role,
-        scope=scope,
-        expires_wall=(max(clocks) if valid_for > 0 else min(clocks)) + valid_for,
-    )
-    assert isinstance(backend.commit(AddUserToken(token=token)), Accepted)
-    return secret
 
 
 class Site:

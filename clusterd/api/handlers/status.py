@@ -3,6 +3,7 @@
 They are served from the local replica, so they also work without quorum.
 """
 
+import asyncio
 from dataclasses import asdict
 from typing import cast
 
@@ -12,8 +13,9 @@ from clusterd.api.context import RequestContext
 from clusterd.api.old_cluster import old_cluster_checks
 from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
-from clusterd.api.registry import MethodGroup, Web
-from clusterd.api.status_reader import read_status
+from clusterd.api.registry import Emit, MethodGroup, Web
+from clusterd.api.state_parts import scheduler_state, split_state
+from clusterd.api.status_reader import STEP_PAUSE, read_status
 from clusterd.model.user import Role
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
@@ -33,13 +35,29 @@ async def get_status(context: RequestContext) -> Json:
     return cast("Json", await read_status(context.backend, context.state()))
 
 
-@methods.request("state", PARAMETER_ROLE, result="Replicated", web=Web.CLUSTER)
+@methods.request("state", PARAMETER_ROLE, result="Replicated")
 async def get_state(context: RequestContext) -> Json:
     """Return the complete replicated state, for debugging and `explain`.
 
-    Join tokens appear only as digests.
+    Join tokens and user tokens appear only as digests.
     """
     return cast("Json", to_data(context.state(), Replicated))
+
+
+@methods.stream(
+    "scheduler-state", PARAMETER_ROLE, args="", result="StatusDocument", web=Web.CLUSTER
+)
+async def stream_scheduler_state(context: RequestContext, emit: Emit) -> Json:
+    """Stream what `explain` and `simulate` need of the state, and return its status.
+
+    The events are parts of a `Replicated`: unite their objects and concatenate their
+    lists. Credentials, files and configuration texts are left out.
+    """
+    state = context.state()
+    for part in split_state(scheduler_state(state)):
+        await emit(part)
+        await asyncio.sleep(STEP_PAUSE)
+    return cast("Json", await read_status(context.backend, state))
 
 
 @methods.request(

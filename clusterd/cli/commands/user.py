@@ -7,12 +7,11 @@ import click
 
 from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Group
+from clusterd.cli.commands.user_token import ROLES, token
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock
 from clusterd.cli.options import FORMATS, Duration, session_options
 from clusterd.cli.session import Session, now_wall
-
-ROLES = ("read", "operate", "admin")
 
 
 class UserDocument(TypedDict):
@@ -59,6 +58,9 @@ def user() -> None:
     """
 
 
+user.add_command(token)
+
+
 @user.command()
 @click.argument("name")
 @click.option(
@@ -76,7 +78,8 @@ def user() -> None:
 def create(session: Session, name: str, role: str, valid_for: float | None) -> None:
     """Create user NAME and print their access file (credentials).
 
-    For an existing user, the role and the access file are replaced.
+    For an existing user, the role and the access file are replaced, and their tokens
+    are revoked.
 
     Examples:
       clusterctl user create alice --role operate > alice.access

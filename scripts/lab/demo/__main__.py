@@ -14,6 +14,7 @@ from scripts.lab.host import LabError
 from scripts.lab.probe import REQUEST_TIMEOUT
 from scripts.lab.progress import Screen
 from scripts.lab.testbed import LabTestbed, example_testbed
+from scripts.lab.web import login_link, start_web
 
 INTERRUPTED = 130
 
@@ -86,7 +87,7 @@ def _conclude(screen: Screen, trials: list[Trial], late: float, kept: str) -> No
 
 
 def _access_instructions(built: LabTestbed) -> str:
-    """Return the commands to enter each host and to destroy the lab."""
+    """Start the dashboard; return its link and how to enter and destroy the lab."""
     hosts = [*built.lab.nodes, *([built.lab.client] if built.lab.client else [])]
     through = (
         ["--user", "--preserve-credentials"] if privileges.in_user_namespace() else []
@@ -98,6 +99,11 @@ def _access_instructions(built: LabTestbed) -> str:
         lines.append(f"  {host.name}: {shlex.join(entrance)}")
     binary = built.cluster.programs
     lines.append(f"  then, on a node: {binary}/clusterctl status")
+    node = built.lab.alive()[0]
+    url = start_web(built.cluster, node).url
+    lines.append(f"the dashboard of {node.name}; the link works once, within an hour:")
+    lines.append(f"  {login_link(built.cluster, node, url)}")
+    lines.append(f"  for another link, on a node: {binary}/clusterctl ui --url {url}")
     lines.append(f"to destroy it: {built.lab.cleanup_command()}")
     return "\n".join(lines)
 

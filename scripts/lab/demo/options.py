@@ -27,7 +27,11 @@ def parse(words: Sequence[str]) -> Options:
         "inject faults, and measure the outages that a client sees.",
     )
     parser.add_argument("--json", action="store_true", help="print the results as JSON")
-    parser.add_argument("--keep", action="store_true", help="leave the cluster running")
+    parser.add_argument(
+        "--keep",
+        action="store_true",
+        help="leave the cluster running, with its dashboard",
+    )
     parser.add_argument(
         "--faults", metavar="A,B", help="faults to inject, in order, or `none`"
     )

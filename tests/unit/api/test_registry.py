@@ -27,7 +27,7 @@ ROLES = {
     Role.OPERATE: """
         ban cib-sections cleanup config-show hand-over lb-drain lb-enable lb-render
         maintenance move online operation-cancel pin reload restart server-state
-        settings standby state unban unpin
+        scheduler-state settings standby state unban unpin
     """,
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
@@ -44,7 +44,7 @@ WEB = {
     Web.PROCESS: "events login status",
     Web.CLUSTER: """
         cleanup config-diff config-log config-show health history links members move
-        online plan standby state
+        online plan scheduler-state standby
     """,
     Web.LOAD_BALANCERS: "lb-drain lb-enable lb-list lb-show logout whoami",
 }

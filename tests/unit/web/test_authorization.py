@@ -15,6 +15,7 @@ PUBLIC = (
 )
 """The routes that need no token."""
 ROLES = {
+    r"GET /api/v1/explain": Role.OPERATE,
     r"POST /logout": Role.READ,
 }
 """The first match counts. Other routes need `read` for GET, or else `operate`."""

@@ -100,7 +100,7 @@ def check_addresses(
     """
     if loaded.configuration is None:
         return loaded
-    owners = dict(_cluster_addresses(members, resolved))
+    owners = dict(cluster_addresses(members, resolved))
     errors = [
         replace(
             locate_diagnostic(
@@ -122,9 +122,10 @@ def check_addresses(
     return _reject(loaded, errors)
 
 
-def _cluster_addresses(
+def cluster_addresses(
     members: Iterable[Member], resolved: Mapping[str, Collection[str]]
 ) -> Iterator[tuple[str, NodeName]]:
+    """Yield each IP address that a full member uses for cluster traffic."""
     # A remote member chose its address, so that must not block a configuration.
     for member in (each for each in members if not each.is_remote):
         for host in hosts_of(member.address):
@@ -173,15 +174,17 @@ def check_load_balancers(
     """Reject load balancers while a member may be unable to read them."""
     if loaded.configuration is None or log_format >= FORMAT_2:
         return loaded
+    new = loaded.configuration
+    subjects = [f"`load-balancers`: `{each.name}`" for each in new.load_balancers]
+    if new.balancer_api is not None:
+        subjects.append("`load-balancer-api`")
     errors = [
         replace(
-            locate_diagnostic(
-                f"`load-balancers`: `{each.name}` needs a finalized upgrade", text, file
-            ),
+            locate_diagnostic(f"{each} needs a finalized upgrade", text, file),
             code=Code.BAD_VALUE,
             hint="upgrade all nodes, then run: clusterctl cluster upgrade finalize",
         )
-        for each in loaded.configuration.load_balancers
+        for each in subjects
     ]
     return _reject(loaded, errors)
 

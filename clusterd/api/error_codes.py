@@ -51,6 +51,7 @@ ERROR_CODES = {
     "E-UNKNOWN-USER": "No user has that name.",
     "E-UNKNOWN-VERSION": "That configuration version is not stored.",
     "E-UNREACHABLE": "The daemon cannot be reached or did not respond.",
+    "E-UNSUPPORTED": "The request needs an Octavia feature that clusterd lacks.",
     "E-USAGE": "The command line or the request has a missing or invalid argument.",
     "E-VERSIONS": "Not all members run the same clusterd version.",
     "E-VERB": "The daemon has no such API method; it may be older than the client.",

@@ -19,7 +19,7 @@ from clusterd.config.loader import Loaded
 from clusterd.model.constraint import Location
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.membership import MemberState
-from clusterd.model.names import NodeName, history_name
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.proxy import ProxyProblem
 from clusterd.model.score import INFINITY
 from clusterd.model.transition import ActionKind, Transition
@@ -44,7 +44,11 @@ _Results = Mapping[NodeName, ProxyCheck | None]
 
 
 async def check_proxies(
-    context: RequestContext, loaded: Loaded, text: str, file: str
+    context: RequestContext,
+    loaded: Loaded,
+    text: str,
+    file: str,
+    adopted: tuple[ResourceName, ...] = (),
 ) -> Loaded:
     """Add HAProxy's findings to `loaded`; an error removes its configuration."""
     state, new = context.backend.state(), loaded.configuration
@@ -53,8 +57,9 @@ async def check_proxies(
     if new is None or not changed or not state.cluster:
         return loaded
     if context.caller.role.includes(Role.ADMIN):
-        simulated = simulate_commands(state, [Configure(text="", configuration=new)])
-        findings = await _check_all(context, simulated, changed)
+        command = Configure(text="", configuration=new, adopted=adopted)
+        simulated = simulate_commands(state, [command])
+        findings = await check_balancers(context, simulated, changed)
     else:
         # `haproxy -c` runs as root, and raw lines make it read files and run Lua.
         skipped = (
@@ -74,9 +79,10 @@ async def check_proxies(
     )
 
 
-async def _check_all(
+async def check_balancers(
     context: RequestContext, state: Replicated, balancers: list[LoadBalancer]
 ) -> list[tuple[LoadBalancer, Severity, ProxyProblem]]:
+    """Return HAProxy's findings for these load balancers of a simulated state."""
     transition = None
     with suppress(RequestRefusedError, TimeoutError):
         async with asyncio.timeout(_time_limit(context)):

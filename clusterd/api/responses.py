@@ -62,6 +62,7 @@ class ComparisonDocument(TypedDict):
 
     `summary` lists the actions the cluster would take, or is null if the planner did
     not respond. `not_compared` lists the secret parameters ignored for role `read`.
+    `api_load_balancers` lists those of the Octavia API, which stay as they are.
     """
 
     ok: bool
@@ -72,6 +73,7 @@ class ComparisonDocument(TypedDict):
     not_compared: NotRequired[list[str]]
     protection: NotRequired[list[ProtectionDocument]]
     protection_changed: NotRequired[list[str]]
+    api_load_balancers: NotRequired[list[str]]
 
 
 class ApplyAnswer(ComparisonDocument):

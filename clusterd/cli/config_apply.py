@@ -17,6 +17,7 @@ from clusterd.cli.render.config import format_diagnostics, render_comparison
 from clusterd.cli.render.protection import protection_summary
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import WaitResult, has_rollout, report_interrupt, wait_settled
+from clusterd.state.name_lists import abbreviate
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
 """Inspects the preview of a change; raises ApiError to reject it."""
@@ -183,6 +184,8 @@ def show_comparison(session: Session, response: ComparisonDocument) -> None:
         session.inform(diagnostics)
     if response["ok"]:
         session.print_lines(render_comparison(response, session.table_width))
+    if kept := response.get("api_load_balancers"):
+        session.inform(f"load balancers of the API are unchanged: {abbreviate(kept)}")
 
 
 def _show_protection(

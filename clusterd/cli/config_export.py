@@ -18,7 +18,8 @@ from clusterd.config.writer import write
 
 _SECTION_ORDER = (
     *("cluster", "nodes", "defaults", "operation-defaults", "resources", "groups"),
-    *("clones", "bundles", "load-balancers", "tags", "constraints", "fencing-levels"),
+    *("clones", "bundles", "load-balancers", "load-balancer-api"),
+    *("tags", "constraints", "fencing-levels"),
 )
 """Each section refers only to objects that earlier sections create."""
 

@@ -17,6 +17,7 @@ from clusterd.config.field_text import (
 )
 from clusterd.config.load_balancers.expansion import without_generated
 from clusterd.config.load_balancers.trees import (
+    api_entries,
     balancer_entries,
     listener_entries,
     member_label,
@@ -127,7 +128,7 @@ _RANK = {
                 "pool",
                 "member",
             ),
-            *("constraint", "tag", "fencing level"),
+            *("load balancer API", "constraint", "tag", "fencing level"),
         )
     )
 }
@@ -217,6 +218,8 @@ def _objects(
     operations = _prefixed("meta", configuration.operation_defaults.meta)
     operations |= _rules(configuration.operation_defaults.rules)
     yield _Object("operation defaults", "", "", operations)
+    settings = _flattened(api_entries(configuration.api_settings))
+    yield _Object("load balancer API", "", "", settings)
     for node in configuration.nodes:
         fields = dict(fields_text(NODE, node))
         fields |= _prefixed("attributes", node.attributes)

@@ -11,6 +11,7 @@ from clusterd.config.collectives import CollectiveReader
 from clusterd.config.constraint_checks import check_constraints
 from clusterd.config.constraints import ConstraintReader
 from clusterd.config.diagnostic import Code, Diagnostic, Span
+from clusterd.config.load_balancers.api_settings import read_api_settings
 from clusterd.config.load_balancers.reader import LoadBalancerReader, PrimitiveReader
 from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.report import Report, split_lines
@@ -168,6 +169,7 @@ def _configuration(
             for each in root.mappings("fencing-levels", FENCING_LEVEL)
         ),
         load_balancers=load_balancers,
+        balancer_api=read_api_settings(root),
     )
     used = [*primitives.values(), *configuration.primitives()]
     # A type with a slash is a user-chosen path; never execute it to get metadata.

@@ -92,6 +92,12 @@ ROOT = Shape(
             shape="load-balancer",
         ),
         Field(
+            "load-balancer-api",
+            Kind.TABLE,
+            "The addresses and secrets that clients of the Octavia API may use.",
+            shape="load-balancer-api",
+        ),
+        Field(
             "constraints",
             Kind.TABLE,
             "Location, colocation, order and ticket constraints.",

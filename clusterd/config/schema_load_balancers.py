@@ -416,7 +416,30 @@ RAW_LINES = Shape(
     ),
 )
 
+BALANCER_API = Shape(
+    name="load-balancer-api",
+    title="load-balancer-api",
+    description="The addresses and secrets that clients of the Octavia API may use."
+    " Removing one does not affect the load balancers that already use it.",
+    fields=(
+        Field(
+            "address-ranges",
+            Kind.TEXTS,
+            "Networks, such as `default: 192.0.2.64/28`, from which the API takes"
+            " virtual IPs. Its clients see them as subnets.",
+            unset="the API cannot create load balancers",
+        ),
+        Field(
+            "secrets",
+            Kind.TEXT_LIST,
+            "The certificates, as `secret:NAME`, that listeners and pools may use.",
+            unset="none",
+        ),
+    ),
+)
+
 LOAD_BALANCER_SHAPES = (
+    BALANCER_API,
     LOAD_BALANCER,
     LISTENER,
     POOL,

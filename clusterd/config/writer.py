@@ -15,7 +15,7 @@ from clusterd.config.field_text import (
     operation_text,
 )
 from clusterd.config.load_balancers.expansion import without_generated
-from clusterd.config.load_balancers.trees import balancer_tree
+from clusterd.config.load_balancers.trees import api_entries, balancer_tree
 from clusterd.config.rules import rules_tree
 from clusterd.config.schema import NODE
 from clusterd.config.schema_bundles import BUNDLE
@@ -72,6 +72,7 @@ def write(configuration: Configuration) -> str:
     bundles = (e for e in configuration.resources if isinstance(e, Bundle))
     _add(sections, "bundles", [(e.name, _bundle(e)) for e in bundles])
     _add(sections, "load-balancers", balancers)
+    _add(sections, "load-balancer-api", api_entries(configuration.api_settings))
     _add(sections, "constraints", _constraints(configuration.constraints))
     _add(sections, "tags", _tags(configuration))
     if configuration.fencing_levels:

@@ -85,7 +85,11 @@ class RemoteScheduler:
         if not state.remotes and not partition.remotes:
             return command
         if isinstance(
-            command, commands.Configure | commands.Restore | commands.TakeOver
+            command,
+            commands.Configure
+            | commands.Restore
+            | commands.SetApiBalancer
+            | commands.TakeOver,
         ):
             first = partition.reconfigure(state)
             self._replan_all()

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from functools import cached_property
 
+from clusterd.model.api_balancer import BalancerApiSettings
 from clusterd.model.constraint import Constraint
 from clusterd.model.fencing import FenceAction
 from clusterd.model.load_balancer import LoadBalancer
@@ -175,6 +176,13 @@ class Configuration:
     fencing_levels: tuple[FencingLevel, ...] = ()
     load_balancers: tuple[LoadBalancer, ...] = ()
     """Their addresses, proxies and constraints are among the above (log format 2)."""
+    balancer_api: BalancerApiSettings | None = None
+    """None if empty, because the planner of 0.1.0 lacks the class (log format 2)."""
+
+    @property
+    def api_settings(self) -> BalancerApiSettings:
+        """The addresses and secrets that the Octavia API may use."""
+        return self.balancer_api or BalancerApiSettings()
 
     @property
     def has_fencing(self) -> bool:

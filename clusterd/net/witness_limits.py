@@ -13,6 +13,7 @@ from clusterd.state.command import (
     Intend,
     IssueToken,
     RedeemLoginCode,
+    SetApiBalancer,
     SetUser,
 )
 from clusterd.wire.command import command_from_bytes
@@ -25,6 +26,7 @@ _FORBIDDEN_COMMANDS = (
     Configure,
     Intend,
     IssueToken,
+    SetApiBalancer,
     SetUser,
 )
 

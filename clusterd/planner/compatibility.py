@@ -85,6 +85,7 @@ def response_frame(
         stored = replace(
             readable(loaded.configuration, FORMAT_1),
             load_balancers=loaded.configuration.load_balancers,
+            balancer_api=loaded.configuration.balancer_api,
         )
         response = replace(response, result=replace(loaded, configuration=stored))
     # A plan without its new fields is what the daemon's own planner would have made.

@@ -148,6 +148,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return audit(state, command)
         case commands.ReportProxy():
             return report_proxy(state, command)
+        case commands.SetApiBalancer():
+            return configuration.set_api_balancer(state, command)
         case commands.SetDrain():
             return set_drain(state, command)
         case _:

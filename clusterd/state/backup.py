@@ -22,7 +22,7 @@ from clusterd.state.history import accept, entry
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
-COPIED_FIELDS: tuple[str, ...] = ("cluster", "configuration")
+COPIED_FIELDS: tuple[str, ...] = ("cluster", "configuration", "api_balancers")
 """The fields of `Replicated` that are saved and restored unchanged.
 
 `saved_part` and `restore` convert the others that a backup contains.

@@ -133,3 +133,11 @@ class ProxyConfigurationAnswer(TypedDict):
     node: str
     version: int
     text: str
+
+
+class ExportAnswer(TypedDict):
+    """A load balancer as YAML; its `owner` is `file` or `api`."""
+
+    name: str
+    owner: str
+    text: str

@@ -7,6 +7,7 @@ proposer's Unix time; they are used for display and expiry, never for safety.
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from clusterd.model.api_balancer import ApiBalancer
 from clusterd.model.attribute import AttributeChange
 from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.configuration import Configuration
@@ -58,6 +59,8 @@ class Configure:
     author: str = ""
     message: str = ""
     wall: float = 0.0
+    adopted: tuple[ResourceName, ...] = ()
+    """The API's load balancers that the text takes over; it keeps others (format 2)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -491,6 +494,23 @@ class SetDrain:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class SetApiBalancer:
+    """Create, replace or delete a load balancer of the Octavia API (format 2).
+
+    It is refused unless the stored record still has `record.revision` (0: there is
+    none) and the configuration still has `version`. `expansion` holds the load balancer
+    with its resources and constraints; it is empty for a deletion.
+    """
+
+    record: ApiBalancer
+    expansion: Configuration
+    version: int
+    summary: str = ""
+    author: str = ""
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class SetTiming:
     """Begin a change of the timing profile (format 2).
 
@@ -568,6 +588,7 @@ Command: TypeAlias = (
     | Backoff
     | ReportProxy
     | SetDrain
+    | SetApiBalancer
     | SetConstraint
     | SetRollouts
     | RevokeToken

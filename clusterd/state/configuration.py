@@ -12,11 +12,19 @@ from clusterd.model.resource import Clone
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.attributes import drop_unconfigured_needs
-from clusterd.state.command import ClearHold, Configure, EndMove, SetHold, StartMove
+from clusterd.state.command import (
+    ClearHold,
+    Configure,
+    EndMove,
+    SetApiBalancer,
+    SetHold,
+    StartMove,
+)
 from clusterd.state.fail_counts import end_pauses
 from clusterd.state.formats import FORMAT_2, uses_release_stop
 from clusterd.state.history import accept, entry
 from clusterd.state.hosts import hosts_of
+from clusterd.state.load_balancers import api_records
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import (
@@ -37,6 +45,11 @@ UNCONFIRMED_RESTORE = not_safe(
     hint="clusterctl cluster confirm-restore",
 )
 
+_BALANCERS_NOT_FINALIZED = not_safe(
+    "load balancers are not available until the rolling upgrade is finalized",
+    hint="clusterctl cluster upgrade finalize",
+)
+
 
 def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]:
     """Install a new configuration, unless it is based on an outdated version."""
@@ -54,11 +67,11 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
             hint="clusterctl cluster upgrade finalize",
         )
     if state.format < FORMAT_2 and command.configuration.load_balancers:
-        return state, not_safe(
-            "load balancers are not available until the rolling upgrade is finalized",
-            hint="clusterctl cluster upgrade finalize",
-        )
-    if (refused := refuse_orphans(state, command.configuration)) is not None:
+        return state, _BALANCERS_NOT_FINALIZED
+    new = api_records.with_api_balancers(state, command.configuration, command.adopted)
+    if isinstance(new, Refused):
+        return state, new
+    if (refused := refuse_orphans(state, new)) is not None:
         return state, refused
     version = ConfigVersion(
         version=state.version + 1,
@@ -71,8 +84,11 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
     changed = replace(
         state,
         cluster=state.cluster if name == Configuration().cluster_name else name,
-        configuration=command.configuration,
+        configuration=new,
         versions=(*state.versions, version)[-VERSIONS_KEPT:],
+        api_balancers=tuple(
+            each for each in state.api_balancers if each.name not in command.adopted
+        ),
     )
     changed = after_configuration_change(changed)
     event = entry(
@@ -90,6 +106,46 @@ def after_configuration_change(state: Replicated) -> Replicated:
     return suspend_for_maintenance(
         inherit_from_removed(drop_unconfigured_needs(end_pauses(state)))
     )
+
+
+def set_api_balancer(
+    state: Replicated, command: SetApiBalancer
+) -> tuple[Replicated, Reply]:
+    """Store a load balancer of the API, unless a concurrent change conflicts."""
+    if state.format < FORMAT_2:
+        return state, _BALANCERS_NOT_FINALIZED
+    name = command.record.name
+    records = {each.name: each for each in api_records.existing_records(state)}
+    old = records.get(name)
+    is_current = command.record.revision == (old.revision if old else 0)
+    if not is_current or command.version != state.version:
+        text = f"load balancer {name} or the configuration was changed concurrently"
+        return state, Refused(why=Refusal.CONFLICT, text=text)
+    wanted = api_records.claims(command.expansion)
+    if clashes := wanted & api_records.taken_claims(state, name):
+        text = f"{min(clashes)} is already in use"
+        return state, Refused(why=Refusal.CONFLICT, text=text)
+    if (refused := api_records.refuse_over_limit(state, command.record)) is not None:
+        return state, refused
+    if command.record.deleted_address:
+        new = api_records.split(state.configuration, [name])[0]
+    else:
+        new = api_records.merge(state.configuration, command.expansion)
+    if (refused := refuse_orphans(state, new)) is not None:
+        return state, refused
+    records[name] = replace(command.record, revision=state.index)
+    changed = replace(state, api_balancers=tuple(records.values()))
+    if new != state.configuration:
+        changed = replace(changed, configuration=new)
+        changed = suspend_for_maintenance(inherit_from_removed(changed))
+    event = entry(
+        "load-balancer",
+        command.summary,
+        command.wall,
+        resource=name,
+        author=command.author,
+    )
+    return accept(changed, event)
 
 
 def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:

@@ -50,7 +50,11 @@ def readable(configuration: Configuration, number: int) -> Configuration:
     resources = tuple(_map_primitives(each, downgrade) for each in resources)
     properties = replace(configuration.properties, failure_retry=None)
     return replace(
-        configuration, resources=resources, properties=properties, load_balancers=()
+        configuration,
+        resources=resources,
+        properties=properties,
+        load_balancers=(),
+        balancer_api=None,
     )
 
 

@@ -6,6 +6,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
+from clusterd.model.api_balancer import ApiBalancer
 from clusterd.model.balancer_state import BalancerState
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration
@@ -89,6 +90,8 @@ class Replicated:
     """The oldest first; expired ones are dropped when one is added (format 2)."""
     restored: RestoreRecord | None = None
     """The latest restore from a backup (format 2)."""
+    api_balancers: tuple[ApiBalancer, ...] = ()
+    """The load balancers of the Octavia API, oldest first (format 2)."""
 
     @property
     def awaits_confirmation(self) -> bool:

@@ -33,10 +33,17 @@ from clusterd.config.loader import Loaded
 from clusterd.config.redaction import Location, hide_values, map_parameters, parameters
 from clusterd.config.report import split_lines
 from clusterd.model.configuration import Configuration
+from clusterd.model.names import ResourceName
 from clusterd.model.secrets import HIDDEN, is_secret
 from clusterd.model.user import Role
 from clusterd.state.command import Configure
 from clusterd.state.formats import readable, with_declarations
+from clusterd.state.load_balancers.api_records import (
+    api_owned,
+    declared_configuration,
+    merge,
+    split,
+)
 from clusterd.state.protection import with_verifications_done
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.views.protection import protection_documents
@@ -111,7 +118,7 @@ async def validate_config(context: RequestContext) -> Json:
     Role.READ,
     args="text? file? version? with_configuration?",
     result="ok base changes diagnostics summary protection?"
-    " protection_changed? not_compared? configuration?",
+    " protection_changed? not_compared? configuration? api_load_balancers?",
     web=Web.CLUSTER,
 )
 async def diff_config(context: RequestContext) -> Json:
@@ -137,7 +144,7 @@ async def diff_config(context: RequestContext) -> Json:
         old = _without_source(old)
     if old.configuration is None:
         return _comparison(state, old, ok=False)
-    pair = (readable(old.configuration, state.format), state.configuration)
+    pair = (readable(old.configuration, state.format), declared_configuration(state))
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
     return _comparison(state, old, ok=True, changes=changes)
 
@@ -154,14 +161,15 @@ def _without_source(loaded: Loaded) -> Loaded:
 @methods.request(
     "config-apply",
     Role.ADMIN,
-    args="text file? if_version? message? dry_run? request_id?",
+    args="text file? if_version? adopt? message? dry_run? request_id?",
     result="version index changed",
 )
 async def apply_config(context: RequestContext) -> Json:
     """Replace the configuration, or with `dry_run` only preview the result.
 
     The result also has the keys of `config-diff`. If `ok` is false, nothing was changed
-    and `diagnostics` gives the reasons.
+    and `diagnostics` gives the reasons. The load balancers of the Octavia API, listed
+    in `api_load_balancers`, are kept, except that `text` takes over those in `adopt`.
     """
     state = context.state()
     arguments = context.arguments
@@ -177,9 +185,11 @@ async def apply_config(context: RequestContext) -> Json:
     if command.base is not None:
         simulate_commands(state, [command])  # Report a conflict before planning.
     text = arguments.text("text")
+    old = declared_configuration(state)
     if (
-        new == state.configuration
-        and _declarations(new) == _declarations(state.configuration)
+        new == old
+        and not command.adopted
+        and _declarations(new) == _declarations(old)
         and state.versions
         and text == state.versions[-1].text
     ):
@@ -199,7 +209,7 @@ async def reload_agent_metadata(context: RequestContext) -> None:
         return
     text = state.versions[-1].text
     new = (await _load_text(context, text, f"version {state.version}")).configuration
-    old = state.configuration
+    old = declared_configuration(state)
     if new is not None and new != old:  # This version reads the text differently.
         new = with_declarations(old, new)
     if new is None or (new == old and _declarations(new) == _declarations(old)):
@@ -234,7 +244,12 @@ def _configure_command(context: RequestContext, new: Configuration) -> Configure
         author=context.request.author,
         message=arguments.message(),
         wall=context.backend.now_wall(),
+        adopted=_adopted(context),
     )
+
+
+def _adopted(context: RequestContext) -> tuple[ResourceName, ...]:
+    return tuple(map(ResourceName, context.arguments.texts("adopt")))
 
 
 async def _load_request(context: RequestContext) -> Loaded:
@@ -243,7 +258,9 @@ async def _load_request(context: RequestContext) -> Loaded:
         raise usage_error("`text` is missing")
     file = context.arguments.optional_text("file") or "configuration"
     loaded = await _load_text(context, text, file)
-    return await check_proxies(context, loaded, text, file)
+    if context.previous_reply() is not None:
+        return loaded  # An adoption cannot be checked again once it is committed.
+    return await check_proxies(context, loaded, text, file, _adopted(context))
 
 
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
@@ -295,14 +312,18 @@ async def _preview(
     is_trusted = may_see_parameters(context.caller)
     secret = set() if is_trusted else await _secret_names(context, state)
     planned = _keep_secrets(state.configuration, new, secret) if secret else new
-    simulated = simulate_commands(state, [Configure(text="", configuration=planned)])
+    adopted = _adopted(context)
+    command = Configure(text="", configuration=planned, adopted=adopted)
+    simulated = simulate_commands(state, [command])
     try:
         plan: list[str] | None = await preview_lines(context, simulated)
     except RequestRefusedError:
         plan = None  # The diff is useful even without a plan.
-    pair = (state.configuration, planned)
+    pair = (state.configuration, simulated.configuration)
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
     response = _comparison(state, loaded, ok=True, changes=changes, plan=plan)
+    if kept := api_owned(simulated):
+        response["api_load_balancers"] = [*kept]
     if secret:
         response["not_compared"] = [*sorted(secret)]
     timing = context.backend.live().timing
@@ -316,7 +337,8 @@ async def _preview(
         if (each["resource"], each["release"], each["wait"]) not in same
     ]
     if context.arguments.flag("with_configuration"):
-        response["configuration"] = to_data(new, Configuration)
+        whole = merge(new, split(state.configuration, kept)[1]) if kept else new
+        response["configuration"] = to_data(whole, Configuration)
     return response
 
 

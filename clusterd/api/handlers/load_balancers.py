@@ -44,10 +44,7 @@ async def list_load_balancers(context: RequestContext) -> Json:
     state = context.state()
 
     async def summarize(balancer: LoadBalancer) -> Json:
-        known = state.balancers[balancer.name]
-        holder = address_holder(state, balancer, known)
-        nodes = [e for e in proxy_nodes(state, balancer, known) if e == holder]
-        document = await _describe(context, state, balancer, nodes)
+        document = await describe_from_holder(context, state, balancer)
         return cast("Json", summary_of(document))
 
     found = await asyncio.gather(*map(summarize, state.configuration.load_balancers))
@@ -71,6 +68,16 @@ async def show_load_balancer(context: RequestContext) -> Json:
     nodes = proxy_nodes(state, balancer, state.balancers[balancer.name])
     asked = [] if context.arguments.flag("offline") else nodes
     return cast("Json", await _describe(context, state, balancer, asked))
+
+
+async def describe_from_holder(
+    context: RequestContext, state: Replicated, balancer: LoadBalancer
+) -> LoadBalancerDocument:
+    """Describe a load balancer with the statistics of the node that has its address."""
+    known = state.balancers[balancer.name]
+    holder = address_holder(state, balancer, known)
+    nodes = [e for e in proxy_nodes(state, balancer, known) if e == holder]
+    return await _describe(context, state, balancer, nodes)
 
 
 async def _describe(

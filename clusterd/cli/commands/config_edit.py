@@ -37,9 +37,16 @@ resources:
 class ApplyOptions(FileOptions, ConfigEditOptions):
     """The options of `apply`."""
 
+    adopt: tuple[str, ...]
+
 
 @click.command(cls=Command)
 @file_options
+@click.option(
+    "--adopt", metavar="NAME", multiple=True,
+    help="Take over this load balancer from the Octavia API; FILE must declare it. See"
+    " `lb export`. Repeatable.",
+)  # fmt: skip
 @config_command
 def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
     """Replace the configuration with FILE.
@@ -58,6 +65,8 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
         "if_version": options["if_version"],
         "message": options["message"],
     }
+    if options["adopt"]:
+        args["adopt"] = [*options["adopt"]]
     return apply_text(session, args, options, file=file)
 
 

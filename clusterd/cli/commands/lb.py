@@ -28,6 +28,7 @@ from clusterd.cli.render.balancers import render_balancers, render_servers
 from clusterd.cli.render.load_balancers import render_load_balancer, render_summaries
 from clusterd.cli.session import Session, now_wall
 from clusterd.state.balancer_documents import (
+    ExportAnswer,
     LoadBalancerDocument,
     LoadBalancerSummary,
     ProxyConfigurationAnswer,
@@ -234,6 +235,24 @@ def render(session: Session, name: str, node: str | None) -> None:
     response = session.query("lb-render", args, STATISTICS_TIMEOUT)
     answer = cast("ProxyConfigurationAnswer", response)
     session.print_result(ProxyConfigurationAnswer, answer, answer["text"].rstrip("\n"))
+
+
+@lb.command()
+@click.argument("name", shell_complete=complete_balancers)
+@session_options()
+def export(session: Session, name: str) -> None:
+    """Print load balancer NAME as YAML for the configuration file.
+
+    NAME may also be an id of the Octavia API. To move such a load balancer to the file,
+    add the output to it and apply it with --adopt. Objects that are disabled in the API
+    are left out.
+
+    Examples:
+      clusterctl lb export lb-1a2b3c4d
+      clusterctl config apply site.yaml --adopt lb-1a2b3c4d
+    """
+    answer = cast("ExportAnswer", session.query("lb-export", {"balancer": name}))
+    session.print_result(ExportAnswer, answer, answer["text"].rstrip("\n"))
 
 
 _drain_command = combine(

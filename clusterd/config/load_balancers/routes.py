@@ -116,7 +116,7 @@ def _short_form(field: MatchField, text: str) -> RouteMatch:
                 f"write `{form}` or `{{name: NAME, value: VALUE}}`",
             )
         read_token(name)
-    value = _value_reader(field, test)(value)
+    value = value_reader(field, test)(value)
     return RouteMatch(field=field, test=test, name=name, value=value)
 
 
@@ -129,14 +129,15 @@ def _long_form(field: MatchField, entry: MappingReader) -> RouteMatch | None:
     if test is None:  # After an invalid test, accept any value.
         test = MatchTest.CONTAINS if entry.has("test") else default_test(field)
     name = entry.parsed("name", read_token) or ""
-    value = entry.parsed("value", _value_reader(field, test))
+    value = entry.parsed("value", value_reader(field, test))
     invert = entry.flag("invert")
     if value is None:
         return None
     return RouteMatch(field=field, test=test, name=name, value=value, invert=invert)
 
 
-def _value_reader(field: MatchField, test: MatchTest) -> Callable[[str], str]:
+def value_reader(field: MatchField, test: MatchTest) -> Callable[[str], str]:
+    """Return the function that reads the value of such a condition."""
     if test is MatchTest.REGEX:
         return read_regex
     if field is MatchField.HOST and test is MatchTest.EQUALS:

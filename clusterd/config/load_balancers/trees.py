@@ -21,6 +21,7 @@ from clusterd.config.schema_load_balancers import (
     RAW_LINES,
 )
 from clusterd.config.schema_resources import META
+from clusterd.model.api_balancer import BalancerApiSettings
 from clusterd.model.configuration import Configuration
 from clusterd.model.load_balancer import (
     HealthCheck,
@@ -65,6 +66,13 @@ def balancer_entries(configuration: Configuration, balancer: LoadBalancer) -> En
         *(each for each in _scalars(LOAD_BALANCER, balancer) if each != default_port),
         *_raw(balancer.raw),
     ]
+
+
+def api_entries(settings: BalancerApiSettings) -> Entries:
+    """Return the keys of the section `load-balancer-api`."""
+    ranges: Entries = [(e.name, quoted(e.network)) for e in settings.address_ranges]
+    secrets = _listed("secrets", settings.secrets, SECRET_PREFIX)
+    return [*_nested("address-ranges", ranges), *secrets]
 
 
 def _nested(key: str, entries: Entries) -> Entries:

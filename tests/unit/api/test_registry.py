@@ -23,11 +23,13 @@ ROLES = {
         fencing health history lb-list lb-show links members membership metrics names
         plan status timing upgrade usage version wait whoami
         login login-code logout
+        lbaas-list lbaas-show lbaas-stats lbaas-status
     """,
     Role.OPERATE: """
         ban cib-sections cleanup config-show hand-over lb-drain lb-enable lb-render
         maintenance move online operation-cancel pin reload restart server-state
         scheduler-state settings standby state unban unpin
+        lb-export lbaas-failover
     """,
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
@@ -37,6 +39,7 @@ ROLES = {
         backup restore restore-confirm restore-upload
         timing-set upgrade-finalize user-create user-remove users vote
         user-token user-tokens user-token-revoke
+        lbaas-create lbaas-delete lbaas-set-members lbaas-update
     """,
 }
 """Pinned independently of the handlers, so that no role changes by accident."""
@@ -46,7 +49,11 @@ WEB = {
         cleanup config-diff config-log config-show health history links members move
         online plan scheduler-state standby
     """,
-    Web.LOAD_BALANCERS: "lb-drain lb-enable lb-list lb-show logout whoami",
+    Web.LOAD_BALANCERS: """
+        lb-drain lb-enable lb-list lb-show logout whoami lbaas-create lbaas-delete
+        lbaas-failover lbaas-list lbaas-set-members lbaas-show lbaas-stats lbaas-status
+        lbaas-update
+    """,
 }
 """The methods that the web process can reach."""
 

@@ -413,6 +413,7 @@ ELSEWHERE = {
         properties.failure-retry
     """,
     "unit/node/test_load_balancer_placement.py::test_address_runs": "root.load-balancers",
+    "unit/api/test_lbaas.py::test_addresses_are_allotted": "root.load-balancer-api",
     "unit/state/test_enrolment.py::test_name_declared_as_remote": "node.kind",
     "unit/node/test_no_quorum.py::test_freeze_keeps": "properties.no-quorum-policy",
     "unit/node/test_two_node.py::test_priority_delay_decides": """

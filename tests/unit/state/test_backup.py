@@ -16,6 +16,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal
 from clusterd.wire.backup import BACKUPS
 from tests.fakes.backend import CONFIGURATION, FakeBackend
+from tests.fakes.lbaas import SETTINGS, Lbaas
 
 SAVED = {
     Replicated: f"{' '.join(COPIED_FIELDS)} format versions members status users"
@@ -39,7 +40,7 @@ load-balancers:
     address: 203.0.113.11
     listeners:
       http: {{port: 80, members: [192.0.2.21:8080, 192.0.2.22:8080]}}
-"""
+{SETTINGS}"""
 NODES = ("n1", "n2", "n3")
 MAINTENANCE = Hold(kind=HoldKind.MAINTENANCE, author="bob")
 
@@ -68,6 +69,7 @@ def old():
     """Return a cluster with something in every saved field."""
     backend = FakeBackend.with_nodes(*NODES, text=TEXT)
     configuration = backend.replicated.configuration
+    Lbaas(backend).create("loadbalancer", name="shop")
     for command in (
         commands.Configure(text=f"{TEXT}# again\n", configuration=configuration),
         commands.SetHold(hold=Hold(kind=HoldKind.BAN, node="n1", resource="vip")),

@@ -1,0 +1,50 @@
+"""Records of the load balancers that were created through the Octavia API.
+
+They are stored only from Raft log format 2 on.
+"""
+
+from dataclasses import dataclass
+
+from clusterd.model.names import ResourceName
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AddressRange:
+    """A network from which the API takes virtual IPs; a subnet to its clients."""
+
+    name: str
+    network: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BalancerApiSettings:
+    """The `load-balancer-api` section: addresses and secrets that the API may use."""
+
+    address_ranges: tuple[AddressRange, ...] = ()
+    secrets: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ApiObject:
+    """An Octavia object, such as a listener; `parent` is the id of its owner."""
+
+    kind: str
+    id: str
+    parent: str = ""
+    attributes: str = "{}"
+    """A JSON object of those that differ from their default. Only the API reads it."""
+    created_wall: float = 0.0
+    updated_wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ApiBalancer:
+    """The objects from which the entry `name` of `load_balancers` was generated."""
+
+    name: ResourceName
+    objects: tuple[ApiObject, ...]
+    """The load balancer itself comes first."""
+    revision: int = 0
+    """The log index of the last change."""
+    deleted_address: str = ""
+    """Set on deletion. The address stays reserved until the resources have stopped."""

@@ -50,8 +50,11 @@ QUIET_PIP = {"PIP_ROOT_USER_ACTION": "ignore", "PIP_DISABLE_PIP_VERSION_CHECK": 
 
 def main() -> None:
     """Prepare for `run` or `dev`."""
+    if sys.argv[1:] == ["openstack"]:
+        _install_openstack_clients()
+        return
     if sys.argv[1:] not in (["run"], ["dev"]):
-        _fail("usage: scripts/prepare run|dev", status=64)
+        _fail("usage: scripts/prepare run|dev|openstack", status=64)
     extras = "[dev]" if sys.argv[1] == "dev" else ""
     directory = os.open(ROOT / "scripts", os.O_RDONLY)
     try:
@@ -65,6 +68,17 @@ def main() -> None:
         _install(extras)
     finally:
         os.close(directory)
+
+
+def _install_openstack_clients() -> None:
+    """Install the clients for the Octavia tests, apart from clusterd's dependencies."""
+    _create_venv()
+    own = VENV / "openstack"
+    _call([sys.executable, "-m", "venv", str(own)])
+    packages = ("python-openstackclient", "python-octaviaclient", "openstacksdk")
+    _call(
+        [str(own / "bin/python"), "-m", "pip", "install", "-qq", *packages], QUIET_PIP
+    )
 
 
 def _install_debian_packages(files: dict[str, str]) -> None:

@@ -1,15 +1,16 @@
-"""The Octavia v2 API for load balancers."""
+"""The Octavia v2 API for load balancers.
 
-from fastapi import APIRouter, Request, Response
-from fastapi.responses import JSONResponse
+It only translates HTTP to the `lbaas-*` methods; `api/lbaas` has the object model.
+"""
 
-from clusterd.api.protocol import Fault
+from fastapi import APIRouter
 
-router = APIRouter()
+from clusterd.web.octavia import routes, versions
+from clusterd.web.octavia.responses import render_error
 
+__all__ = ["render_error", "router"]
 
-def render_error(request: Request, status: int, fault: Fault) -> Response:
-    """Return an error in Octavia's shape."""
-    code = "Client" if status < 500 else "Server"
-    body = {"faultcode": code, "faultstring": fault.text, "debuginfo": None}
-    return JSONResponse(body, status)
+router = APIRouter(include_in_schema=False)
+router.include_router(versions.router)
+for _prefix in versions.PREFIXES:
+    router.include_router(routes.router, prefix=_prefix)

@@ -12,10 +12,13 @@ from tests.fakes.web_site import serve_site
 PUBLIC = (
     r"GET /(healthz|readyz|api/v1/openapi.json)",
     r"(GET|POST) /login",
+    r"GET /v2(\.0)?/?",
 )
 """The routes that need no token."""
 ROLES = {
     r"GET /api/v1/explain": Role.OPERATE,
+    r"PUT /v2.*/failover": Role.OPERATE,
+    r"(POST|PUT|DELETE) /v2.*": Role.ADMIN,
     r"POST /logout": Role.READ,
 }
 """The first match counts. Other routes need `read` for GET, or else `operate`."""
@@ -39,7 +42,8 @@ def _protected_routes(site):
         f"{method} {each.path}"
         for each in iter_route_contexts(site.app.routes)
         for method in sorted(each.methods or ["GET"])
-        if method != "HEAD"
+        # Octavia's version discovery is public; it shares `GET /` with the dashboard.
+        if method != "HEAD" and each.name != "list_versions"
     ]
     protected = [each for each in routes if not _matches(PUBLIC, each)]
     assert protected

@@ -1,0 +1,188 @@
+"""The routes of the Octavia API, generated from a table of its collections."""
+
+import json
+from dataclasses import dataclass
+from typing import Any, cast
+
+from fastapi import APIRouter, Request, Response
+
+from clusterd.api.protocol import Json
+from clusterd.web.auth import Admin, Caller, Operator, WebCaller
+from clusterd.web.errors import WebError
+from clusterd.web.octavia.responses import respond
+
+SECONDS = 30.0
+"""The time for one request, which may wait for earlier changes."""
+_NESTING_MAX = 8
+_UNSUPPORTED = (
+    *("lbaas/flavors", "lbaas/flavorprofiles", "lbaas/quotas", "octavia/amphorae"),
+    *("lbaas/availabilityzones", "lbaas/availabilityzoneprofiles", "ports"),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Collection:
+    """The objects of one `kind`, whose name also wraps a single object in JSON."""
+
+    kind: str
+    path: str
+    is_writable: bool = True
+
+    @property
+    def plural(self) -> str:
+        """The key that wraps a list."""
+        return self.path.rpartition("/")[2]
+
+    async def list_objects(self, request: Request, caller: Caller) -> Response:
+        """GET the collection."""
+        page = await self._call(caller, request, "lbaas-list", query=_query(request))
+        base = request.url.remove_query_params(["marker", "page_reverse"])
+        links = [
+            {
+                "rel": rel,
+                "href": str(base.include_query_params(marker=page[rel], **more)),
+            }
+            for rel, more in (("next", {}), ("previous", {"page_reverse": "True"}))
+            if page[rel]
+        ]
+        return respond({self.plural: page["items"], f"{self.plural}_links": links})
+
+    async def show(self, request: Request, caller: Caller) -> Response:
+        """GET an object."""
+        found = await self._call(caller, request, "lbaas-show", query=_query(request))
+        return respond({self.kind: found["object"]})
+
+    async def create(self, request: Request, caller: Admin) -> Response:
+        """POST an object."""
+        _flags(request)
+        body = await _unwrap(request, self.kind)
+        found = await self._call(caller, request, "lbaas-create", body=body)
+        return respond({self.kind: found["object"]}, 201)
+
+    async def update(self, request: Request, caller: Admin) -> Response:
+        """PUT some attributes of an object."""
+        _flags(request)
+        body = await _unwrap(request, self.kind)
+        found = await self._call(caller, request, "lbaas-update", body=body)
+        return respond({self.kind: found["object"]})
+
+    async def delete(self, request: Request, caller: Admin) -> Response:
+        """DELETE an object."""
+        flags = _flags(request, *["cascade"] * (self is LOAD_BALANCERS))
+        await self._call(caller, request, "lbaas-delete", **flags)
+        return respond(None, 204)
+
+    async def status(self, request: Request, caller: Caller) -> Response:
+        """GET the status tree of an object."""
+        _flags(request)
+        found = await self._call(caller, request, "lbaas-status")
+        return respond({"statuses": {self.kind: found["object"]}})
+
+    async def stats(self, request: Request, caller: Caller) -> Response:
+        """GET the traffic counters of an object."""
+        _flags(request)
+        found = await self._call(caller, request, "lbaas-stats")
+        return respond({"stats": found["object"]})
+
+    async def _call(
+        self, caller: WebCaller, request: Request, method: str, **args: Json
+    ) -> dict[str, Any]:
+        params = {"kind": self.kind, **request.path_params, **args}
+        return cast("dict[str, Any]", await caller.call(method, params, SECONDS))
+
+
+LOAD_BALANCERS = Collection("loadbalancer", "/lbaas/loadbalancers")
+LISTENERS = Collection("listener", "/lbaas/listeners")
+COLLECTIONS = (
+    LOAD_BALANCERS,
+    LISTENERS,
+    Collection("pool", "/lbaas/pools"),
+    Collection("member", "/lbaas/pools/{parent}/members"),
+    Collection("healthmonitor", "/lbaas/healthmonitors"),
+    Collection("l7policy", "/lbaas/l7policies"),
+    Collection("rule", "/lbaas/l7policies/{parent}/rules"),
+    Collection("provider", "/lbaas/providers", is_writable=False),
+    Collection("subnet", "/subnets", is_writable=False),
+    Collection("network", "/networks", is_writable=False),
+)
+
+
+async def set_members(request: Request, caller: Admin) -> Response:
+    """Replace the members of a pool, or with `additive_only` add and update some."""
+    params = {**request.path_params, **_flags(request, "additive_only")}
+    params["members"] = await _unwrap(request, "members")
+    await caller.call("lbaas-set-members", params, SECONDS)
+    return respond(None, 202)
+
+
+async def fail_over(request: Request, caller: Operator) -> Response:
+    """Move the address of a load balancer to another node."""
+    _flags(request)
+    await caller.call("lbaas-failover", request.path_params, SECONDS)
+    return respond(None, 202)
+
+
+async def refuse(request: Request, _: Caller) -> Response:
+    """Answer for a collection that clusterd lacks."""
+    name = request.url.path.rpartition("/")[2]
+    raise WebError(501, "E-UNSUPPORTED", f"{name} are not supported")
+
+
+def _query(request: Request) -> Json:
+    return [f"{name}={value}" for name, value in request.query_params.multi_items()]
+
+
+def _flags(request: Request, *allowed: str) -> dict[str, Json]:
+    """Return these boolean query parameters, and refuse all others."""
+    found: dict[str, Json] = {}
+    for name, value in request.query_params.multi_items():
+        if name not in allowed:
+            raise WebError(400, "E-USAGE", f"unknown query parameter {name[:60]!r}")
+        if value.lower() not in ("true", "false"):
+            raise WebError(400, "E-USAGE", f"`{name}` must be true or false")
+        found[name] = value.lower() == "true"
+    return found
+
+
+async def _unwrap(request: Request, key: str) -> Json:
+    try:
+        body = json.loads(await request.body())
+        json.dumps(body, allow_nan=False)
+    except (ValueError, RecursionError):
+        body = None
+    if not isinstance(body, dict) or body.keys() != {key} or not _is_shallow(body):
+        text = f"the body must be a JSON object with the single key `{key}`"
+        raise WebError(400, "E-USAGE", text)
+    return cast("Json", body[key])
+
+
+def _is_shallow(value: object, levels: int = _NESTING_MAX) -> bool:
+    parts = list(value.values()) if isinstance(value, dict) else value
+    if not isinstance(parts, list):
+        return True
+    return levels > 0 and all(_is_shallow(each, levels - 1) for each in parts)
+
+
+def _build_router() -> APIRouter:
+    router = APIRouter()
+    add = router.add_api_route
+    for each in COLLECTIONS:
+        one = f"{each.path}/{{id}}"
+        add(each.path, each.list_objects)
+        add(one, each.show)
+        if each.is_writable:
+            add(each.path, each.create, methods=["POST"])
+            add(one, each.update, methods=["PUT"])
+            add(one, each.delete, methods=["DELETE"])
+    add("/lbaas/pools/{id}/members", set_members, methods=["PUT"])
+    add("/lbaas/loadbalancers/{id}/failover", fail_over, methods=["PUT"])
+    add("/lbaas/loadbalancers/{id}/status", LOAD_BALANCERS.status)
+    add("/lbaas/loadbalancers/{id}/statuses", LOAD_BALANCERS.status)
+    add("/lbaas/loadbalancers/{id}/stats", LOAD_BALANCERS.stats)
+    add("/lbaas/listeners/{id}/stats", LISTENERS.stats)
+    for path in _UNSUPPORTED:
+        add(f"/{path}", refuse)
+    return router
+
+
+router = _build_router()

@@ -11,6 +11,7 @@ from clusterd.model.status import Hold, HoldKind, Operation, Status
 from clusterd.model.user import Role, User
 from clusterd.state import command as commands
 from clusterd.state.backup import COPIED_FIELDS, Backup, is_empty, saved_part
+from clusterd.state.load_balancers.api_records import declared_configuration
 from clusterd.state.operations import rejection_reason
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal
@@ -211,7 +212,8 @@ def test_holds_and_attributes_of_absent_nodes_are_left_out(old):
 
 def test_restore_over_a_running_cluster_stops_nothing_and_reuses_no_version(old):
     saved = _saved(old)
-    old.commit(commands.Configure(text="mistake", configuration=saved.configuration))
+    declared = declared_configuration(saved)
+    old.commit(commands.Configure(text="mistake", configuration=declared))
     old.commit(commands.SetDrain(balancer="web", target="192.0.2.21:8080"))
     old.commit(_constraint("n1"))
     _set(old, AttributeKind.CLUSTER, "later", "1")

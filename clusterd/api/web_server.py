@@ -31,21 +31,30 @@ from clusterd.api.server import ApiServer, listen_unix
 from clusterd.api.time_budget import TimeBudget
 from clusterd.config.loader import Loaded
 from clusterd.model.cluster import ClusterState
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.transition import Transition
 from clusterd.model.user import Role, TokenKind, TokenScope
 from clusterd.net.listener import wait_readable
+from clusterd.state.balancers import ProxyStatistics
+from clusterd.state.command import Command
+from clusterd.state.reply import Reply
 from clusterd.state.user_tokens import find_token
+from clusterd.state.vitals import VitalsResponse
 
 T = TypeVar("T")
 
 CONNECTION_OVERHEAD = 0.0005
 """Seconds charged for the transport's callbacks, which run outside any coroutine."""
+CALL_OVERHEAD = 0.002
+"""Seconds charged for a commit or a request to a node, which other tasks carry out."""
 ACCEPT_RETRY = 0.1
 TIMEOUT_MAX = 30.0
 REFUSAL_AUDIT_INTERVAL = 1.0
 """Refusals of unauthenticated requests are logged at most this often."""
 ORIGIN_MAX = 64
+_WITHHELD_ARGUMENTS = {"config-diff": {"text", "file"}}
+"""An administrator's configuration text reaches `haproxy -c`, which runs as root."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,9 +83,9 @@ class WebServer(ApiServer):
     ) -> None:
         budget = budget or WebBudget()
         planner = TimeBudget(budget.planner_share, budget.planner_burst)
-        limited = cast("Backend", _LimitedPlanning(backend, planner))
-        super().__init__(limited, on_error, log)
         self._budget = TimeBudget(budget.loop_share, budget.loop_burst)
+        limited = _BudgetedBackend(backend, self._budget, planner)
+        super().__init__(cast("Backend", limited), on_error, log)
         self._acceptor: asyncio.Task[None] | None = None
         self._listening: socket.socket | None = None
         self._next_refusal_audit = 0.0
@@ -160,11 +169,12 @@ class WebServer(ApiServer):
                 f" `{method.name}`"
             )
         declared = {each.rstrip("?") for each in method.args.split()}
+        declared -= _WITHHELD_ARGUMENTS.get(method.name, set())
         if method.build is not None:
             declared.add("with_state")
         if unknown := sorted(request.args.keys() - declared):
             raise usage_error(
-                f"`{method.name}` has no argument `{unknown[0][:ORIGIN_MAX]}`"
+                f"`{method.name}` has no argument `{unknown[0][:ORIGIN_MAX]}` over HTTP"
             )
         return replace(request, timeout=min(request.timeout, TIMEOUT_MAX))
 
@@ -187,20 +197,37 @@ class WebServer(ApiServer):
                 self._unlogged_refusals = 0
 
 
-class _LimitedPlanning:
-    """A backend that has at most one request in the planner's queue.
+class _BudgetedBackend:
+    """Charges the work that a request causes outside its own task.
 
-    The planner works in order, so a failover plan waits for at most that request.
+    It has at most one request in the planner's queue. The planner works in order, so a
+    failover plan waits for at most that one.
     """
 
-    def __init__(self, backend: Backend, budget: TimeBudget) -> None:
+    def __init__(self, backend: Backend, loop: TimeBudget, planner: TimeBudget) -> None:
         self._backend = backend
-        self._budget = budget
+        self._loop = loop
+        self._planner = planner
         self._slot = asyncio.Lock()
         self._running: asyncio.Task[object] | None = None
 
     def __getattr__(self, name: str) -> object:
         return getattr(self._backend, name)
+
+    async def propose(self, command: Command, request: str = "") -> Reply:
+        self._loop.charge(CALL_OVERHEAD)
+        return await self._backend.propose(command, request)
+
+    async def proxy_statistics(
+        self, node: NodeName, balancer: ResourceName
+    ) -> ProxyStatistics:
+        await self._loop.wait()  # Handlers call this from tasks of their own.
+        self._loop.charge(CALL_OVERHEAD)
+        return await self._backend.proxy_statistics(node, balancer)
+
+    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
+        self._loop.charge(CALL_OVERHEAD * len(self._backend.state().members))
+        return await self._backend.collect_vitals()
 
     async def plan(self, state: ClusterState) -> Transition:
         return await self._in_turn(lambda: self._backend.plan(state))
@@ -217,15 +244,15 @@ class _LimitedPlanning:
             # The planner also finishes a request whose caller has timed out.
             if self._running is not None:
                 await asyncio.wait([self._running])
-            await self._budget.wait()
+            await self._planner.wait()
             started = time.monotonic()
-            task = asyncio.create_task(start())
+            task = asyncio.create_task(self._loop.run(start()))
             task.add_done_callback(partial(self._finished, started))
             self._running = task
             return await asyncio.shield(task)
 
     def _finished(self, started: float, task: "asyncio.Task[T]") -> None:
-        self._budget.charge(time.monotonic() - started)
+        self._planner.charge(time.monotonic() - started)
         self._running = None
         with contextlib.suppress(asyncio.CancelledError):
             task.exception()  # Its caller may be gone.

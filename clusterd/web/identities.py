@@ -19,6 +19,8 @@ from clusterd.web.errors import http_status
 
 CACHE_SECONDS = 10.0
 TIMEOUT = 5.0
+RENEWAL_TIMEOUT = 1.0
+"""Shorter, because a viewer's stream waits for it while the daemon is frozen."""
 _REVOKING_EVENTS = ("user-set", "user-removed", "user-token-revoked")
 
 
@@ -54,7 +56,8 @@ class IdentityCache:
             known = None
         if known is not None and now - known.checked < CACHE_SECONDS:
             return known
-        request = Request(verb="whoami", author=address, token=token, timeout=TIMEOUT)
+        seconds = TIMEOUT if known is None else RENEWAL_TIMEOUT
+        request = Request(verb="whoami", author=address, token=token, timeout=seconds)
         send = self._daemon.call if token in self._known else self._daemon.authenticate
         if known is not None:  # One request renews it; the others do not wait.
             self._known[token] = replace(known, checked=now)

@@ -29,7 +29,7 @@ CODE_SECONDS_MAX = 3600.0
 SESSION_SECONDS = 12 * 3600.0
 SECRET_PREFIX = "cdt_"  # noqa: S105  # Lets scanners and `report` recognize a token.
 
-_FIELDS = "id user role kind only author since_wall expires_wall"
+_FIELDS = "id user role type only author since_wall expires_wall"
 
 
 @methods.request(
@@ -125,7 +125,9 @@ async def log_in(context: RequestContext) -> Json:
     if code is None or code.kind is not TokenKind.LOGIN:  # Write nothing to the log.
         raise unauthenticated("the login link is unknown, used or expired")
     expires = now + SESSION_SECONDS
-    if (user := _find_user(state, code.user)) is not None:
+    user = _find_user(state, code.user)
+    # A local administrator may share the name of an expired user.
+    if user is not None and user.expires_wall >= code.expires_wall:
         expires = min(expires, user.expires_wall)
     secret = _new_secret()
     digest = token_digest(secret)
@@ -212,7 +214,7 @@ def _token_document(token: UserToken) -> dict[str, Json]:
         "id": token.id,
         "user": token.user,
         "role": token.role.value,
-        "kind": token.kind.value,
+        "type": token.kind.value,
         "only": None if token.scope is TokenScope.ALL else token.scope.value,
         "author": token.author,
         "since_wall": token.since_wall,

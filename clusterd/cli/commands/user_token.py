@@ -18,12 +18,12 @@ ROLES = ("read", "operate", "admin")
 
 
 class UserTokenDocument(TypedDict):
-    """A user token, without its secret. `kind` is `api`, `login` or `session`."""
+    """A user token, without its secret. `type` is `api`, `login` or `session`."""
 
     id: str
     user: str
     role: str
-    kind: str
+    type: str
     only: str | None
     author: str
     since_wall: float
@@ -119,10 +119,10 @@ def _list_tokens(session: Session, name: str | None) -> None:
     tokens: list[UserTokenDocument]
     tokens = session.query_list("user-tokens", "tokens", {"name": name})
     rows = [
-        [e["id"], e["user"], e["role"], e["kind"], e["only"] or "-", _expiry(e)]
+        [e["id"], e["user"], e["role"], e["type"], e["only"] or "-", _expiry(e)]
         for e in tokens
     ]
-    header = ["ID", "USER", "ROLE", "KIND", "ONLY", "EXPIRES"]
+    header = ["ID", "USER", "ROLE", "TYPE", "ONLY", "EXPIRES"]
     session.print_rows(UserTokenDocument, tokens, header, rows, "no user tokens")
 
 

@@ -14,7 +14,7 @@ from clusterd.api.web_server import CONNECTION_OVERHEAD, WebBudget, WebServer
 from clusterd.model.user import Role, TokenScope
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data
-from tests.fakes.backend import FakeBackend
+from tests.fakes.backend import CONFIGURATION, FakeBackend
 from tests.fakes.user_tokens import add_token
 
 UNLIMITED = WebBudget(loop_burst=1e6, planner_burst=1e6)
@@ -110,6 +110,19 @@ def test_daemon_checks_role_expiry_and_arguments_itself(tmp_path):
 
     assert socket.run(outcomes) == ["E-FORBIDDEN", "E-UNAUTHENTICATED", "E-USAGE"]
     assert socket.audit[0].text == "read-user requested: standby nodes=['n1']"
+
+
+def test_administrator_can_compare_stored_versions_but_send_no_text(tmp_path):
+    socket = Socket(tmp_path)
+    token = add_token(socket.backend, Role.ADMIN)
+
+    async def outcomes():
+        return [
+            await socket.outcome("config-diff", token, version=1),
+            await socket.outcome("config-diff", token, text=CONFIGURATION),
+        ]
+
+    assert socket.run(outcomes) == ["done", "E-USAGE"]
 
 
 def test_state_of_a_dry_run_has_no_credentials(tmp_path):

@@ -1,6 +1,6 @@
 """The interface through which API handlers use the daemon."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -16,6 +16,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxySpec
 from clusterd.model.transition import Transition
 from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
+from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
@@ -147,6 +148,12 @@ class Backend(Protocol):
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from every member; this node comes first."""
+
+    async def builds(self, nodes: Collection[str]) -> list[BuildsDocument]:
+        """Return the builds on `nodes`, or on all members if it is empty."""
+
+    async def reload_processes(self, node: str, processes: Sequence[str]) -> str:
+        """Have a node begin to replace processes; return why it does not, or ""."""
 
     async def usage(self, remotes: Collection[str] | None = None) -> tuple[Usage, ...]:
         """Return the resource usage on every reachable node.

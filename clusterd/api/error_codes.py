@@ -35,6 +35,8 @@ ERROR_CODES = {
     "E-NOT-SAFE": "The operation is unsafe; for example, a resource could run twice.",
     "E-NOT-STAY": "Placement scores would move the resource back right after the move.",
     "E-PROTOCOL": "The request or response does not follow the API protocol.",
+    "E-RELOAD": "A clusterd process could not be replaced, or a health check failed"
+    " afterwards.",
     "E-REMOTE": "A remote member cannot do this; run the command on a full member.",
     "E-SAVED-INPUT": "The saved scheduler input is corrupt or from another version.",
     "E-STOPPING": "The node is shutting down.",

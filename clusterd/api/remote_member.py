@@ -14,6 +14,8 @@ from clusterd.model.names import NodeName
 _READS = ("status", "names", "version", "health", "metrics", "usage", "facts")
 _AGENT_CALLS = ("members", "attributes", "attribute-set", "settings")
 _LOCAL = (
+    "builds",
+    "node-reload",
     "links",
     "wait",
     "whoami",
@@ -33,10 +35,12 @@ def restrict_to_remote(request: Request, node: NodeName) -> Request:
     if request.verb not in SERVED:
         raise needs_full_member(node, f"run this command (API method {request.verb})")
     arguments = Arguments(request.args)
-    if request.verb in ("standby", "online", "attribute-set"):
+    if request.verb in ("standby", "online", "attribute-set", "node-reload"):
         named = {*arguments.texts("nodes"), arguments.optional_text("node") or node}
         if named != {node}:
             raise needs_full_member(node, "change other nodes")
+    if request.verb == "builds" and {*arguments.texts("nodes")} - {node}:
+        raise needs_full_member(node, "ask other nodes for their builds")
     if request.verb not in ("standby", "cluster-leave"):
         return request
     # It cannot know where else its resources may run.

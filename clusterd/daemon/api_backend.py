@@ -4,7 +4,7 @@
 """
 
 import asyncio
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from clusterd import __version__
@@ -25,11 +25,13 @@ from clusterd.daemon import peer_commands
 from clusterd.daemon.backup import DaemonBackupSupport
 from clusterd.daemon.balancers import Wanted, query_balancers
 from clusterd.daemon.base_engine import AnyEngine
+from clusterd.daemon.builds import collect_builds, request_reload
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.health import enabled_unit_warnings
 from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.machine_facts import collect_facts
 from clusterd.daemon.metrics import Metrics
+from clusterd.daemon.paths import Paths
 from clusterd.daemon.proxy_metrics import proxy_metrics
 from clusterd.daemon.remote_units import remote_unit_metadata, unchecked_unit_warning
 from clusterd.daemon.usage import collect_usage
@@ -46,6 +48,7 @@ from clusterd.model.transition import Transition
 from clusterd.net.statistics import LinkStatistics
 from clusterd.node.facts import Facts, local_view
 from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
+from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
 from clusterd.state.documents import StatusDocument
 from clusterd.state.local_view import Link, LocalView
@@ -90,7 +93,8 @@ def _as_remote(view: LocalView, profile: str, links: tuple[Link, ...]) -> LocalV
 class DaemonBackend:
     """Implements `api.backend.Backend` on top of the lifecycle and its engine."""
 
-    def __init__(self, lifecycle: Lifecycle) -> None:
+    def __init__(self, lifecycle: Lifecycle, paths: Paths) -> None:
+        self._paths = paths
         self._lifecycle = lifecycle
         self._backup_support = DaemonBackupSupport(lifecycle)
         self._metrics = Metrics(lambda: lifecycle.any_engine)
@@ -232,6 +236,14 @@ class DaemonBackend:
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Collect health data from every member; this node comes first."""
         return await self._lifecycle.collect_vitals()
+
+    async def builds(self, nodes: Collection[str]) -> list[BuildsDocument]:
+        """Return the builds on `nodes`, or on all members if it is empty."""
+        return await collect_builds(self._any_engine, self._paths, nodes)
+
+    async def reload_processes(self, node: str, processes: Sequence[str]) -> str:
+        """Have a node begin to replace processes; return why it does not, or ""."""
+        return await request_reload(self._any_engine, self._paths, node, processes)
 
     async def usage(self, remotes: Collection[str] | None = None) -> tuple[Usage, ...]:
         """Return the resource usage on the full members and on `remotes`."""

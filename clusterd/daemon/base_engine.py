@@ -12,6 +12,7 @@ from clusterd import __version__
 from clusterd.agents.invocation import agent_input
 from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.daemon.effect_dispatch import LocalEffect
+from clusterd.daemon.helper_reload import HelperReloader
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.paths import Paths
@@ -94,6 +95,9 @@ class BaseEngine(ABC, Generic[M_co]):
             stall_timeout=timing.lease,
             arguments=guard_arguments(paths, timing),
         )
+        self.helpers = HelperReloader(
+            self._guard, self._runner, self._reload_obstacle, log
+        )
         self._agent_calls = AgentCalls(instance, self._runner.perform)
         self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
 
@@ -131,6 +135,7 @@ class BaseEngine(ABC, Generic[M_co]):
 
     def _stop_machine(self) -> None:
         self.runtime.stop()
+        self.helpers.cancel()
         self.member_addresses.close()
         for waiting in self._waiting.values():
             waiting.cancel()
@@ -175,10 +180,15 @@ class BaseEngine(ABC, Generic[M_co]):
         """Return the resources the guard failed to stop when the lease expired."""
         return self._guard.unreleased
 
-    def outdated_helpers(self) -> tuple[str, ...]:
-        """Return which of `guard` and `runner` an earlier version started."""
-        clients = {"guard": self._guard.is_outdated, "runner": self._runner.is_outdated}
-        return tuple(name for name, is_outdated in clients.items() if is_outdated)
+    def _reload_obstacle(self) -> str:
+        """Return why the helpers cannot be replaced now, or ""."""
+        if not self.machine.facts(boot_time()).lease_valid:
+            return "this node has no valid lease"
+        # The runner keeps the result of a pending operation until the log has it.
+        for history in self.state().status.histories_on(self.identity.name):
+            for each in history.pending:
+                return f"{each.operation} of {each.instance} is still running"
+        return ""
 
     def removal(self) -> str:
         """Return how this node knows that it was removed; empty for a member."""

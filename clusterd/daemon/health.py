@@ -75,7 +75,7 @@ async def serve(engine: AnyEngine, paths: Paths, request: bytes) -> bytes:
         return b"{}"
     vitals = await _member_vitals(engine, paths)
     if engine.state().format < FORMAT_2:  # An older member rejects unknown fields.
-        vitals = replace(vitals, enabled_units={}, outdated=())
+        vitals = replace(vitals, enabled_units={})
     return encode(vitals, Vitals)
 
 
@@ -138,7 +138,6 @@ async def _member_vitals(engine: AnyEngine, paths: Paths) -> Vitals:
         lost_sizes={
             name: size for name, size in zip(peers, sizes, strict=True) if size
         },
-        outdated=engine.outdated_helpers(),
         enabled_units=await asyncio.to_thread(enabled_units, state.configuration),
         missing_agents=tuple(sorted(missing)),
         missing_secrets=missing_secrets(

@@ -24,10 +24,11 @@ from clusterd.daemon.http_server import HttpServer
 from clusterd.daemon.identity import IdentityFileError
 from clusterd.daemon.lifecycle import Lifecycle, LogLostError
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.reload import Reloader, wait_for_predecessor
+from clusterd.daemon.reload import Reloader, ReloadRecord
 from clusterd.daemon.systemd import notify
 from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.cgroups import create_resources_cgroup
+from clusterd.host.handover import Handover
 from clusterd.host.realtime import enable_realtime, has_realtime_priority
 from clusterd.host.storage_errors import StorageError, to_storage_error
 from clusterd.model.names import NodeName
@@ -67,7 +68,12 @@ def main() -> None:
         # A separate program: it imports the CLI, which the daemon must not load.
         runpy.run_module("clusterd.installer", run_name="__main__")
     options = _parse_arguments(sys.argv[1:])
-    listening = wait_for_predecessor()
+    with Handover() as handover:
+        handover.wait()
+        _run(options, handover)
+
+
+def _run(options: argparse.Namespace, handover: Handover) -> None:
     journal.configure(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
     _raise_open_file_limit()
     cgroup = _cgroup(options.cgroup)
@@ -82,7 +88,7 @@ def main() -> None:
     try:
         for directory in (paths.data, paths.run):
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-        sys.exit(asyncio.run(_serve(paths, options, listening)))
+        sys.exit(asyncio.run(_serve(paths, options, handover, handover.api_socket)))
     except (
         *(IdentityFileError, LogLostError, StorageError, NetworkError, OSError),
         NotAWitnessError,
@@ -97,7 +103,10 @@ def main() -> None:
 
 
 async def _serve(
-    paths: Paths, options: argparse.Namespace, listening: socket.socket | None
+    paths: Paths,
+    options: argparse.Namespace,
+    handover: Handover,
+    listening: socket.socket | None,
 ) -> int:
     gc.freeze()  # Exempt imported objects from garbage collection.
     gc.set_threshold(GC_THRESHOLD)
@@ -111,15 +120,18 @@ async def _serve(
         lambda stop: _on_node_stop(ended, stop),
         is_realtime=has_realtime_priority(),
     )
-    backend = DaemonBackend(lifecycle)
+    backend = DaemonBackend(lifecycle, paths)
     local = LocalServer(backend, on_error=_log_api_error, log=journal.log)
     remote = RemoteServer(backend, on_error=_log_api_error, log=journal.log)
     web = WebServer(backend, on_error=_log_api_error, log=journal.log)
     http_server = HttpServer(backend.metrics, backend.status, backend.state)
     reloader = Reloader(
-        lambda: local.descriptor, journal.log, lambda: _finish(ended, 0)
+        lambda: local.descriptor,
+        ReloadRecord(paths.run),
+        journal.log,
+        lambda: _finish(ended, 0),
     )
-    loop.add_signal_handler(signal.SIGHUP, reloader.begin)
+    loop.add_signal_handler(signal.SIGHUP, lambda: None)  # Until the API is up.
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, _stop, ended, reloader)
     await lifecycle.start(remote)
@@ -129,12 +141,15 @@ async def _serve(
         await http_server.start(options.metrics)
     if options.role:
         await _start_witness(lifecycle, options)
-    notify("READY=1")
+    loop.add_signal_handler(signal.SIGHUP, reloader.begin)
+    if not handover.is_successor:
+        notify("READY=1")
+    handover.confirm()
     journal.log(
         Note(name="started", level=Level.NOTICE, text=_startup_message(lifecycle))
     )
     try:
-        return await ended
+        status = await ended
     finally:
         if not reloader.is_ready:
             notify("STOPPING=1")
@@ -142,7 +157,9 @@ async def _serve(
         await web.close()
         await local.close()
         await lifecycle.stop()
-        reloader.hand_over()
+    if api_socket := await reloader.hand_over():  # The successor has failed.
+        return await _serve(paths, options, handover, api_socket)
+    return status
 
 
 def _start_web_socket(web: WebServer, paths: Paths) -> None:

@@ -9,9 +9,11 @@ requests that must work without quorum; a new kind of request needs a leader by 
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 from clusterd.daemon import (
     balancers,
+    builds,
     certificates,
     conversion,
     destroy,
@@ -38,6 +40,7 @@ _SERVED_WITHOUT_LEADER = (
     usage.PREFIX,
     machine_facts.PREFIX,
     health.PREFIX,
+    builds.QUERY,
     balancers.PREFIX,
     proxy_calls.STATISTICS,
     destroy.APPLIED,
@@ -49,12 +52,14 @@ _SERVED_WITHOUT_LEADER = (
 _REFUSED_FROM_WITNESSES = (
     certificates.PREFIX,
     conversion.CONVERT,
+    builds.RELOAD,
     peer_commands.SECRET,
     # These run a program with parameters that the sender chose.
     fence_calls.PREFIX,
     proxy_calls.CHECK,
 )
 _PURPOSES = {
+    builds.RELOAD: "reload clusterd",
     proxy_calls.CHECK: "validate an HAProxy configuration",
     peer_commands.SECRET: "set or delete a secret",
     peer_commands.LEGACY_DESTROY: "destroy the cluster",
@@ -93,6 +98,8 @@ class PeerRpcDispatcher:
             usage.PREFIX: lambda *_: usage.serve(engine),
             machine_facts.PREFIX: lambda *_: machine_facts.serve(),
             health.PREFIX: lambda _, body: health.serve(engine, paths, body),
+            builds.QUERY: lambda *_: builds.serve_query(engine, paths),
+            builds.RELOAD: partial(builds.serve_reload, engine, paths, log),
             balancers.PREFIX: lambda _, body: balancers.serve(engine, body),
             proxy_calls.CHECK: lambda _, body: proxies.serve_check(body),
             proxy_calls.STATISTICS: lambda _, body: proxies.serve_statistics(body),

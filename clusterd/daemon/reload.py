@@ -1,151 +1,128 @@
 """Replace the running daemon with a new process on SIGHUP, without moving resources.
 
 The successor starts beside the daemon, finishes its imports, reports that it is ready
-and waits. Only then does the old daemon stop. The gap is 0.1 s, whereas a restart
-outlasts the lease. If the successor fails to start, the old daemon continues.
+and waits. Only then does the old daemon stop serving. The gap is 0.1 s, whereas a
+restart outlasts the lease. The old process exits once the successor serves; if that
+fails at any step, the old one continues and records the reason.
 """
 
 import asyncio
+import json
 import os
 import signal
 import socket
 import sys
 from collections.abc import Callable
+from contextlib import closing, suppress
+from pathlib import Path
 
+from clusterd.daemon.successor import ReloadError, Successor, start_successor
 from clusterd.daemon.systemd import notify
+from clusterd.host.files import write_atomically
+from clusterd.host.process import process_start_time
 from clusterd.model.note import Level, Note
 
-RELOAD_VARIABLE = "CLUSTERD_SUCCEEDS"
-"""Environment variable with the two file descriptors that a successor inherits.
 
-They are the channel to its predecessor and the API socket, which stays open so that no
-client is refused during the reload.
-"""
-START_TIMEOUT = 60.0
-"""Seconds allowed for the successor to load, while the old daemon keeps working."""
-_ID_MAX = 32
-_GO = b"!"
+class ReloadRecord:
+    """The state of the latest reload; a file, because it spans two processes."""
 
+    def __init__(self, run_directory: Path) -> None:
+        self._file = run_directory / "reload.json"
 
-class ReloadError(Exception):
-    """The successor failed to start; the old daemon continues."""
+    def write(self, error: str = "") -> None:
+        """Record that this process is being replaced, or why that failed."""
+        pid = os.getpid()
+        content = {"pid": pid, "started": process_start_time(pid), "error": error}
+        with suppress(OSError):  # A full disk must not prevent a reload.
+            write_atomically(self._file, json.dumps(content).encode(), durable=False)
+
+    def clear(self) -> None:
+        """Forget an earlier failure."""
+        self._file.unlink(missing_ok=True)
+
+    def read(self) -> tuple[bool, str]:
+        """Return whether a reload is in progress, and why the last one failed."""
+        with suppress(OSError, ValueError, KeyError):
+            content = json.loads(self._file.read_bytes())
+            if process_start_time(content["pid"]) == content["started"]:
+                return not content["error"], content["error"]
+        return False, ""
 
 
 class Reloader:
     """Starts at most one successor process and hands over to it.
 
     `get_socket_fd` returns the API socket to pass on. `on_ready` is called when the
-    successor is ready and the daemon should stop.
+    successor is ready and the daemon should stop serving.
     """
 
     def __init__(
         self,
         get_socket_fd: Callable[[], int],
+        record: ReloadRecord,
         log: Callable[[Note], None],
         on_ready: Callable[[], None],
     ) -> None:
         self._get_socket_fd = get_socket_fd
+        self._record = record
         self._log = log
         self._on_ready = on_ready
         self._task: asyncio.Task[None] | None = None
-        self._successor: tuple[socket.socket, int] | None = None
+        self._ready: tuple[Successor, socket.socket] | None = None
+        self._is_cancelled = False
 
     @property
     def is_ready(self) -> bool:
-        """Whether a successor is waiting for this process to stop."""
-        return self._successor is not None
+        """Whether a successor is waiting for this process to stop serving."""
+        return self._ready is not None and not self._is_cancelled
 
     def begin(self) -> None:
-        """Start a successor, unless one is already starting."""
-        if self._task is None or self._task.done():
+        """Start a successor, unless there already is one."""
+        if self._ready is None and (self._task is None or self._task.done()):
+            self._record.write()
             self._task = asyncio.create_task(self._prepare_successor())
 
     def cancel(self) -> None:
         """Abort a reload in progress, because the daemon is shutting down."""
+        self._is_cancelled = True
         if self._task is not None:
             self._task.cancel()
-        if self._successor is not None:
-            self._successor[0].close()
-            self._successor = None
+        if self._ready is not None:
+            self._ready[0].send_signal(signal.SIGTERM)
 
-    def hand_over(self) -> None:
-        """Let the successor proceed. Files and ports must be released first."""
-        if self._successor is not None:
-            channel, process = self._successor
-            notify(f"MAINPID={process}")
-            channel.send(_GO)
+    async def hand_over(self) -> socket.socket | None:
+        """Let the successor, if any, proceed. Files and ports must be released first.
+
+        If it fails, return the API socket: the caller must then serve again.
+        """
+        if self._ready is None:
+            return None
+        successor, api_socket = self._ready
+        with closing(successor):
+            try:
+                if self.is_ready:
+                    successor.go()
+                    await successor.wait_until_serving()
+                    notify(f"MAINPID={successor.pid}\nSTATUS=")
+            except ReloadError as error:
+                if not self._is_cancelled:
+                    self._fail(error)
+                    return api_socket
+        api_socket.close()
+        return None
 
     async def _prepare_successor(self) -> None:
+        command = [sys.executable, *sys.orig_argv[1:]]
         try:
-            self._successor = await _start(self._get_socket_fd())
+            successor = await start_successor(command, self._get_socket_fd())
         except ReloadError as error:
-            note = Note(name="no-successor", level=Level.ERROR, text=str(error))
-            self._log(note)
+            self._fail(error)
         else:
+            self._ready = successor, socket.socket(fileno=os.dup(self._get_socket_fd()))
             self._on_ready()
 
-
-def wait_for_predecessor() -> socket.socket | None:
-    """In a successor, wait for the handover and return the inherited API socket.
-
-    In a normal start, return None immediately. Exit if the predecessor was stopped or
-    killed instead of handing over.
-    """
-    descriptors = os.environ.pop(RELOAD_VARIABLE, None)
-    if descriptors is None:
-        return None
-    channel, api_socket = (
-        socket.socket(fileno=int(each)) for each in descriptors.split()
-    )
-    with channel:
-        channel.send(str(os.getpid()).encode())
-        if channel.recv(len(_GO)) != _GO:
-            sys.exit()
-    return api_socket
-
-
-async def _start(api_socket: int) -> tuple[socket.socket, int]:
-    """Start a successor with our command line; return its channel and its PID.
-
-    Raises ReloadError.
-    """
-    ours, theirs = socket.socketpair()
-    ours.setblocking(False)  # noqa: FBT003
-    try:
-        with theirs:
-            _launch(theirs.fileno(), api_socket)
-        async with asyncio.timeout(START_TIMEOUT):
-            pid = await asyncio.get_running_loop().sock_recv(ours, _ID_MAX)
-        if pid:
-            return ours, int(pid)
-    except OSError as error:  # Includes TimeoutError, which has no message.
-        ours.close()
-        why = str(error) or "timed out"
-        raise ReloadError(
-            f"daemon reload failed: cannot start the new process: {why}"
-        ) from error
-    ours.close()
-    raise ReloadError(
-        "daemon reload failed: the new process exited; the old daemon keeps running"
-    )
-
-
-def _launch(*inherited: int) -> None:
-    """Spawn the successor detached, so that it is reparented to PID 1.
-
-    It gets normal priority, so that its imports cannot delay the running daemon.
-    """
-    command = ["setsid", "--fork", sys.executable, *sys.orig_argv[1:]]
-    intermediate = os.posix_spawnp(
-        command[0],
-        command,
-        {**os.environ, RELOAD_VARIABLE: " ".join(map(str, inherited))},
-        # dup2 onto the same descriptor clears close-on-exec.
-        file_actions=[(os.POSIX_SPAWN_DUP2, each, each) for each in inherited],
-        setsigmask=(),
-        setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),
-        scheduler=(os.SCHED_OTHER, os.sched_param(0)),
-    )
-    _, status = os.waitpid(intermediate, 0)
-    if status:
-        raise OSError(f"setsid failed ({os.waitstatus_to_exitcode(status)})")
+    def _fail(self, error: ReloadError) -> None:
+        text = f"daemon reload failed: {error}; the old daemon keeps running"
+        self._record.write(text)
+        notify(f"STATUS={' '.join(text.split())}")
+        self._log(Note(name="no-successor", level=Level.ERROR, text=text))

@@ -3,9 +3,11 @@
 import asyncio
 import contextlib
 from collections.abc import Callable
+from functools import partial
 
 from clusterd.daemon import (
     balancers,
+    builds,
     certificates,
     conversion,
     destroy,
@@ -27,7 +29,7 @@ from clusterd.node.effects import Stop
 from clusterd.state.command import RemoveMember
 from clusterd.state.reply import Accepted, Refused, Reply
 
-_SERVED_TO_WITNESSES = (usage.PREFIX, health.PREFIX, destroy.APPLIED)
+_SERVED_TO_WITNESSES = (usage.PREFIX, health.PREFIX, builds.QUERY, destroy.APPLIED)
 
 
 class RemoteMembership:
@@ -50,6 +52,8 @@ class RemoteMembership:
         self._handlers: dict[bytes, Handler] = {
             usage.PREFIX: lambda *_: usage.serve(engine),
             health.PREFIX: lambda _, body: health.serve(engine, paths, body),
+            builds.QUERY: lambda *_: builds.serve_query(engine, paths),
+            builds.RELOAD: partial(builds.serve_reload, engine, paths, log),
             balancers.PREFIX: lambda _, body: balancers.serve(engine, body),
             peer_commands.CANCEL: lambda _, body: self._kill_agent(body),
             certificates.PREFIX: manager.serve,

@@ -1,24 +1,27 @@
 """Command line and startup of the self-fencing process."""
 
 import argparse
-import fcntl
+import errno
 import os
 import signal
 import socket
 import sys
+import time
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
 from clusterd.guard.addresses import LeasedAddresses
 from clusterd.guard.enforcer import LeaseEnforcer
+from clusterd.guard.handover import mark_serving, yield_to_successor
 from clusterd.guard.host import LocalHost
 from clusterd.guard.host_network import HostNetwork
 from clusterd.guard.server import IDLE_TIMEOUT, Server, listen
 from clusterd.guard.state_file import StateFile
 from clusterd.guard.watchdog import WatchdogFeeder
 from clusterd.host.clock import boot_time
-from clusterd.host.guard_protocol import Enforcement
+from clusterd.host.guard_protocol import Enforcement, lock_file
+from clusterd.host.handover import Handover
 from clusterd.host.realtime import enable_realtime
 from clusterd.host.watchdog import Watchdog
 from clusterd.netlink.addresses import AddressManager
@@ -26,6 +29,7 @@ from clusterd.netlink.nftables import LeaseFilter
 
 EXIT_ALREADY_RUNNING = 3
 """Exit status if another guard holds the socket's lock."""
+_BUSY_RETRIES, _BUSY_INTERVAL = 10, 0.005
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -33,19 +37,24 @@ def main(arguments: Sequence[str]) -> int:
     options = _parse_arguments(arguments)
     path: Path = options.socket
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o755)
-    lock_file = path.with_name(f"{path.name}.lock")
-    lock = os.open(lock_file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    try:
-        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        _log(f"another self-fencing process is already running on {path}; exiting")
-        return EXIT_ALREADY_RUNNING
-    stop = _stop_socket()
-    lease_filter = None if options.without_nft else _open_filter()
-    server = _build_server(options, lease_filter)
-    for message in enable_realtime():
+    lock = os.open(lock_file(path), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    with Handover() as handover:
+        # Everything slow comes before the lock, which a predecessor gives up for us.
+        lease_filter = None if options.without_nft else _open_filter()
+        missing = enable_realtime()
+        handover.wait()
+        try:
+            handover.lock(lock)
+        except BlockingIOError:
+            _log(f"another self-fencing process is already running on {path}; exiting")
+            return EXIT_ALREADY_RUNNING
+        stop = _stop_socket()
+        server = _build_server(options, lease_filter)
+        mark_serving(lock)
+        handover.confirm()
+    for message in missing:
         _log(message)
-    server.run(stop)
+    server.run(stop, partial(yield_to_successor, lock))
     return 0
 
 
@@ -91,10 +100,22 @@ def _open_watchdog(device: Path | None, timeout: int) -> Watchdog | None:
     if device is None:
         return None
     try:
-        return Watchdog(device, timeout)
+        return _open_when_free(device, timeout)
     except OSError as error:
         _log(f"self-fencing disabled: cannot use watchdog {device}: {error.strerror}")
         return None
+
+
+def _open_when_free(device: Path, timeout: int) -> Watchdog:
+    """Open the device; an exiting guard may release its lock before closing it."""
+    for _ in range(_BUSY_RETRIES):
+        try:
+            return Watchdog(device, timeout)
+        except OSError as error:
+            if error.errno != errno.EBUSY:
+                raise
+        time.sleep(_BUSY_INTERVAL)
+    return Watchdog(device, timeout)
 
 
 def _open_filter() -> LeaseFilter | None:
@@ -112,12 +133,12 @@ def _open_filter() -> LeaseFilter | None:
 
 
 def _stop_socket() -> socket.socket:
-    """Return a socket that becomes readable at SIGTERM or SIGINT."""
+    """Return a socket that becomes readable at SIGTERM, SIGINT or SIGUSR1."""
     reader, writer = socket.socketpair()
     for each in (reader, writer):
         each.settimeout(0)
     signal.set_wakeup_fd(writer.detach())
-    for number in (signal.SIGTERM, signal.SIGINT):
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGUSR1):
         signal.signal(number, lambda _number, _frame: None)
     signal.signal(signal.SIGHUP, signal.SIG_IGN)
     return reader

@@ -8,9 +8,10 @@ last is applied.
 
 import os
 import selectors
+import signal
 import socket
 import struct
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -18,6 +19,7 @@ from clusterd.guard.addresses import LeasedAddresses
 from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.guard.host_network import HostNetwork
 from clusterd.guard.watchdog import WatchdogFeeder
+from clusterd.host.build import LOADED_BUILD
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
     HEARD,
@@ -97,14 +99,40 @@ class Server:
         for each in (listener, self._timer, network):
             self._selector.register(each, selectors.EVENT_READ)
 
-    def run(self, stop: socket.socket) -> None:
-        """Serve until `stop` becomes readable."""
+    def run(
+        self,
+        stop: socket.socket,
+        yield_to_successor: Callable[[float | None], bool] | None = None,
+    ) -> None:
+        """Serve until `stop` becomes readable; at SIGUSR1, until a successor serves."""
         self._selector.register(stop, selectors.EVENT_READ)
         enforcer = self._enforcer
         while not self._is_shutting_down or enforcer.is_releasing:
-            if not self._step(stop):
+            if self._step(stop):
+                continue
+            if yield_to_successor is None or _read_signal(stop) != signal.SIGUSR1:
                 break
+            if not enforcer.is_releasing and self._hand_over(yield_to_successor):
+                return
         self._feeder.stop(is_holding=enforcer.is_holding or enforcer.is_overdue)
+
+    def _hand_over(self, yield_to_successor: Callable[[float | None], bool]) -> bool:
+        """Return whether a successor serves. Either way, clients must reconnect."""
+        self._feeder.close()
+        has_successor = yield_to_successor(self._enforcer.deadline())
+        if not has_successor:  # It may have replaced the socket before it was killed.
+            self._selector.unregister(self._listener)
+            path = Path(self._listener.getsockname().removesuffix(".new"))
+            self._listener.close()
+            self._listener = listen(path)
+            self._selector.register(self._listener, selectors.EVENT_READ)
+            self._enforcer.tick()
+            self._feeder.tick(is_overdue=self._enforcer.is_overdue)
+            self._enforcer.watchdog = self._feeder.timeout
+        for peer in tuple(self._peers):
+            self._drop(peer)
+        self._leases.clear()
+        return has_successor
 
     def _step(self, stop: socket.socket) -> bool:
         """Run one loop iteration; return False if the guard should exit."""
@@ -211,7 +239,7 @@ class Server:
             self._superseded.add(self._daemon)
         self._superseded.discard(peer)
         self._daemon = peer
-        _send(peer, self._enforcer.attached_event())
+        _send(peer, {**self._enforcer.attached_event(), "build": LOADED_BUILD})
 
     def _read(self, peer: socket.socket) -> Sequence[bytes]:
         found: list[bytes] = []
@@ -247,6 +275,14 @@ class Server:
                 break
             del self._pending_events[0]
         del self._pending_events[:-_PENDING_EVENTS_MAX]
+
+
+def _read_signal(stop: socket.socket) -> int:
+    """Return the number of the signal that made `stop` readable, or 0."""
+    try:
+        return int.from_bytes(stop.recv(1, socket.MSG_DONTWAIT))
+    except BlockingIOError:
+        return 0
 
 
 def _send(peer: socket.socket, message: JsonObject) -> bool:

@@ -22,6 +22,9 @@ class WatchdogDevice(Protocol):
     def disarm(self) -> None:
         """Disarm and close the device."""
 
+    def close(self) -> None:
+        """Close the device and leave it armed."""
+
 
 class WatchdogFeeder:
     """Feeds the watchdog, if there is one. Times are boot-time seconds.
@@ -37,7 +40,8 @@ class WatchdogFeeder:
         clock: Callable[[], float],
         timeout: float = 0.0,
     ) -> None:
-        self._open: Callable[[], WatchdogDevice | None] | None = open_device
+        self._open = open_device
+        self._must_open = True
         self._device: WatchdogDevice | None = None
         self._clock = clock
         self._next_feed = clock()
@@ -54,13 +58,19 @@ class WatchdogFeeder:
         self._is_starving = is_overdue
         if is_overdue:
             return
-        if self._open is not None:
-            self._device, self._open = self._open(), None
+        if self._must_open:
+            self._device, self._must_open = self._open(), False
             self.timeout = 0.0 if self._device is None else float(self._device.timeout)
         now = self._clock()
         if self._device is not None and now >= self._next_feed:
             self._next_feed = now + self._device.timeout / FEEDS_PER_TIMEOUT
             self._device.feed()
+
+    def close(self) -> None:
+        """Leave the armed device to a successor; the next `tick` opens it again."""
+        if self._device is not None:
+            self._device.close()
+            self._device, self._must_open = None, True
 
     def stop(self, *, is_holding: bool) -> None:
         """Stop feeding. The watchdog stays armed if anything is still held.

@@ -28,5 +28,10 @@ def installed_build(package: Path = PACKAGE) -> str:
     return f"{release}.post{time.strftime('%Y%m%d%H%M%S', time.gmtime(newest))}+source"
 
 
+def unreported_build(protocol: int) -> str:
+    """Return the version of a guard or runner that is too old to report its build."""
+    return "0.1.0" if protocol < 2 else "0.2.0"
+
+
 LOADED_BUILD = installed_build()
 """The build of this process. Long-running programs import this module at startup."""

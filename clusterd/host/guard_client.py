@@ -9,13 +9,17 @@ the guard stays unreachable, the kernel's timers remove the leased addresses by 
 import asyncio
 import contextlib
 import os
+import signal
 import socket
+import struct
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Protocol, cast
 
+from clusterd.host.build import unreported_build
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
     HEARD,
@@ -26,17 +30,20 @@ from clusterd.host.guard_protocol import (
     Lease,
     encode,
     lease_datagram,
+    lock_file,
     parse_object,
     receive_message,
     send_message,
 )
 from clusterd.host.realtime import demote_child
+from clusterd.host.reaping import reap_later
 from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.protection import GuardRule, StopStep
 
 CONNECT_INTERVAL = 0.05
 """Seconds between connection attempts."""
+_RETIRING_INTERVAL = 0.005
 
 SPAWN_INTERVAL = 1.0
 """Seconds between attempts to spawn a guard; it needs 0.1 s to listen."""
@@ -95,6 +102,12 @@ class GuardClient:
         self._process: int | None = None
         self._retry: asyncio.TimerHandle | None = None
         self._spawn_not_before = 0.0
+        self._is_retiring = False
+        self.build = ""
+        """The connected guard's build; empty until it has answered."""
+        self.pid = 0
+        """Its process ID; 0 until it has answered."""
+        self._can_hand_over = False
 
     @property
     def is_connected(self) -> bool:
@@ -124,6 +137,31 @@ class GuardClient:
             with contextlib.suppress(OSError):
                 self._socket.send(encode({"verb": "end"}))
         self._disconnect()
+
+    def command(self) -> list[str]:
+        """Return the command line of a new guard."""
+        program = [sys.executable, "-m", "clusterd.guard"]
+        return [*program, "--socket", str(self._path), *self.arguments]
+
+    @contextlib.contextmanager
+    def retiring(self, successor: int) -> Iterator[Callable[[], None]]:
+        """Yield a function that makes the guard give way. Raises OSError.
+
+        Meanwhile a lost connection is expected, and no other guard is spawned. A guard
+        that is too old for a handover exits, which does not end the lease.
+        """
+        if not self.pid:
+            raise ConnectionError("the guard is not connected")
+        number = signal.SIGUSR1 if self._can_hand_over else signal.SIGTERM
+        lock_file(self._path).write_text(str(successor), encoding="ascii")
+        self._is_retiring = True
+        try:
+            yield partial(os.kill, self.pid, number)
+        finally:
+            self._is_retiring = False
+            if self.pid == successor and self._process is not None:
+                reap_later(self._process)
+                self._process = None
 
     def send_lease(
         self,
@@ -176,6 +214,7 @@ class GuardClient:
             self._socket.close()
             self._socket = None
         self._sent, self._protocol = None, 0
+        self.build, self.pid = "", 0
 
     def _connect(self) -> None:
         self._retry = None
@@ -186,8 +225,10 @@ class GuardClient:
             connection.connect(str(self._path))
         except OSError:
             connection.close()
-            self._spawn()
-            self._retry = loop.call_later(CONNECT_INTERVAL, self._connect)
+            if not self._is_retiring:
+                self._spawn()
+            delay = _RETIRING_INTERVAL if self._is_retiring else CONNECT_INTERVAL
+            self._retry = loop.call_later(delay, self._connect)
             return
         self._socket = connection
         loop.add_reader(connection, self._on_readable)
@@ -204,12 +245,11 @@ class GuardClient:
         if now < self._spawn_not_before:
             return
         self._spawn_not_before = now + SPAWN_INTERVAL
-        command = [sys.executable, "-m", "clusterd.guard", "--socket", str(self._path)]
         null = (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0)
         try:
             self._process = os.posix_spawn(
                 sys.executable,
-                [*command, *self.arguments],
+                self.command(),
                 os.environ,
                 file_actions=[null, (os.POSIX_SPAWN_DUP2, 0, 1)],
                 setsid=True,
@@ -317,6 +357,7 @@ class GuardClient:
                 seconds = watchdog if isinstance(watchdog, float) else 0.0
                 protocol = event.get("protocol")
                 self._protocol = protocol if isinstance(protocol, int) else 1
+                self._identify(event.get("build"))
                 if self._lease is not None:
                     self._flush(replace(self._lease, sent=boot_time()))
                 self._on_attached(
@@ -346,13 +387,21 @@ class GuardClient:
                     f"unknown message from the self-fencing process: {event}",
                 )
 
+    def _identify(self, build: object) -> None:
+        self._can_hand_over = isinstance(build, str)
+        self.build = str(build or unreported_build(self._protocol))
+        if self._socket is not None:
+            peer = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
+            self.pid = struct.unpack_from("=i", peer)[0]
+
     def _on_connection_lost(self) -> None:
         """Close the connection and schedule a reconnect."""
         self._disconnect()
-        self._warn(
-            "guard-lost",
-            "lost the connection to the self-fencing process; reconnecting",
-        )
+        if not self._is_retiring:
+            self._warn(
+                "guard-lost",
+                "lost the connection to the self-fencing process; reconnecting",
+            )
         # Not synchronously: an exiting guard still accepts, so this could recurse.
         self._retry = asyncio.get_running_loop().call_later(0.0, self._connect)
 

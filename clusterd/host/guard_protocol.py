@@ -27,6 +27,7 @@ import socket
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
+from pathlib import Path
 from typing import TypeAlias
 
 from clusterd.model.protection import StopStep
@@ -351,3 +352,8 @@ def _parse_address(found: JsonObject) -> Address:
         preferred=found.get("preferred") is not False,
         noprefixroute=found.get("noprefixroute") is True,
     )
+
+
+def lock_file(socket_path: Path) -> Path:
+    """Return the file that the guard locks; in a reload it has the successor's PID."""
+    return socket_path.with_name(f"{socket_path.name}.lock")

@@ -31,8 +31,10 @@ from clusterd.host.agent_files import (
     agent_argv,
     not_found_message,
 )
+from clusterd.host.build import unreported_build
 from clusterd.host.clock import wall_time
 from clusterd.host.realtime import demote_child
+from clusterd.host.reaping import reap_later
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName
 from clusterd.model.note import Level, Note
@@ -104,8 +106,13 @@ class RunnerClient:
         self._pid: int | None = None
         self._spawn_not_before = 0.0
         self._is_shutting_down = False
-        self.is_outdated = False
-        """Whether the runner is too old for release evidence and stop records."""
+        self.build = ""
+        """The connected runner's build; empty until it has answered."""
+        self.boot = ""
+        self.is_retiring = False
+        """The runner was told to exit, and its successor has not answered yet."""
+        self._held: list[protocol.Request] | None = None
+        self._listed: asyncio.Future[tuple[str, ...]] | None = None
         self._used: list[protocol.Used] = []
         self._measured: asyncio.Future[tuple[protocol.Used, ...]] | None = None
 
@@ -129,6 +136,40 @@ class RunnerClient:
         """Make the runner exit once no agent is running."""
         self._is_shutting_down = True
         self._send(protocol.End())
+
+    def successor_command(self) -> list[str]:
+        """Return the command line of a runner that continues this one's boot ID."""
+        return [*self._settings.command(), "--boot", self.boot]
+
+    def hold(self) -> None:
+        """Queue all requests until `resume`."""
+        self._held = self._held or []
+
+    def resume(self) -> None:
+        """Send the queued requests, and treat a lost runner as usual again."""
+        held, self._held = self._held or [], None
+        if self.is_retiring:
+            self.is_retiring = False
+            if self._writer is None:
+                self._on_input(RunnerLost())
+        for each in held:
+            self._send(each)
+
+    async def running(self) -> tuple[str, ...]:
+        """Return the runs in progress. Raises ConnectionError."""
+        if not self.build:
+            raise ConnectionError
+        self._listed = asyncio.get_running_loop().create_future()
+        self._write(protocol.List())
+        return await self._listed
+
+    def retire(self) -> None:
+        """Make the idle runner exit for a successor; requests must be held."""
+        self.is_retiring = True
+        self._write(protocol.End())
+        if self._pid is not None:
+            reap_later(self._pid)
+            self._pid = None
 
     async def measure(self) -> tuple[protocol.Used, ...]:
         """Return each resource's CPU and memory usage; empty on timeout."""
@@ -192,6 +233,12 @@ class RunnerClient:
         asyncio.get_running_loop().call_soon(self._on_input, exited)
 
     def _send(self, request: protocol.Request) -> None:
+        if self._held is None:
+            self._write(request)
+        else:
+            self._held.append(request)
+
+    def _write(self, request: protocol.Request) -> None:
         if self._writer is None:
             return
         self._writer.write(protocol.encode(request))
@@ -220,9 +267,13 @@ class RunnerClient:
             try:
                 await self._read_messages(reader)
             finally:
-                self._writer = None
+                self._writer, self.build = None, ""
                 writer.close()
-            self._on_input(RunnerLost())
+            listed, self._listed = self._listed, None
+            if listed is not None and not listed.done():
+                listed.set_exception(ConnectionError())
+            if not self.is_retiring:
+                self._on_input(RunnerLost())
 
     async def _read_messages(self, reader: asyncio.StreamReader) -> None:
         while True:
@@ -244,8 +295,16 @@ class RunnerClient:
 
     def _handle_message(self, message: protocol.Message) -> None:
         match message:
+            case protocol.Hello() if self._listed is not None:
+                listed, self._listed = self._listed, None
+                if not listed.done():
+                    listed.set_result(message.running)
             case protocol.Hello():
-                self.is_outdated = message.version < protocol.VERSION
+                self.build = message.build or unreported_build(message.version)
+                is_seamless = self.is_retiring and message.boot == self.boot
+                self.boot, self.is_retiring = message.boot, False
+                if is_seamless:
+                    return
                 attached = RunnerAttached(
                     boot=message.boot,
                     running=message.running,
@@ -271,7 +330,7 @@ class RunnerClient:
                 )
 
     def _spawn(self) -> None:
-        if self._is_shutting_down:
+        if self._is_shutting_down or self.is_retiring:
             return
         self._reap()
         now = asyncio.get_running_loop().time()

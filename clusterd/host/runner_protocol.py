@@ -83,6 +83,7 @@ class Hello:
     running: tuple[str, ...] = ()
     finished: tuple[str, ...] = ()
     watched: tuple[str, ...] = ()
+    build: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -53,6 +53,10 @@ class Watchdog:
         finally:
             os.close(self._device)
 
+    def close(self) -> None:
+        """Close the device; it stays armed."""
+        os.close(self._device)
+
     def _require_magic_close(self) -> None:
         """Refuse a driver that stops at any close: a killed guard would disarm it."""
         info = fcntl.ioctl(self._device, _GET_SUPPORT, bytes(_INFO.size))

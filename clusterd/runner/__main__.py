@@ -1,11 +1,11 @@
 """Run resource agents on behalf of the clusterd daemon."""
 
 import argparse
-import fcntl
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from clusterd.host.handover import Handover
 from clusterd.runner.loop import Loop
 from clusterd.runner.service import RunnerService
 from clusterd.runner.settings import Settings, reset_process_attributes
@@ -20,20 +20,23 @@ def main(arguments: Sequence[str]) -> int:
     settings = _parse(arguments)
     settings.create_directories()
     lock = (settings.directory / "lock").open("w", encoding="ascii")
-    try:
-        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        sys.stderr.write(
-            "another process that runs resource agents is already listening on"
-            f" {settings.socket}\n"
-        )
-        return _EXIT_ALREADY_RUNNING
-    reset_process_attributes()
-    settings.save()
-    loop = Loop()
-    loop.on_terminate(loop.stop)
-    warm = WarmStart(settings.warm)
-    RunnerService(loop, settings, warm)
+    with Handover() as handover:
+        reset_process_attributes()
+        warm = WarmStart(settings.warm)
+        handover.wait()
+        try:
+            handover.lock(lock.fileno())
+        except BlockingIOError:
+            sys.stderr.write(
+                "another process that runs resource agents is already listening on"
+                f" {settings.socket}\n"
+            )
+            return _EXIT_ALREADY_RUNNING
+        settings.save()
+        loop = Loop()
+        loop.on_terminate(loop.stop)
+        RunnerService(loop, settings, warm)
+        handover.confirm()
     loop.run()
     settings.socket.unlink(missing_ok=True)
     return 0
@@ -76,6 +79,9 @@ def _parse(arguments: Sequence[str]) -> Settings:
         "--warm",
         help="Python package to import in advance so that agents start faster;"
         " empty for none",
+    )
+    parser.add_argument(
+        "--boot", metavar="ID", help="in a reload, the boot ID of the previous runner"
     )
     given = vars(parser.parse_args(arguments))
     return Settings(**{k: value for k, value in given.items() if value is not None})

@@ -3,7 +3,9 @@
 import secrets
 from collections import deque
 from typing import assert_never
+from urllib.parse import unquote
 
+from clusterd.host.build import LOADED_BUILD
 from clusterd.host.clock import wall_time
 from clusterd.host.process import machine_boot_id
 from clusterd.host.runner_protocol import (
@@ -47,17 +49,19 @@ _DRAIN_POLL_INTERVAL = 0.1
 class RunnerService:
     """Connects the control socket, the run manager and the resource watchers.
 
-    The `boot` ID in `Hello` is unique to this process. Its first part changes only when
-    the machine restarts.
+    The `boot` ID in `Hello` changes whenever runs may have been lost, so not in a
+    reload. Its first part changes only when the machine restarts.
     """
 
     def __init__(self, loop: Loop, settings: Settings, warm: WarmStart) -> None:
         self._loop = loop
-        self._boot = f"{machine_boot_id()}.{secrets.token_hex(8)}"
+        self._boot = settings.boot or f"{machine_boot_id()}.{secrets.token_hex(8)}"
         self._is_shutting_down = False
         self._cgroups = settings.cgroup
         self._stops = StopRecords.beside(settings.socket)
         self._orphans = kill_orphans(settings.runs)
+        if settings.boot:  # They were idle workers.
+            self._orphans.clear()
         self._watch = ResourceWatcher(loop, settings.watch, self._send)
         self._cgroup_events: CgroupEvents | None = None
         if settings.cgroup is not None:
@@ -81,12 +85,22 @@ class RunnerService:
             self._update_stop_record,
         )
         self._watch.resume()  # Last, because it may send events.
+        self._resume_cgroup_watches()
         self._is_standalone = settings.standalone
         self._idle_timeout = settings.idle_timeout
         self._idle_timer = loop.after(self._idle_timeout, self._exit_if_unused)
         self._was_connected = False
         if self._is_standalone:
             loop.after(_FIRST_CONNECTION_TIMEOUT, self._exit_unless_connected)
+
+    def _resume_cgroup_watches(self) -> None:
+        """Watch the cgroups of running resources that reported no process."""
+        if self._cgroups is None or self._cgroup_events is None:
+            return
+        reported = self._watch.pids()
+        for each in self._cgroups.glob("*/cgroup.events"):
+            if not reported.get(instance := unquote(each.parent.name)):
+                self._cgroup_events.watch(instance)
 
     def _exit_unless_connected(self) -> None:
         if not self._was_connected:
@@ -150,6 +164,7 @@ class RunnerService:
             running=self._runs.running(),
             finished=tuple(each.run for each in self._runs.results),
             watched=self._watch.instances(),
+            build=LOADED_BUILD,
         )
         self._server.send(hello)
 

@@ -37,6 +37,8 @@ class Settings:
     standalone: bool = False
     idle_timeout: float = 600.0
     """Seconds without a daemon or any work after which the runner exits."""
+    boot: str = ""
+    """The boot ID of a predecessor that ended without losing a run."""
 
     @property
     def directory(self) -> Path:

@@ -34,6 +34,9 @@ class Watchdog:
         if not self._has_timer:
             self._check()
 
+    def close(self) -> None:
+        """Leave the device armed."""
+
     def disarm(self) -> None:
         """Cancel the reset."""
         self._expires = None

@@ -35,8 +35,6 @@ class Vitals:
     missing_secrets: tuple[str, ...] = ()
     enabled_units: Mapping[ResourceName, tuple[str, ...]] = field(default_factory=dict)
     """By exclusive resource, the enabled systemd units that would start it."""
-    outdated: tuple[str, ...] = ()
-    """Which of `guard` and `runner` are still processes of an earlier version."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

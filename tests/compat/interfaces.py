@@ -55,7 +55,7 @@ CONSTANTS = {
     "gRPC peer service": "clusterd.net.streams:SERVICE",
     "gRPC enrol service": "clusterd.net.join_server:JOIN_SERVICE",
     "nftables table": "clusterd.netlink.nftables:TABLE",
-    "reload variable": "clusterd.daemon.reload:RELOAD_VARIABLE",
+    "reload variable": "clusterd.host.handover:RELOAD_VARIABLE",
 }
 PROGRAMS = ("clusterd", "clusterd.guard", "clusterd.runner")
 """Modules run with `python -m` that list their options in `--help`."""

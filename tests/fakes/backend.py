@@ -5,7 +5,7 @@ loop then plans and executes transitions until the cluster has converged.
 """
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from clusterd.api.backend import (
@@ -45,6 +45,7 @@ from clusterd.node.recovery import without_others
 from clusterd.policy.plan import plan
 from clusterd.state.apply import apply
 from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics, Server
+from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import (
     AddMember,
     Admit,
@@ -73,6 +74,7 @@ from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import Vitals, VitalsResponse
 from tests.fakes.backup import FakeBackupSupport
+from tests.fakes.installations import FakeInstallations
 from tests.fakes.proxy_fleet import FakeProxies
 
 START_WALL = 1_700_000_000.0
@@ -141,6 +143,7 @@ class FakeBackend:
     """The remote API endpoints to put in access files."""
     unfit: dict[str, Vitals | None] = field(default_factory=dict)
     """Health data of unhealthy nodes; None means no response."""
+    installations: FakeInstallations = field(default_factory=FakeInstallations)
     fence_calls: list[CallAgent] = field(default_factory=list)
     """The fence agent calls made so far."""
     secrets: dict[str, str | None] = field(default_factory=dict)
@@ -383,6 +386,15 @@ class FakeBackend:
             VitalsResponse(node=each, vitals=self.vitals(each), error="no answer")
             for each in sorted(names, key=lambda name: name != self.node)
         )
+
+    async def builds(self, nodes: Collection[str]) -> list[BuildsDocument]:
+        """Report the builds in `installations`."""
+        names = [each.name for each in self.replicated.members] or [self.node]
+        return [self.installations.report(e) for e in names if e in (nodes or names)]
+
+    async def reload_processes(self, node: str, processes: Sequence[str]) -> str:
+        """Reload at once."""
+        return self.installations.reload(node, processes)
 
     def vitals(self, node: NodeName) -> Vitals | None:
         """Return a node's health data."""

@@ -1,6 +1,7 @@
 """Upgrade three nodes from the release under traffic, go back, upgrade and finalize.
 
-The steps are those of docs/howto/upgrade.md.
+The steps are those of docs/howto/upgrade.md for 0.1.0. test_upgrade_apply.py covers
+upgrades between later builds.
 """
 
 import contextlib
@@ -8,13 +9,14 @@ import json
 import shutil
 import sqlite3
 import time
-from signal import SIGHUP, SIGTERM
+from signal import SIGHUP
 
 import pytest
 
 import clusterd
 from clusterd.api.client import ApiError
 from clusterd.raft.entry import EntryKind
+from clusterd.state.builds import stale_processes
 from clusterd.wire import raft
 from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import DAEMON
@@ -31,7 +33,6 @@ TIMEOUT = 60.0
 PORT = 8080
 REQUEST_TIMEOUT = 0.9
 """Below the first SYN retransmission: a lost packet fails, a busy CPU does not."""
-GUARD_AND_RUNNER = r"clusterd\.(guard|runner) "
 SERVER = f"""\
 import contextlib, socket
 listener = socket.create_server(("", {PORT}), backlog=128)
@@ -121,16 +122,10 @@ class Operator:
         cluster.ctl(node, "maintenance", "off", "--node", node.name, "--wait")
         assert kept == _guard_and_runner(node)
 
-    def replace_guard_and_runner(self, node):
-        cluster, old = self.cluster, _guard_and_runner(node)
-        cluster.ctl(node, "standby", node.name, "--wait")
-        node.send_signal(SIGTERM, GUARD_AND_RUNNER)
-        cluster.wait(
-            "a new guard and runner",
-            lambda: len(_guard_and_runner(node) - old) == 2,
-            TIMEOUT,
-        )
-        cluster.ctl(node, "online", node.name, "--wait")
+    def apply(self, node, *names, check=True):
+        """Run the rolling command on `node`."""
+        words = ("cluster", "upgrade", "apply", "--pause=0s", *names)
+        return self.cluster.ctl(node, *words, check=check)
 
     def move(self, node):
         self.cluster.ctl(node, "move", "service", node.name, "--wait")
@@ -233,12 +228,16 @@ def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
         operator.install(second, ROOT)
         assert operator.upgrade_status(first) == (10, False, [last.name])
         assert "E-VERSIONS" in operator.finalize(first).stderr
+        refusal = operator.apply(first, check=False).stderr
+        assert f"the daemon on {last.name} is too old" in refusal
     operator.fail_over()
 
     # All upgraded. A new coordinator, guard and runner write the format 1 log.
     with operator.undisturbed():
         operator.install(last, ROOT)
-        operator.replace_guard_and_runner(first)
+        old = _guard_and_runner(first)
+        operator.apply(last, first.name)
+        assert len(_guard_and_runner(first) - old) == 2
         _apply(cluster, first, "applied by the new version")
     operator.move(first)
     assert list(_format_1_violations(first, tmp_path)) == []
@@ -258,6 +257,27 @@ def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
         assert operator.upgrade_status(last) == (10, False, [])
         assert cluster.request("state")["format"] == 1
         assert clusterd.__version__ in operator.finalize(last).stdout
-        assert operator.upgrade_status(last) == (0, True, [])
+        # Two nodes still have the release's guard and runner.
+        assert operator.upgrade_status(last) == (10, True, [])
         assert cluster.request("state")["format"] == 2
+    operator.fail_over()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_finalized_first", [False, True])
+def test_released_guard_and_runner_are_replaced_under_running_resources(
+    operator, is_finalized_first
+):
+    first, *_ = nodes = operator.coordinator_last()
+    operator.move(first)
+
+    with operator.undisturbed():
+        for node in nodes:
+            operator.install(node, ROOT)
+        if is_finalized_first:
+            assert operator.finalize(first).returncode == 0
+        operator.apply(first)
+        assert operator.finalize(first).returncode == 0
+        builds = operator.cluster.request("builds")["nodes"]
+        assert [stale_processes(each) for each in builds] == [[], [], []]
     operator.fail_over()

@@ -1,6 +1,6 @@
 """Reload on SIGHUP: a new process takes over, or the old one continues.
 
-These tests use a minimal server; tests/lab covers the real daemon.
+These tests use a minimal server; test_node_reload.py covers the real daemon.
 """
 
 import os
@@ -22,11 +22,16 @@ import signal
 import socket
 import sys
 
-from clusterd.daemon.reload import Reloader, wait_for_predecessor
+from pathlib import Path
+
+from clusterd.daemon.reload import Reloader, ReloadRecord
+from clusterd.host.handover import Handover
 
 {before}
 print("loaded", flush=True)
-api_socket = wait_for_predecessor()
+handover = Handover()
+handover.wait()
+api_socket = handover.api_socket
 if api_socket is None:
     api_socket = socket.socket(socket.AF_UNIX)
     api_socket.bind(sys.argv[1])
@@ -43,14 +48,16 @@ def stop(reloader, ended):
 
 async def main():
     ended = asyncio.Event()
-    reloader = Reloader(api_socket.fileno, log, ended.set)
+    record = ReloadRecord(Path(sys.argv[1]).parent)
+    reloader = Reloader(api_socket.fileno, record, log, ended.set)
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGHUP, reloader.begin)
     loop.add_signal_handler(signal.SIGTERM, stop, reloader, ended)
     print("serves", os.getpid(), api_socket.getsockname(), flush=True)
+    handover.confirm()
     await ended.wait()
     print("gave up", flush=True)
-    reloader.hand_over()
+    await reloader.hand_over()
 
 
 asyncio.run(main())

@@ -16,7 +16,9 @@ from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.api.registry import Emit, MethodGroup, Web
 from clusterd.api.state_parts import scheduler_state, split_state
 from clusterd.api.status_reader import STEP_PAUSE, read_status
+from clusterd.host.build import LOADED_BUILD
 from clusterd.model.user import Role
+from clusterd.state.builds import build_checks
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
 from clusterd.state.views.health import health_document, removed_health_document
@@ -107,12 +109,13 @@ async def list_names(context: RequestContext) -> Json:
     }
 
 
-@methods.request("version", Role.READ, result="version protocol node cluster")
+@methods.request("version", Role.READ, result="version build protocol node cluster")
 async def get_version(context: RequestContext) -> Json:
     """Return the daemon and protocol versions; works without a cluster."""
     state = context.backend.state()
     return {
         "version": __version__,
+        "build": LOADED_BUILD,
         "protocol": PROTOCOL,
         "node": context.backend.live().node,
         "cluster": state.cluster,
@@ -129,12 +132,14 @@ async def check_health(context: RequestContext) -> Json:
     if live.removal:
         document = removed_health_document(context.state(), live.node, live.removal)
         return cast("Json", document)
-    found = await context.await_read(
-        context.backend.collect_vitals(), "the health checks did not finish"
-    )
     backend = context.backend
+    found, builds = await context.await_read(
+        asyncio.gather(backend.collect_vitals(), backend.builds(())),
+        "the health checks did not finish",
+    )
     document = health_document(backend.state(), found, backend.live().timing)
     document["checks"] += await old_cluster_checks(backend)
+    document["checks"] += build_checks(builds)
     if live.is_remote:
         checks = document["checks"]
         document["checks"] = [e for e in checks if e["check"] not in _CLUSTER_CHECKS]

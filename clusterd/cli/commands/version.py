@@ -1,7 +1,7 @@
 """`clusterctl version`: print the client and daemon versions."""
 
 import platform
-from typing import TypedDict, cast
+from typing import NotRequired, TypedDict, cast
 
 import click
 
@@ -11,13 +11,15 @@ from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.cli.click_types import Command
 from clusterd.cli.options import DOCUMENT_FORMATS, session_options
 from clusterd.cli.session import Session
+from clusterd.host.build import LOADED_BUILD
 
 
 class ProgramDocument(TypedDict):
-    """A program's version and API protocol version."""
+    """A program's version and API protocol version. 0.1.0 reports no `build`."""
 
     version: str
     protocol: int
+    build: NotRequired[str]
 
 
 class DaemonDocument(ProgramDocument):
@@ -49,13 +51,15 @@ def version(session: Session) -> None:
     except ApiError:
         daemon = None  # Not an error: the client version can still be printed.
     if session.is_data_output:
-        own = ProgramDocument(version=__version__, protocol=PROTOCOL)
+        own = ProgramDocument(
+            version=__version__, protocol=PROTOCOL, build=LOADED_BUILD
+        )
         remote = cast("DaemonDocument | None", daemon)
         session.print_document(VersionsDocument, {"clusterctl": own, "daemon": remote})
         return
-    session.write(f"clusterctl {__version__} (Python {platform.python_version()})")
+    session.write(f"clusterctl {LOADED_BUILD} (Python {platform.python_version()})")
     if isinstance(daemon, dict):
         where = f" on {daemon['node']}" if daemon.get("node") else ""
-        session.write(f"clusterd   {daemon['version']}{where}")
+        session.write(f"clusterd   {daemon.get('build') or daemon['version']}{where}")
     else:
         session.write("clusterd   not reachable")

@@ -268,19 +268,6 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
                 text,
                 f"on {node}: upgrade, then systemctl reload clusterd",
             )
-    for each in vitals:
-        if each.outdated:
-            text = (
-                f"{each.node} still runs helper processes ({', '.join(each.outdated)})"
-                " of an older clusterd: on quorum loss, its resources are killed"
-                " instead of stopped cleanly"
-            )
-            hint = (
-                f"clusterctl standby {each.node} --wait; on {each.node}:"
-                r" pkill -f 'clusterd\.(guard|runner) ';"
-                f" clusterctl online {each.node}"
-            )
-            yield "warning", text, hint
     if state.members and state.format < FORMAT and len({*versions.values()}) == 1:
         text = "the clusterd upgrade is not finalized: nodes can still be downgraded"
         yield "warning", text, "clusterctl cluster upgrade finalize"

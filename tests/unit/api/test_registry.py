@@ -19,7 +19,7 @@ from tests.unit.api.test_server import Served
 ROOT = Path(__file__).parents[3]
 ROLES = {
     Role.READ: """
-        agents attributes balancers config-diff config-log config-validate events
+        agents attributes balancers builds config-diff config-log config-validate events
         fencing health history lb-list lb-show links members membership metrics names
         plan status timing upgrade usage version wait whoami
         login login-code logout
@@ -34,7 +34,7 @@ ROLES = {
     Role.ADMIN: """
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
         cluster-recover cluster-token cluster-tokens cluster-token-revoke
-        config-apply confirm-off constraint-set facts node-convert
+        config-apply confirm-off constraint-set facts node-convert node-reload
         fail fence fencing-test node-link node-remove rotate-keys secret-set
         backup restore restore-confirm restore-upload
         timing-set upgrade-finalize user-create user-remove users vote

@@ -22,7 +22,7 @@ def _answer(directory: Path, request: bytes) -> tuple[str, dict[str, str], str]:
         lambda _: None,
         is_realtime=False,
     )
-    backend = DaemonBackend(lifecycle)
+    backend = DaemonBackend(lifecycle, Paths(data=directory, run=directory))
     server = HttpServer(backend.metrics, backend.status, backend.state)
     head, _, body = asyncio.run(server._route(request)).partition(b"\r\n\r\n")
     status, *lines = head.decode().split("\r\n")

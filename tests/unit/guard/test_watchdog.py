@@ -13,6 +13,7 @@ class FakeWatchdog:
     fed: list[float] = field(default_factory=list)
     now: float = 100.0
     is_armed: bool = True
+    is_open: bool = True
 
     def feed(self) -> None:
         """Record the time."""
@@ -21,6 +22,10 @@ class FakeWatchdog:
     def disarm(self) -> None:
         """Record that it was disarmed."""
         self.is_armed = False
+
+    def close(self) -> None:
+        """Record that it was closed."""
+        self.is_open = False
 
     def clock(self) -> float:
         """Return the simulated time."""
@@ -86,3 +91,15 @@ def test_feeder_without_a_device_does_nothing() -> None:
 
     assert feeder.timeout == 0
     assert feeder.deadline() is None
+
+
+def test_watchdog_stays_armed_in_a_handover_and_is_reopened_if_that_fails() -> None:
+    first, second = FakeWatchdog(), FakeWatchdog()
+    feeder = WatchdogFeeder([second, first].pop, first.clock)
+    feeder.tick(is_overdue=False)
+
+    feeder.close()
+    first.now += 1.0
+    feeder.tick(is_overdue=False)
+
+    assert (first.is_open, first.is_armed, len(second.fed)) == (False, True, 1)

@@ -56,11 +56,6 @@ def test_healthy_cluster_has_one_line_per_check() -> None:
             "n1 runs clusterd 0.2.0; other nodes run 0.10.0",
         ),
         ({"certificate_ends_wall": START_WALL - 1}, "certificates", "has expired"),
-        (
-            {"outdated": ("guard",)},
-            "versions",
-            "n2 still runs helper processes (guard) of an older",
-        ),
         ({"disk_free": 2**20}, "disk", "1 MiB free"),
         ({"is_punctual": False}, "timing", "no real-time priority"),
         ({"has_filter": False}, "timing", "cannot use nftables"),

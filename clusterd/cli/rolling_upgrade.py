@@ -1,0 +1,167 @@
+"""The order and the health gate of `clusterctl cluster upgrade apply`.
+
+Nothing is stored. Each run reads which processes are not on the installed build, so a
+run that halted or was interrupted is simply repeated.
+"""
+
+import time
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Exit
+from clusterd.cli.errors import api_error
+from clusterd.cli.reloading import POLL_INTERVAL, fetch_builds
+from clusterd.cli.session import Session
+from clusterd.cli.waiting import wait_settled
+from clusterd.state.builds import BuildsDocument, stale_processes
+from clusterd.state.documents import StatusDocument
+from clusterd.state.name_lists import abbreviate
+
+GATE_TIMEOUT = 60.0
+"""Default seconds that the cluster has to pass the health gate."""
+_DISRUPTIONS = ("started", "stopped", "promoted", "demoted", "failed", "node-")
+"""Prefixes of the event kinds that a reload must not cause."""
+
+
+class Step(NamedTuple):
+    """Nodes on which the same processes are replaced at the same time."""
+
+    nodes: list[str]
+    processes: list[str]
+
+    def __str__(self) -> str:
+        return f"{abbreviate(self.nodes)}: {', '.join(self.processes)}"
+
+
+def plan_steps(
+    builds: Sequence[BuildsDocument],
+    status: StatusDocument,
+    batch: int,
+    *,
+    is_first: bool = True,
+) -> list[Step]:
+    """Return the full members one by one, batches of remote members, the coordinator.
+
+    With `is_first`, no node has tried the build yet, so the first step has one node.
+    """
+    remotes = {each["name"] for each in status["nodes"] if each.get("remote")}
+    steps: list[Step] = []
+    last: list[Step] = []
+    batches: dict[tuple[str, ...], list[str]] = {}
+    for each in sorted(builds, key=lambda node: node["name"]):
+        name, processes = each["name"], stale_processes(each)
+        if not processes:
+            continue
+        if name == status["coordinator"]:
+            last.append(Step([name], processes))
+        elif name in remotes:
+            batches.setdefault(tuple(processes), []).append(name)
+        else:
+            steps.append(Step([name], processes))
+    for key, names in batches.items():
+        while names:
+            size = 1 if is_first and not steps else batch
+            steps.append(Step(names[:size], [*key]))
+            del names[:size]
+    return steps + last
+
+
+def require_ready(
+    builds: Sequence[BuildsDocument], status: StatusDocument, *, checks_health: bool
+) -> None:
+    """Raise ApiError if the upgrade must not begin."""
+    if "full_members" in status:
+        text = "a remote member cannot upgrade the cluster"
+        raise api_error("E-REMOTE", text, "run the command on a full member")
+    if manual := [each["name"] for each in builds if each["manual"]]:
+        manual.sort(key=lambda name: name == status["coordinator"])
+        raise manual_reload_error(abbreviate(manual))
+    if not status["quorum"]["has"]:
+        text = "the cluster has no quorum; nothing was changed"
+        raise api_error("E-NO-QUORUM", text, "clusterctl status", Exit.NOT_SAFE)
+    if checks_health and (problem := next(_unfit(builds, status), "")):
+        hint = "repair that first; to upgrade anyway, add --override health"
+        text = f"{problem}; nothing was changed"
+        raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
+
+
+def manual_reload_error(nodes: str) -> ApiError:
+    """Return the error for daemons that cannot be reloaded over the API."""
+    return api_error(
+        "E-VERSIONS",
+        f"the daemon on {nodes} is too old to be reloaded by this command; nothing was"
+        " changed",
+        "on each such node, the coordinator last: install the new build and run"
+        " `systemctl reload clusterd`; then repeat this command",
+        Exit.NOT_SAFE,
+    )
+
+
+def _unfit(builds: Sequence[BuildsDocument], status: StatusDocument) -> Iterator[str]:
+    full = [each for each in status["nodes"] if not each.get("remote")]
+    unavailable = {each["name"]: each["unavailable"] for each in builds}
+    for each in full:
+        if each["member_state"] != "online":
+            yield f"{each['name']} is {each['member_state']}"
+        elif reason := unavailable.get(each["name"]):
+            yield f"{each['name']} does not respond: {reason}"
+    if status["health"] == "FAILED":
+        errors = (e["text"] for e in status["problems"] if e["severity"] == "error")
+        yield f"the cluster's status is FAILED: {next(errors, 'see its problems')}"
+
+
+def pass_gate(
+    session: Session, step: Step, before: StatusDocument, seconds: float
+) -> StatusDocument:
+    """Wait until the cluster is as healthy as `before`; return its status.
+
+    Raises ApiError if it is not, or if anything was restarted on the step's nodes.
+    """
+    deadline = time.monotonic() + seconds
+    waited = wait_settled(session, before["index"], seconds)
+    for each in waited.events:
+        if each["node"] in step.nodes and each["kind"].startswith(_DISRUPTIONS):
+            raise _gate_error(step, each["text"])
+    while True:
+        status = session.status()
+        problems = (*_regressions(before, status), *_silent(session, step))
+        if not problems:
+            return status
+        if time.monotonic() > deadline:
+            raise _gate_error(step, problems[0])
+        time.sleep(5 * POLL_INTERVAL)
+
+
+def _gate_error(step: Step, problem: str) -> ApiError:
+    text = (
+        f"health check failed after the reload of {abbreviate(step.nodes)}: {problem}"
+    )
+    return api_error("E-RELOAD", text, "clusterctl status; clusterctl history")
+
+
+def _regressions(before: StatusDocument, now: StatusDocument) -> Iterator[str]:
+    if not now["quorum"]["has"] or now["coordinator"] is None:
+        yield "the cluster has no coordinator"
+    online = {e["name"] for e in before["nodes"] if e["member_state"] == "online"}
+    for node in now["nodes"]:
+        if node["name"] in online and node["member_state"] != "online":
+            yield f"{node['name']} is {node['member_state']}"
+    running = {each["name"]: each["running"] for each in before["resources"]}
+    for each in now["resources"]:
+        had = running.get(each["name"], 0)
+        if each["running"] < min(had, each["expected"]):
+            yield f"{each['name']} has {each['running']} of {had} instances running"
+    known = {e["what"] for e in before["problems"] if e["severity"] == "error"}
+    for problem in now["problems"]:
+        if problem["severity"] == "error" and problem["what"] not in known:
+            yield problem["text"]
+
+
+def _silent(session: Session, step: Step) -> Iterator[str]:
+    for each in fetch_builds(session, step.nodes):
+        if each["unavailable"]:
+            yield f"{each['name']} does not respond: {each['unavailable']}"
+        for process, build in each["running"].items():
+            if not build:
+                yield f"the {process} on {each['name']} is not running"

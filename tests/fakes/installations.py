@@ -1,0 +1,42 @@
+"""The installed and running builds of a fake cluster's nodes."""
+
+from collections.abc import Callable, Sequence
+
+from clusterd.state.builds import PROCESSES, BuildsDocument
+
+OLD, NEW = "0.2.0.post1+gaaaa", "0.2.0.post2+gbbbb"
+
+
+class FakeInstallations:
+    """Every node runs OLD until it is changed in `nodes`."""
+
+    def __init__(self) -> None:
+        self.nodes: dict[str, BuildsDocument] = {}
+        self.broken: set[tuple[str, str]] = set()
+        """The nodes and processes whose new code cannot start."""
+        self.reloads: list[str] = []
+        self.on_reload: Callable[[str], object] = lambda _: None
+
+    def report(self, node: str) -> BuildsDocument:
+        """Return a node's document, which the caller may change."""
+        default = BuildsDocument(
+            name=node,
+            installed=OLD,
+            running=dict.fromkeys(PROCESSES, OLD),
+            reloading=False,
+            error="",
+            unavailable="",
+            manual=False,
+        )
+        return self.nodes.setdefault(node, default)
+
+    def reload(self, node: str, processes: Sequence[str]) -> str:
+        """Replace the processes, unless one of them is broken."""
+        self.reloads.append(f"{node} {' '.join(processes)}")
+        report = self.report(node)
+        is_broken = any((node, each) in self.broken for each in processes)
+        report["error"] = "reload failed: ImportError: no" if is_broken else ""
+        if not is_broken:
+            report["running"] |= dict.fromkeys(processes, report["installed"])
+        self.on_reload(node)
+        return ""

@@ -1,0 +1,124 @@
+"""`cluster upgrade apply` and `node reload`: order, health gate, halting."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from clusterd.cli.rolling_upgrade import plan_steps
+from clusterd.model.membership import MemberState
+from clusterd.state.builds import unavailable_builds
+from tests.fakes.console import console
+from tests.fakes.installations import NEW, FakeInstallations
+
+APPLY = "cluster upgrade apply --pause=0s"
+
+
+@pytest.fixture
+def fleet(server):
+    """Install a new build on all nodes; n1 is the coordinator."""
+    installations = server.backend.installations
+    for name in ("n1", "n2", "n3"):
+        installations.report(name)["installed"] = NEW
+    return installations
+
+
+@pytest.fixture
+def run(server, tmp_path):
+    return lambda command: console(server.path, tmp_path, command)[0]
+
+
+def test_coordinator_goes_last_and_a_second_run_does_nothing(fleet, run):
+    assert "on n1, n2, n3: daemon, guard, runner" in run("cluster health").stdout
+    assert (run("cluster upgrade").code, run(f"{APPLY} --dry-run").code) == (10, 10)
+    assert fleet.reloads == []
+
+    assert (run(APPLY).code, run(APPLY).code, run("cluster upgrade").code) == (0, 0, 0)
+
+    assert fleet.reloads == [
+        f"{node} {step}"
+        for node in ("n2", "n3", "n1")
+        for step in ("daemon", "guard runner")
+    ]
+
+
+def test_failure_halts_reports_the_state_and_can_be_resumed(fleet, run):
+    fleet.broken = {("n3", "guard")}
+
+    halted = run(f"{APPLY} -o json")
+
+    result = json.loads(halted.stdout)
+    assert (result["upgraded"], result["pending"]) == (["n2"], ["n3", "n1"])
+    assert (halted.code, result["halted"]) == (1, "n3: reload failed: ImportError: no")
+    fleet.broken, fleet.reloads = set(), []
+    assert run(APPLY).code == 0
+    assert fleet.reloads == ["n3 guard runner", "n1 daemon", "n1 guard runner"]
+
+
+def test_node_lost_after_a_reload_halts_this_run_and_the_next(server, fleet, run):
+    def lose(node):
+        state = server.backend.replicated
+        members = tuple(
+            replace(each, state=MemberState.LOST) if each.name == node else each
+            for each in state.members
+        )
+        server.backend.replicated = replace(state, members=members)
+
+    fleet.on_reload = lose
+
+    halted, again = run(f"{APPLY} --wait=1s"), run(APPLY)
+
+    assert halted.code != 0
+    assert "not upgraded: n3, n1" in halted.stdout
+    assert (again.code, "n2 is lost; nothing was changed" in again.stderr) == (7, True)
+    assert fleet.reloads == ["n2 daemon", "n2 guard runner"]
+
+
+def test_released_daemon_is_named_with_the_manual_step(fleet, run):
+    fleet.nodes["n3"] = unavailable_builds("n3", "too old", old="0.1.0")
+
+    refused = run(APPLY)
+
+    assert (refused.code, fleet.reloads) == (7, [])
+    assert "the daemon on n3 is too old" in refused.stderr
+    assert "systemctl reload clusterd" in refused.stderr
+    assert run(f"{APPLY} n2").code == 0
+
+
+def test_node_without_the_new_build_is_reported(server, run):
+    server.backend.installations.report("n2")["installed"] = NEW
+
+    done = run(APPLY)
+
+    assert done.code == 10
+    assert f"build {NEW} is not installed on n1, n3" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("words", "code"), [("n9", 5), ("--no-wait", 64), ("--batch=0", 64)]
+)
+def test_bad_arguments_change_nothing(fleet, run, words, code):
+    assert (run(f"{APPLY} {words}").code, fleet.reloads) == (code, [])
+
+
+def test_node_reload_replaces_only_the_named_process(fleet, run):
+    assert run("node reload n2 --process runner").code == 0
+    assert run("node reload --process daemon").code == 0
+    assert fleet.reloads == ["n2 runner", "n1 daemon"]
+
+
+@pytest.mark.parametrize(
+    ("full", "expected"),
+    [
+        (["a", "z"], ["z", "r1 r2", "r3 r4", "r5", "a"]),
+        (["a"], ["r1", "r2 r3", "r4 r5", "a"]),
+    ],
+)
+def test_remote_members_go_in_batches_after_one_node_has_tried(full, expected):
+    names, fake = [*full, "r1", "r2", "r3", "r4", "r5"], FakeInstallations()
+    builds = [{**fake.report(each), "installed": NEW} for each in names]
+    nodes = [{"name": each, "remote": each not in full} for each in names]
+
+    steps = plan_steps(builds, {"coordinator": "a", "nodes": nodes}, 2)
+
+    assert [" ".join(each.nodes) for each in steps] == expected

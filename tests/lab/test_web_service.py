@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -35,14 +36,17 @@ def test_unit_runs_unprivileged_and_sees_only_its_own_socket():
             assert code == 0, output
             return output
 
+        # The checkout or its Python may be in a private home; this changes the overlay.
+        for directory in (*TREE.parents, *Path(sys.base_prefix).parents):
+            shell(f"chmod o+x {directory}")
         install(host)
         ctl(host, "user create alice")
         token = re.search(r"cdt_\w+", ctl(host, "user token alice"))[0]
         status = (
             f"{CURL} -H 'X-Auth-Token: {token}' http://localhost:7440/api/v1/status"
         )
-        shell("systemctl start clusterd-web")
         try:
+            shell("systemctl start clusterd-web")
             host.wait_until(status)
         finally:
             sys.stdout.write(host.run("journalctl", "-u", "clusterd-web")[1])

@@ -1,0 +1,31 @@
+"""The replacements for system calls that some Python builds lack."""
+
+import subprocess
+import sys
+
+WITHOUT_THE_CALLS = """
+import os, signal, subprocess
+for name in ("pidfd_open", "memfd_create", "P_PIDFD"):
+    vars(os).pop(name, None)
+vars(signal).pop("pidfd_send_signal", None)
+import clusterd
+
+child = subprocess.Popen(["cat"], stdin=subprocess.PIPE)
+pidfd = os.pidfd_open(child.pid, 0)
+signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+print(os.waitid(os.P_PIDFD, pidfd, os.WEXITED).si_status)
+try:
+    signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+except ProcessLookupError:
+    print("gone")
+file = os.memfd_create("test")
+print(os.write(file, b"abc"), os.get_inheritable(file), os.get_inheritable(pidfd))
+"""
+
+
+def test_importing_clusterd_adds_working_system_calls() -> None:
+    output = subprocess.check_output(
+        [sys.executable, "-c", WITHOUT_THE_CALLS], text=True
+    )
+
+    assert output.split() == ["9", "gone", "3", "False", "False"]

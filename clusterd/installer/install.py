@@ -39,9 +39,7 @@ def install(
     Raises InstallerError and OSError.
     """
     check_target(data, root)
-    if web and not (
-        importlib.util.find_spec("fastapi") and (data.units / WEB).exists()
-    ):
+    if web and importlib.util.find_spec("fastapi") is None:
         raise InstallerError(
             "--web needs the extra `web`, which is not installed; nothing was changed",
             "install the package as `clusterd[web]`",
@@ -93,7 +91,7 @@ def _start(units: tuple[str, ...], report: Callable[[str], None]) -> None:
     if running is None:
         report("clusterd is running")
     elif running.parent == Path(sys.executable).parent:
-        report("clusterd was already running and keeps the version that it loaded")
+        report("clusterd was already running and keeps the build that it loaded")
     else:
         report(
             f"clusterd is still running from {running.parent.parent}; keep that"

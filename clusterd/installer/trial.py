@@ -126,8 +126,9 @@ def run_trial(
         _form_cluster(nodes)
         environment = _write_commands(directory, nodes)
         apply = ["clusterctl", "config", "apply", str(configuration), "--yes", "--wait"]
-        done = subprocess.run(apply, env=environment, stdout=sys.stderr, check=False)  # noqa: S603
+        done = subprocess.run(apply, env=environment, capture_output=True, check=False)  # noqa: S603
         if done.returncode:
+            report((done.stdout + done.stderr).decode(errors="replace").rstrip())
             return done.returncode
         if not command:
             report(f"\n{_GUIDE.format(directory=directory, last=nodes[-1].name)}")

@@ -60,3 +60,13 @@ class MixedCluster(Cluster):
         """Run the node's own `clusterctl`."""
         program = self.installations[node.name].bin / "clusterctl"
         return node.run([str(program), *words], check=check, timeout=timeout)
+
+
+def install_service(host):
+    """Run `clusterd install` of the running Python on a SystemdHost.
+
+    The host needs `sys.prefix` and `sys.base_prefix` as bind mounts.
+    """
+    code, output = host.run(f"{sys.prefix}/bin/clusterd", "install", timeout=120.0)
+    assert code == 0, output
+    return output

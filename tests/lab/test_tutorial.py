@@ -32,9 +32,6 @@ class Reader:
         match block.kind:
             case "file":
                 self._write(block)
-            case "sh":
-                for node in self.lab.nodes:
-                    node.run(["sh", "-ec", "\n".join(block.lines)])
             case "console":
                 self._type(block)
             case "fault":

@@ -1,8 +1,7 @@
 """Run a tutorial's commands on an 80-column terminal and compare the output.
 
 A `console` block holds a host prompt, a command and its output; a `file PATH` block
-holds a file, and an `sh` block commands for every host. Text that follows an
-interactive prompt on the page is typed as input.
+holds a file. Text that follows an interactive prompt on the page is typed as input.
 """
 
 import os

@@ -77,7 +77,7 @@ class Scenario:
         self._fault_at = observer.now()
 
     def install(self):
-        """Write what the hosts install, as docs/howto/install.md does for clusterd."""
+        """Write what the hosts install, including the files of `clusterd install`."""
         shared = self.rack.shared
         image = shared / "image"
         shutil.copytree(TREE / "packaging/systemd", image / UNITS.lstrip("/"))

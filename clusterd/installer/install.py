@@ -91,7 +91,10 @@ def _start(units: tuple[str, ...], report: Callable[[str], None]) -> None:
     if running is None:
         report("clusterd is running")
     elif running.parent == Path(sys.executable).parent:
-        report("clusterd was already running and keeps the build that it loaded")
+        report(
+            "clusterd was already running and keeps the build that it loaded; once all"
+            " nodes have the new one, run `clusterctl cluster upgrade apply`"
+        )
     else:
         report(
             f"clusterd is still running from {running.parent.parent}; keep that"

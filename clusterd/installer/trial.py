@@ -95,7 +95,7 @@ class TrialNode:
         while True:
             try:
                 client = LocalClient(str(self.socket))
-                return client.request(method, args, START_TIMEOUT / 4)
+                return client.request(method, args, START_TIMEOUT)
             except ApiError as error:
                 log = (self._directory / "log").read_text(errors="replace").strip()
                 is_early = error.fault.code in ("E-UNREACHABLE", "E-NO-QUORUM")

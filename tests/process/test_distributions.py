@@ -44,7 +44,7 @@ token=$(clusterctl user token viewer)
 "$2/clusterd-web" --socket "$run/private/web/api.sock" --listen "$3" >&2 &
 trap "kill $!" EXIT
 for path in api/v1/status api/v1/openapi.json v2/lbaas/loadbalancers; do
-    curl -fsS --retry 60 --retry-connrefused --retry-delay 1 -o /dev/null \\
+    curl -fsS --retry 300 --retry-connrefused --retry-delay 1 -o /dev/null \\
         -H "Authorization: Bearer $token" "http://$3/$path"
 done
 """

@@ -38,17 +38,16 @@ def create(api):
     _wait(api, balancer)
 
 
-def compete(api, node):
+def compete(api, address):
     """Create a load balancer, and ten members of `web` at once; one of them serves."""
     _, pool = _web(api)
-    address = f"{NETWORK}.{node[1:]}"
 
     def add(port):
         options = {"protocol_port": port, "weight": int(port == 8080)}
         api.create_member(pool, address=address, **options)
 
     with ThreadPoolExecutor(11) as threads:
-        own = threads.submit(api.create_load_balancer, name=node)
+        own = threads.submit(api.create_load_balancer, name=address)
         list(threads.map(add, range(8080, 8090)))
     _wait(api, own.result())
     return own.result().vip_address

@@ -122,9 +122,9 @@ def test_command_line_creates_changes_and_deletes_a_load_balancer():
             "pool create --name app --listener http --protocol HTTP --lb-algorithm"
             " ROUND_ROBIN --wait"
         )
-        for number in (1, 2):
+        for node in cloud.cluster.lab.nodes[:2]:
             run(
-                f"member create app --name m{number} --address {NETWORK}.{number}"
+                f"member create app --name {node.name} --address {node.address}"
                 " --protocol-port 8080 --wait"
             )
         assert cloud.answers() == {"n1", "n2"}
@@ -138,7 +138,7 @@ def test_command_line_creates_changes_and_deletes_a_load_balancer():
             " --wait"
         )
         assert cloud.answers(path="/admin") == {"403"}
-        run("member set app m1 --weight 0 --wait")
+        run("member set app n1 --weight 0 --wait")
         assert cloud.answers() == {"n2"}
 
         (listener,) = json.loads(run("status show web"))["loadbalancer"]["listeners"]
@@ -169,7 +169,7 @@ def test_sdk_objects_survive_config_apply_coordinator_loss_and_restore(tmp_path)
         cloud.issue_token()
         cloud.sdk(nodes[0], "create")
         with ThreadPoolExecutor() as pool:
-            others = list(pool.map(lambda e: cloud.sdk(e, "compete", e.name), nodes))
+            others = list(pool.map(lambda e: cloud.sdk(e, "compete", e.address), nodes))
         assert len({VIP, *others}) == 4
         objects = cloud.sdk(nodes[0], "list")
         assert len(objects["members"]) == 3 * 10
@@ -184,7 +184,7 @@ def test_sdk_objects_survive_config_apply_coordinator_loss_and_restore(tmp_path)
         alive = cluster.lab.alive()
         cloud.await_answers(*(each.name for each in alive))
         assert cloud.sdk(alive[0], "list") == objects
-        cloud.sdk(alive[0], "keep", f"{NETWORK}.{alive[1].number}")
+        cloud.sdk(alive[0], "keep", alive[1].address)
         assert cloud.answers() == {alive[1].name}
 
     with running_cloud() as cloud:
@@ -198,6 +198,7 @@ def test_sdk_objects_survive_config_apply_coordinator_loss_and_restore(tmp_path)
         name = f"lb-{objects['web'][:8]}"
         pids = node.pids("^[^ ]*haproxy ")
         cloud.apply(SETTINGS + cloud.ctl("lb", "export", name), "--adopt", name)
+        assert pids
         assert node.pids("^[^ ]*haproxy ") == pids
         assert cloud.sdk(node, "list") == objects
         assert cloud.sdk(node, "delete") == [objects["web"]]

@@ -434,7 +434,8 @@ async def _expand(
     context: RequestContext, state: Replicated, tree: ObjectTree
 ) -> Configuration:
     taken = taken_claims(state, tree.name)
-    text = configuration_text(tree, state.configuration, taken)
+    # For hundreds of members, this would delay heartbeats.
+    text = await asyncio.to_thread(configuration_text, tree, state.configuration, taken)
     loading = context.backend.load_configuration(text, tree.name)
     loaded = await context.await_read(loading, "the load balancer was not validated")
     if loaded.configuration is None:

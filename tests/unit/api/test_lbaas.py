@@ -17,7 +17,9 @@ from clusterd.state.formats import FORMAT_1
 from clusterd.state.load_balancers.api_records import OBJECTS_MAX
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data, to_data
+from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
+from tests.fakes.console import console
 from tests.fakes.lbaas import DECLARED, SETTINGS, Lbaas, backend_with
 
 _BUILT = {}
@@ -246,6 +248,19 @@ def test_null_restores_the_default_and_immutable_attributes_are_refused(api, ids
         assert fault.code == "E-USAGE"
 
 
+def test_permitted_secret_stays_usable_after_it_leaves_the_list(api, ids):
+    body = {**HTTPS, "default_tls_container_ref": "secret:pem"}
+    listener = api.create("listener", ids["loadbalancer"], **body)
+    api.call("config-apply", text="nodes: {n1: {}}")
+
+    api.update("listener", listener, connection_limit=5)
+
+    assert ":443 transparent ssl crt" in api.haproxy(ids["loadbalancer"])
+    more = {"sni_container_refs": ["secret:ca"]}
+    fault = api.fault("lbaas-update", kind="listener", id=listener, body=more)
+    assert "may not use secret:ca" in fault.text
+
+
 def test_position_orders_the_policies(api, ids):
     first = api.create("l7policy", ids["listener"], action="REJECT", position=1)
     api.create("rule", first, **RULE)
@@ -366,17 +381,18 @@ def test_requests_need_quorum(api):
 
 @dataclass
 class OtherNode:
-    """Another node's view of a backend; other nodes run while its proposal travels."""
+    """Another node's view of a backend. The first proposals wait for each other."""
 
     shared: FakeBackend
     replies: list
+    barrier: asyncio.Barrier
 
     def __getattr__(self, name):
         return getattr(self.shared, name)
 
     async def propose(self, command, request=""):
-        for _ in range(50):
-            await asyncio.sleep(0)
+        if not self.replies:
+            await self.barrier.wait()
         self.replies.append(self.shared.commit(command, request))
         return self.replies[-1]
 
@@ -385,8 +401,8 @@ class OtherNode:
 def test_concurrent_creates_on_several_nodes_neither_collide_nor_get_lost(
     api, ids, kind
 ):
-    replies = []
-    nodes = [Lbaas(OtherNode(api.backend, replies)) for _ in range(3)]
+    replies, barrier = [], asyncio.Barrier(3)
+    nodes = [Lbaas(OtherNode(api.backend, replies, barrier)) for _ in range(3)]
     parent = ids.get(KINDS[kind].parent)
 
     async def create_all():
@@ -454,6 +470,23 @@ def test_adoption_keeps_ids_and_restarts_nothing(api, ids):
     for kind in ("loadbalancer", "listener", "pool", "member", "healthmonitor"):
         assert api.list(kind) == [ids[kind]]
     assert api.call("lb-export", balancer=name)["owner"] == "file"
+
+
+def test_command_line_exports_and_adopts(api, ids, tmp_path):
+    name, file = name_of(ids), tmp_path / "site.yaml"
+    file.write_text(f"{SETTINGS}# changed\n")
+    with ApiServerThread(api.backend, str(tmp_path / "s")).serving() as server:
+
+        def run(command):
+            return console(server.path, tmp_path, command)[0]
+
+        kept = run(f"config apply {file} --yes")
+        file.write_text(SETTINGS + run(f"lb export {name}").stdout)
+        adopted = run(f"config apply {file} --yes --adopt {name}")
+
+    assert f"load balancers of the API are unchanged: {name}" in kept.stderr
+    assert adopted.code == 0, adopted.stderr
+    assert api.backend.replicated.api_balancers == ()
 
 
 def test_declared_balancer_is_read_only_but_can_be_drained_and_moved():

@@ -22,6 +22,7 @@ from clusterd.host.runner_protocol import LINE_MAX
 from clusterd.model import attribute, names, replicas, score
 from clusterd.policy.unpack import clone_options
 from clusterd.state import attributes, configuration, users
+from clusterd.state.load_balancers import api_records
 
 PAGE = Path(__file__).parents[3] / "docs/reference/limits.md"
 
@@ -47,6 +48,11 @@ ENFORCED = {
     "Load balancer name": reader.NAME_MAX,
     "Listener or pool name": listeners.NAME_MAX,
     "Value or raw line in a load balancer": TEXT_MAX,
+    "Load balancers of the Octavia API": api_records.BALANCERS_MAX,
+    "Objects in one of them": api_records.OBJECTS_MAX,
+    "Attributes in one of them": api_records.TEXT_MAX,
+    "Objects in all of them": api_records.TOTAL_OBJECTS_MAX,
+    "Attributes in all of them": api_records.TOTAL_TEXT_MAX,
     "Load balancer timeout": TIMEOUT_MAX,
     "Conditions in a route": routes.MATCHES_MAX,
     "Diagnostics": report.SHOWN_MAX,

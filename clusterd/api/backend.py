@@ -18,6 +18,7 @@ from clusterd.model.transition import Transition
 from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
+from clusterd.state.file_reports import FileQuery, NodeFiles
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
@@ -137,8 +138,10 @@ class Backend(Protocol):
     ) -> Loaded:
         """Parse and validate a configuration against this node's agent metadata."""
 
-    async def agents(self) -> tuple[AgentMetadata, ...]:
-        """Return the metadata of the agents installed on this node."""
+    async def agents(
+        self, names: Collection[AgentName] | None = None
+    ) -> tuple[AgentMetadata, ...]:
+        """Return the metadata of the agents installed on this node, or of `names`."""
 
     async def metrics(self, proxy_timeout: float) -> bytes:
         """Return the metrics in the Prometheus text format.
@@ -154,6 +157,11 @@ class Backend(Protocol):
 
     async def reload_processes(self, node: str, processes: Sequence[str]) -> str:
         """Have a node begin to replace processes; return why it does not, or ""."""
+
+    async def inspect_files(
+        self, queries: Mapping[NodeName, FileQuery]
+    ) -> tuple[NodeFiles, ...]:
+        """Ask each of these nodes about its files."""
 
     async def usage(self, remotes: Collection[str] | None = None) -> tuple[Usage, ...]:
         """Return the resource usage on every reachable node.

@@ -7,7 +7,7 @@ RequestRefusedError if the request is invalid or unsafe.
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TypeAlias, cast
 
 from clusterd.api.context import RequestContext
@@ -83,7 +83,7 @@ async def commit_change(
 async def _encode_state(context: RequestContext, state: Replicated) -> Json:
     """Encode a state; the web process gets only the scheduler's part, in steps."""
     if context.caller.token is None:
-        return cast("Json", to_data(state, Replicated))
+        return cast("Json", to_data(replace(state, files=()), Replicated))
     parts = []
     for part in split_state(scheduler_state(state)):
         parts.append(part)

@@ -46,6 +46,7 @@ ERROR_CODES = {
     "E-UNAUTHENTICATED": "The HTTP request has no valid user token.",
     "E-UNKNOWN": "No node or resource has that name.",
     "E-UNKNOWN-AGENT": "No agent of that name is installed on this node.",
+    "E-UNKNOWN-FILE": "The cluster manages no such file, or no such version of it.",
     "E-UNKNOWN-INCIDENT": "The cluster's event history contains no such incident.",
     "E-UNKNOWN-NODE": "No member of the cluster has that name.",
     "E-UNKNOWN-RES": "No resource has that name.",

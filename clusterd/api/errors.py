@@ -174,11 +174,14 @@ def _exit_code(why: Refusal) -> Exit:
             | Refusal.UNKNOWN_RESOURCE
             | Refusal.UNKNOWN_HOLD
             | Refusal.UNKNOWN_USER
+            | Refusal.UNKNOWN_FILE
         ):
             return Exit.NOT_FOUND
         case Refusal.NOT_SAFE | Refusal.NO_QUORUM:
             return Exit.NOT_SAFE
         case Refusal.BAD_TOKEN | Refusal.BUSY | Refusal.STOPPING | Refusal.DEFECT:
+            return Exit.REFUSED
+        case Refusal.TOO_LARGE:
             return Exit.REFUSED
         case Refusal.FORBIDDEN:
             return Exit.FORBIDDEN

@@ -97,3 +97,44 @@ class ConfigurationAnswer(ConfigVersionDocument):
     """A configuration version with its text; version 0 if none was applied."""
 
     text: str
+
+
+class FileDocument(TypedDict):
+    """A managed file; `kind` is `agent` or `file`, and the digests are SHA-256."""
+
+    name: str
+    kind: str
+    digest: str
+    size: int
+    mode: str
+    owner: str
+    group: str
+    resources: list[str]
+    used_by: list[str]
+    author: str
+    since_wall: float
+    previous_digest: str | None
+
+
+class FileNodeDocument(TypedDict):
+    """A managed file on one node.
+
+    `state`: current, edited, missing, failed, pending, removed, offline or unknown.
+    """
+
+    node: str
+    state: str
+    detail: str
+
+
+class FileChangeDocument(TypedDict):
+    """The result of changing a managed file; `digest` is null after its removal."""
+
+    name: str
+    digest: str | None
+    index: int
+    changed: bool
+    dry_run: bool
+    would_change: bool
+    nodes: list[FileNodeDocument]
+    warnings: list[str]

@@ -3,6 +3,7 @@
 import os
 import shutil
 import socket
+import subprocess
 import tempfile
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -11,6 +12,8 @@ from pathlib import Path
 from clusterd.agents.lint import Finding, Weight, lint_metadata
 from clusterd.agents.metadata import MetadataError, parse_metadata
 from clusterd.cli.local_agents import LocalAgent
+from clusterd.host.agent_files import uses_sdk
+from clusterd.host.process import SDK_INTERPRETER
 from clusterd.host.runner_client import RunnerSettings
 from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
@@ -76,7 +79,7 @@ def lint_agent(
     agent: LocalAgent, params: Mapping[str, str], *, lifecycle: bool
 ) -> list[Finding]:
     """Return all findings. With `lifecycle`, also start and stop the resource."""
-    findings = list(_check_file(agent.file))
+    findings = list(_check_file(agent.file, agent.name.type))
     if agent.name.standard != "ocf" or any(e.weight is Weight.ERROR for e in findings):
         return findings
     # Use a private state directory so that no real resource is affected.
@@ -104,13 +107,13 @@ def _advertised_timeouts(metadata: str, agent: LocalAgent) -> dict[str, float]:
     return {each.name: each.timeout for each in actions if each.timeout}
 
 
-def _check_file(file: Path) -> Iterator[Finding]:
+def _check_file(file: Path, name: str) -> Iterator[Finding]:
     if not os.access(file, os.X_OK):
         yield _error(f"{file} is not executable (chmod 755)")
     if file.stat().st_mode & 0o022:
         yield _error(f"{file} is writable by group or others (chmod 755)")
-    if "." in file.name:
-        yield _advice(f"an agent name should not contain a dot: {file.name}")
+    if "." in name:
+        yield _advice(f"an agent name should not contain a dot: {name}")
     with file.open("rb") as stream:
         first = stream.readline(256)
     if first.startswith(b"\x7fELF"):
@@ -122,8 +125,29 @@ def _check_file(file: Path) -> Iterator[Finding]:
             "the file has CR LF line endings; they break the `#!` line, so convert"
             " them to LF"
         )
+    elif uses_sdk(file):
+        yield from _check_sdk_interpreter(first[2:].decode(errors="replace").split())
     else:
         yield from _check_interpreter(first[2:].decode(errors="replace").split())
+
+
+def _check_sdk_interpreter(words: list[str]) -> Iterator[Finding]:
+    """Check the `#!` line, which the cluster ignores but a shell does not."""
+    if Path(words[-1]).name == SDK_INTERPRETER:
+        return
+    try:
+        command = [*words, "-c", "import clusterd.ocf"]
+        done = subprocess.run(  # noqa: S603  # The agent is run anyway.
+            command, capture_output=True, cwd="/", timeout=_DEFAULT_TIMEOUT, check=False
+        )
+        if done.returncode == 0:
+            return
+    except (OSError, subprocess.TimeoutExpired):
+        pass
+    yield _advice(
+        f"{words[-1]} cannot import clusterd.ocf, so the agent cannot be run by hand;"
+        f" start it with `#!/usr/bin/env {SDK_INTERPRETER}`"
+    )
 
 
 def _check_interpreter(words: list[str]) -> Iterator[Finding]:

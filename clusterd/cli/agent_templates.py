@@ -1,7 +1,7 @@
 """Templates for `clusterctl agent new`: complete agents in Python and shell."""
 
 PYTHON = '''\
-#!/usr/bin/env python3
+#!/usr/bin/env clusterd-python
 """OCF agent `@TYPE@`: keeps a process running."""
 
 from clusterd.ocf.agent import Agent, Operation, offers

@@ -12,6 +12,7 @@ from clusterd.api.protocol import Exit
 from clusterd.cli.errors import api_error
 from clusterd.cli.local_agents import LocalAgent
 from clusterd.host.agent_files import command_line
+from clusterd.host.process import SDK_INTERPRETER
 
 _SHELLS = frozenset({"sh", "bash", "dash", "ksh", "mksh", "zsh", "busybox"})
 _TRACE_MAX_BYTES = 8 << 20
@@ -58,7 +59,7 @@ def _trace_command(agent: LocalAgent) -> tuple[str, ...]:
     program = Path(command_args[0]).name if command_args else ""
     if program in _SHELLS:
         return (*command_args, "-x", str(agent.file))
-    if program.startswith("python"):
+    if program.startswith("python") or program == SDK_INTERPRETER:
         python = command_line(agent.file, "")[0]
         python = command_args[0] if python == str(agent.file) else python
         ignore = "--ignore-dir=/usr/lib:/usr/local/lib"

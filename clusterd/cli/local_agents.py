@@ -16,6 +16,7 @@ from clusterd.cli.errors import api_error
 from clusterd.host.agent_files import (
     BUILTIN_AGENT_DIRECTORY,
     AgentUnreadableError,
+    candidate_paths,
     find_agent,
 )
 from clusterd.host.agent_metadata import list_all_agents, load_agent_metadata
@@ -48,11 +49,17 @@ def resolve_agent(text: str, directories: Sequence[Path]) -> Iterator[LocalAgent
     file = Path(text).absolute()
     if not file.is_file():
         raise _agent_error("E-UNKNOWN-AGENT", f"agent file {file} does not exist")
+    with agent_from_file(file, AgentName("ocf", "local", file.name)) as agent:
+        yield agent
+
+
+@contextmanager
+def agent_from_file(file: Path, name: AgentName) -> Iterator[LocalAgent]:
+    """Make a file available as the OCF or fence agent `name`, inside the context."""
     with tempfile.TemporaryDirectory(prefix="clusterd-agent-") as directory:
-        provider = Path(directory, "local")
-        provider.mkdir()
-        (provider / file.name).symlink_to(file)
-        name = AgentName("ocf", "local", file.name)
+        link = candidate_paths(name, [Path(directory)])[0]
+        link.parent.mkdir()
+        link.symlink_to(file)
         yield LocalAgent(name=name, file=file, directories=(Path(directory),))
 
 

@@ -27,6 +27,7 @@ from clusterd.daemon.balancers import Wanted, query_balancers
 from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.builds import collect_builds, request_reload
 from clusterd.daemon.engine import Engine
+from clusterd.daemon.file_calls import collect_reports
 from clusterd.daemon.health import enabled_unit_warnings
 from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.machine_facts import collect_facts
@@ -51,6 +52,7 @@ from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
 from clusterd.state.documents import StatusDocument
+from clusterd.state.file_reports import FileQuery, NodeFiles
 from clusterd.state.local_view import Link, LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
@@ -208,12 +210,15 @@ class DaemonBackend:
         )
         return replace(loaded, diagnostics=(*loaded.diagnostics, *warnings))
 
-    async def agents(self) -> tuple[AgentMetadata, ...]:
-        """Return the metadata of the agents installed on this node."""
+    async def agents(
+        self, names: Collection[AgentName] | None = None
+    ) -> tuple[AgentMetadata, ...]:
+        """Return the metadata of the agents installed on this node, or of `names`."""
         engine = self._engine
         if engine is None:
             return ()
-        found = (await engine.agents.read(engine.agents.installed())).agents
+        wanted = engine.agents.installed() if names is None else names
+        found = (await engine.agents.read(wanted)).agents
         return tuple(found[name] for name in sorted(found))
 
     async def metrics(self, proxy_timeout: float = SCRAPE_PROXY_TIMEOUT) -> bytes:
@@ -244,6 +249,13 @@ class DaemonBackend:
     async def reload_processes(self, node: str, processes: Sequence[str]) -> str:
         """Have a node begin to replace processes; return why it does not, or ""."""
         return await request_reload(self._any_engine, self._paths, node, processes)
+
+    async def inspect_files(
+        self, queries: Mapping[NodeName, FileQuery]
+    ) -> tuple[NodeFiles, ...]:
+        """Ask each of these nodes about its files."""
+        engine = self._any_engine
+        return () if engine is None else await collect_reports(engine, queries)
 
     async def usage(self, remotes: Collection[str] | None = None) -> tuple[Usage, ...]:
         """Return the resource usage on the full members and on `remotes`."""

@@ -12,6 +12,7 @@ from clusterd import __version__
 from clusterd.agents.invocation import agent_input
 from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.daemon.effect_dispatch import LocalEffect
+from clusterd.daemon.file_writer import ContentSource, FileWriter, stored_content
 from clusterd.daemon.helper_reload import HelperReloader
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.member_addresses import MemberAddresses
@@ -114,11 +115,17 @@ class BaseEngine(ABC, Generic[M_co]):
             cores=os.cpu_count() or 1,
         )
 
-    def _attach(self, machine: Machine, perform: Callable[[Effect], None]) -> None:
+    def _attach(
+        self,
+        machine: Machine,
+        perform: Callable[[Effect], None],
+        content_of: ContentSource = stored_content,
+    ) -> None:
         """Create the runtime; `perform` passes local effects to `_perform_local`."""
         self.runtime = Runtime(
             machine, perform, self._log, lambda text: self._on_stop(Stop(reason=text))
         )
+        self.files = FileWriter(self._paths, self.runtime, content_of, self._log)
 
     @property
     def machine(self) -> M_co:
@@ -136,6 +143,7 @@ class BaseEngine(ABC, Generic[M_co]):
     def _stop_machine(self) -> None:
         self.runtime.stop()
         self.helpers.cancel()
+        self.files.stop()
         self.member_addresses.close()
         for waiting in self._waiting.values():
             waiting.cancel()
@@ -143,6 +151,7 @@ class BaseEngine(ABC, Generic[M_co]):
     async def _close_helpers(self) -> None:
         await self._runner.close()
         await self._guard.close()
+        await self.files.close()
 
     async def propose(self, command: Command, request: str = "") -> Reply:
         """Commit a command and return the result of applying it."""
@@ -237,6 +246,7 @@ class BaseEngine(ABC, Generic[M_co]):
 
     def stop_helpers(self) -> None:
         """Stop the runner and the guard, when this node's membership ends."""
+        self.files.end_membership()
         self._runner.shut_down_runner()
         self._guard.shut_down_guard()
 

@@ -137,6 +137,7 @@ class Engine(BaseEngine[NodeMachine]):
             await self.planner.start()
         await self.network.start()
         self.runtime.start()
+        self.files.start()
         self.proxies.start()
         if self.identity.is_witness:
             boot = f"{machine_boot_id()}.{self.machine.settings.instance}"

@@ -54,6 +54,11 @@ class Paths:
         return self.data / "boot-blocks"
 
     @property
+    def file_index(self) -> Path:
+        """The record of the managed files that this node has written."""
+        return self.data / "files.json"
+
+    @property
     def api_socket(self) -> Path:
         """The local API socket."""
         return self.run / "api.sock"

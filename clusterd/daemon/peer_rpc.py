@@ -18,6 +18,8 @@ from clusterd.daemon import (
     conversion,
     destroy,
     fence_calls,
+    file_calls,
+    file_download,
     health,
     machine_facts,
     peer_commands,
@@ -41,6 +43,7 @@ _SERVED_WITHOUT_LEADER = (
     machine_facts.PREFIX,
     health.PREFIX,
     builds.QUERY,
+    file_calls.REPORT,
     balancers.PREFIX,
     proxy_calls.STATISTICS,
     destroy.APPLIED,
@@ -54,6 +57,7 @@ _REFUSED_FROM_WITNESSES = (
     conversion.CONVERT,
     builds.RELOAD,
     peer_commands.SECRET,
+    file_calls.REPORT,
     # These run a program with parameters that the sender chose.
     fence_calls.PREFIX,
     proxy_calls.CHECK,
@@ -100,6 +104,7 @@ class PeerRpcDispatcher:
             health.PREFIX: lambda _, body: health.serve(engine, paths, body),
             builds.QUERY: lambda *_: builds.serve_query(engine, paths),
             builds.RELOAD: partial(builds.serve_reload, engine, paths, log),
+            file_calls.REPORT: lambda _, body: file_calls.serve_report(engine, body),
             balancers.PREFIX: lambda _, body: balancers.serve(engine, body),
             proxy_calls.CHECK: lambda _, body: proxies.serve_check(body),
             proxy_calls.STATISTICS: lambda _, body: proxies.serve_statistics(body),
@@ -112,7 +117,10 @@ class PeerRpcDispatcher:
             certificates.PREFIX: certificate_manager.serve,
             certificates.SIGN: sign,
         }
-        self._remote_handlers: dict[bytes, Handler] = {certificates.SIGN: sign}
+        self._remote_handlers: dict[bytes, Handler] = {
+            certificates.SIGN: sign,
+            file_download.CONTENT: partial(file_calls.serve_content, engine),
+        }
 
     def register(self, prefix: bytes, handler: Handler) -> None:
         """Serve the requests of full members that start with `prefix`."""

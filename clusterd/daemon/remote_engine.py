@@ -8,10 +8,12 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from clusterd.daemon.base_engine import BaseEngine
 from clusterd.daemon.effect_dispatch import LocalEffect
+from clusterd.daemon.file_download import download
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.remote_storage import load_view, mirror_secrets, store_view
 from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.managed_file import ManagedFile
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.net.certificate_files import load_credentials
@@ -60,7 +62,9 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         self._has_failed = False
         stored = load_view(paths.view, log)
         self._attach(
-            RemoteMachine(self._settings(), stored, boot_time()), self._perform
+            RemoteMachine(self._settings(), stored, boot_time()),
+            self._perform,
+            self._download,
         )
 
     def start(self) -> None:
@@ -68,6 +72,7 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         self._runner.start()
         self._guard.start()
         self.runtime.start()
+        self.files.start()
 
     async def stop(self) -> None:
         """Stop the engine; resources, the runner and the guard keep running."""
@@ -83,6 +88,9 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
     def links(self) -> list[LinkStatistics]:
         """Return the state of the stream to each voter."""
         return self.network.links()
+
+    async def _download(self, file: ManagedFile) -> bytes:
+        return await download(self.network, file, lambda: file in self.state().files)
 
     def _recorded_removal(self) -> str:
         is_removed = bool(self.state().members) and self.local_member() is None

@@ -98,6 +98,10 @@ class Runtime:
         while self.machine.state.index <= since:
             await self._changed.wait()
 
+    async def next_change(self) -> None:
+        """Return at the next change of the applied index, also if it goes back."""
+        await self._changed.wait()
+
     def _handle(self, event: Input) -> None:
         before = self.machine.state.index
         self._perform_all(self.machine.handle(event, boot_time(), wall_time()))

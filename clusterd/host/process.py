@@ -18,6 +18,8 @@ from typing import NoReturn
 UMASK = 0o026
 """The umask that agents get under Pacemaker; some rely on it."""
 
+SDK_INTERPRETER = "clusterd-python"
+
 _MAX_ERROR_BYTES = 256
 
 _SIGNALS_TO_RESET = (
@@ -165,11 +167,15 @@ def process_start_time(pid: int) -> int | None:
 
 
 def is_python_script_using(package: str, program: bytes) -> bool:
-    """Return whether a script runs under plain `python3` and names `package`."""
+    """Return whether a script is one for clusterd's interpreter.
+
+    It runs under `clusterd-python`, or under plain `python3` and names `package`.
+    """
     first, _, rest = program.partition(b"\n")
     words = first.removeprefix(b"#!").split()
     named = words[-1].rpartition(b"/")[2] if words else b""
-    return first.startswith(b"#!") and named == b"python3" and package.encode() in rest
+    is_plain = named == b"python3" and package.encode() in rest
+    return first.startswith(b"#!") and (is_plain or named == SDK_INTERPRETER.encode())
 
 
 def _open_pidfd(pid: int) -> int:

@@ -13,7 +13,10 @@ from clusterd.state.command import (
     Intend,
     IssueToken,
     RedeemLoginCode,
+    RemoveFile,
+    RollBackFile,
     SetApiBalancer,
+    SetFile,
     SetUser,
 )
 from clusterd.wire.command import command_from_bytes
@@ -27,6 +30,9 @@ _FORBIDDEN_COMMANDS = (
     Intend,
     IssueToken,
     SetApiBalancer,
+    RemoveFile,
+    RollBackFile,
+    SetFile,
     SetUser,
 )
 

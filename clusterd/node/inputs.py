@@ -215,6 +215,17 @@ class ReleaseRequested:
     """Release all exclusive resources because this node is about to stop."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FilesWritten:
+    """The daemon has tried to write the managed files with these stamps, by name.
+
+    `errors` gives the reason for each file that it could not write.
+    """
+
+    stamps: Mapping[str, str]
+    errors: Mapping[str, str]
+
+
 @dataclass(frozen=True, slots=True)
 class Batch:
     """Inputs that arrived together; their writes and messages are combined."""
@@ -239,6 +250,7 @@ Input: TypeAlias = (
     | GuardReleased
     | GuardStalled
     | GuardAttached
+    | FilesWritten
     | Planned
     | PlanFailed
     | FenceAgentAnswered

@@ -53,6 +53,7 @@ from clusterd.node.inputs import (
     ClientRequest,
     FenceAgentAnswered,
     FenceAgentsDescribed,
+    FilesWritten,
     GateCalled,
     GuardAttached,
     GuardReleased,
@@ -374,6 +375,10 @@ class NodeMachine:
                 return self._host.on_runner(event)
             case AgentExited() | Noticed():
                 return self._host.on_runner(event)
+            case FilesWritten():
+                self._host.files.record(event)
+                is_replayed = self.state.index >= self._replay_to
+                return self._dispatch_operations() if is_replayed else []
             case ProxySynced() | GateCalled() | ProxyFilesChanged() | ProxySpecFound():
                 self._balancers.handle(event, self._now)
                 return self._run_balancers()

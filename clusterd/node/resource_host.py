@@ -11,6 +11,7 @@ from typing import TypeAlias
 from clusterd.executor import effects as executor_effects
 from clusterd.executor.inputs import (
     AgentExited,
+    Begin,
     Noticed,
     RunnerAttached,
     RunnerLost,
@@ -22,6 +23,7 @@ from clusterd.membership.renewals import Renewals
 from clusterd.model.result import NOTICED, OperationResult
 from clusterd.model.status import Operation
 from clusterd.node.effects import Effect, LogNote
+from clusterd.node.file_gate import FileGate
 from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
 from clusterd.node.lease import LeaseHolder
 from clusterd.node.operations import OperationInbox
@@ -58,6 +60,7 @@ class ResourceHost:
         self._submit_result = submit_result
         self._executor = ExecutorMachine(settings.name, cores=settings.cores)
         self.operations = OperationInbox(settings.name)
+        self.files = FileGate()
         self.lease = LeaseHolder(settings.name, settings.timing, now)
         self._executor_at: float | None = None
         self._now = now
@@ -124,12 +127,27 @@ class ResourceHost:
         self, must_wait: Callable[[Operation], bool] | None = None
     ) -> list[Effect]:
         """Pass the scheduled operations to the executor, except those to hold back."""
+        state = self._state()
+
+        def waits_for_files(operation: Operation) -> bool:
+            # A stop must not delay a failover, and uses the files of its start.
+            return operation.operation != "stop" or bool(
+                must_wait and must_wait(operation)
+            )
+
         ready = self.operations.take_ready(
-            self._state(),
+            state,
             lease_valid=self.lease.may_start(self._now),
-            must_wait=must_wait,
+            must_wait=must_wait if self.files.is_open(state) else waits_for_files,
         )
-        return [effect for each in ready for effect in self.feed_executor(each)]
+        effects: list[Effect] = []
+        for each in ready:
+            failure = isinstance(each, Begin) and self.files.failed_start(state, each)
+            if failure:
+                self._report(failure)
+            else:
+                effects.extend(self.feed_executor(each))
+        return effects
 
     def feed_executor(self, event: ExecutorInput) -> list[Effect]:
         """Pass an input to the executor, and submit the results that follow from it."""

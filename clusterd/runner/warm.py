@@ -1,9 +1,9 @@
 """Start Python resource agents faster, by forking a process with the SDK preloaded.
 
 The fork behaves like a new interpreter: same arguments, environment, stdio, process
-group, exit code and traceback. An agent is executed normally if its shebang is not
-plain `python3` or it does not mention the SDK. All agents are executed normally once a
-preloaded file has changed on disk, as after an upgrade.
+group, exit code and traceback. This applies to an agent whose shebang is
+`clusterd-python`, or plain `python3` if it mentions the SDK. They get a new interpreter
+once a preloaded file has changed on disk, as after an upgrade.
 """
 
 import atexit
@@ -50,7 +50,8 @@ REQUEST_MAX = 128 << 10
 class CompiledAgent:
     """An agent script, compiled once in the runner instead of in each fork."""
 
-    code: CodeType
+    code: CodeType | None
+    """None if it does not compile; a new interpreter will report the error."""
     is_reusable: bool
 
 
@@ -91,7 +92,7 @@ class WarmStart:
         program = self._program_of(Path(argv[0])) if self._package else None
         if program is None:
             return Start(argv)
-        if not self._is_fresh():
+        if program.code is None or not self._is_fresh():
             return Start((sys.executable, *argv))
         body = partial(_run_agent, program.code, self._package, argv)
         return Start(argv, body, program if program.is_reusable else None)
@@ -117,7 +118,7 @@ class WarmStart:
         try:
             code = compile(text, str(script), "exec", dont_inherit=True)
         except (SyntaxError, ValueError):
-            return None  # A new interpreter will report the error.
+            return CompiledAgent(None, is_reusable=False)
         return CompiledAgent(code, _REUSABLE in text)
 
     def _is_fresh(self) -> bool:

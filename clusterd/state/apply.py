@@ -16,6 +16,7 @@ from clusterd.state.deduplication import LATE, cache_reply, cached_reply, is_lat
 from clusterd.state.destroy import DESTROYED, audit, destroy
 from clusterd.state.fail_counts import advance_backoff
 from clusterd.state.fencing import end_fencing, start_fencing
+from clusterd.state.files import remove_file, roll_back_file, set_file
 from clusterd.state.formats import finalize
 from clusterd.state.load_balancers.commands import report_proxy, set_drain
 from clusterd.state.load_balancers.update import update_balancers
@@ -140,6 +141,12 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.take_over(state, command)
         case commands.Destroy():
             return destroy(state, command)
+        case commands.SetFile():
+            return set_file(state, command)
+        case commands.RollBackFile():
+            return roll_back_file(state, command)
+        case commands.RemoveFile():
+            return remove_file(state, command)
         case commands.SetTiming():
             return set_timing(state, command)
         case commands.ConfirmTiming():

@@ -18,11 +18,12 @@ from clusterd.model.status import Hold, HoldKind, Status, constraint_holds
 from clusterd.model.user import User
 from clusterd.state.command import ConfirmRestore, Restore
 from clusterd.state.configuration import VERSIONS_KEPT, after_configuration_change
+from clusterd.state.files import keep_used_agents
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
-COPIED_FIELDS: tuple[str, ...] = ("cluster", "configuration", "api_balancers")
+COPIED_FIELDS: tuple[str, ...] = ("cluster", "configuration", "api_balancers", "files")
 """The fields of `Replicated` that are saved and restored unchanged.
 
 `saved_part` and `restore` convert the others that a backup contains.
@@ -135,6 +136,7 @@ def restore(state: Replicated, command: Restore) -> tuple[Replicated, Reply]:
         balancers=_restored_balancers(state, saved),
         restored=record,
     )
+    changed = keep_used_agents(state, changed)
     text = f"backup of cluster {saved.cluster} restored"
     event = entry("restored", text, command.wall, author=command.author)
     return accept(after_configuration_change(changed), event, detail=changed.version)

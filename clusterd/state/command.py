@@ -12,6 +12,7 @@ from clusterd.model.attribute import AttributeChange
 from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import FenceAction, FencingState
+from clusterd.model.managed_file import FileVersion
 from clusterd.model.membership import MemberKind, Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Release as ReleaseClass
@@ -555,6 +556,32 @@ class ConfirmRestore:
     wall: float = 0.0
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetFile:
+    """Install a version of a managed file (format 2)."""
+
+    name: str
+    version: FileVersion
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RollBackFile:
+    """Make the previous version of a managed file the current one (format 2)."""
+
+    name: str
+    author: str = ""
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RemoveFile:
+    """Remove a managed file (format 2)."""
+
+    name: str
+    author: str = ""
+    wall: float = 0.0
+
+
 Command: TypeAlias = (
     Found
     | Finalize
@@ -596,6 +623,9 @@ Command: TypeAlias = (
     | RedeemLoginCode
     | RevokeUserToken
     | ChangeSessions
+    | SetFile
+    | RollBackFile
+    | RemoveFile
     | SetTiming
     | ConfirmTiming
     | Restore

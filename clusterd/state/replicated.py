@@ -13,6 +13,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import Fencing
 from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
+from clusterd.model.managed_file import ManagedFile
 from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.restore import RestoreRecord
@@ -92,6 +93,8 @@ class Replicated:
     """The latest restore from a backup (format 2)."""
     api_balancers: tuple[ApiBalancer, ...] = ()
     """The load balancers of the Octavia API, oldest first (format 2)."""
+    files: tuple[ManagedFile, ...] = ()
+    """The managed agents and configuration files, sorted by name (format 2)."""
 
     @property
     def awaits_confirmation(self) -> bool:

@@ -21,6 +21,8 @@ class Refusal(Enum):
     STOPPING = "E-STOPPING"
     DEFECT = "E-INTERNAL"
     FORBIDDEN = "E-FORBIDDEN"
+    UNKNOWN_FILE = "E-UNKNOWN-FILE"
+    TOO_LARGE = "E-TOO-LARGE"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,1 +1,1 @@
-"""Pacemaker-compatible `crm_*` commands for resource agents, as one program."""
+"""Pacemaker-compatible `crm_*` commands for resource agents, and `clusterd-python`."""

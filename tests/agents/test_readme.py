@@ -50,7 +50,6 @@ def test_every_code_block_is_tested() -> None:
         ("sh", "Counter"),
         ("python", "Web"),
         ("console", ""),
-        ("sh", "install"),
     }
 
 
@@ -64,12 +63,6 @@ def test_console_session_prints_what_the_readme_shows(workshop: Path) -> None:
     said = shell("\n".join(commands), workshop)
 
     assert said.splitlines() == shown
-
-
-def test_install_script_puts_agents_in_the_ocf_directory(workshop: Path) -> None:
-    said = shell("./install root && ls root/usr/lib/ocf/resource.d/mine", workshop)
-
-    assert said.split() == ["Counter", "Web"]
 
 
 @pytest.mark.parametrize("name", ["Greeter", "Sleeper"])

@@ -66,6 +66,7 @@ from clusterd.state.command import (
     SetRollouts,
     TakeOver,
 )
+from clusterd.state.file_reports import FileQuery, FileReport, FileState, NodeFiles
 from clusterd.state.formats import FORMAT
 from clusterd.state.load_balancers.followed import running_proxy
 from clusterd.state.local_view import LocalView
@@ -148,6 +149,7 @@ class FakeBackend:
     """The fence agent calls made so far."""
     secrets: dict[str, str | None] = field(default_factory=dict)
     """The secrets sent to the members."""
+    file_reports: dict[str, FileReport] = field(default_factory=dict)
     drained: dict[str, str] = field(default_factory=dict)
     """The server states set on load balancers."""
     proxy_errors: dict[str, str] = field(default_factory=dict)
@@ -318,7 +320,9 @@ class FakeBackend:
             return loaded
         return replace(loaded, configuration=expand_bundles(loaded.configuration))
 
-    async def agents(self) -> tuple[AgentMetadata, ...]:
+    async def agents(
+        self, names: Collection[AgentName] | None = None
+    ) -> tuple[AgentMetadata, ...]:
         return (VIP,)
 
     async def metrics(self, proxy_timeout: float) -> bytes:
@@ -378,6 +382,24 @@ class FakeBackend:
         if call.node in self.unfit:
             return Answer(status=1, stderr="connection timed out")
         return Answer(status=0)
+
+    async def inspect_files(
+        self, queries: Mapping[NodeName, FileQuery]
+    ) -> tuple[NodeFiles, ...]:
+        """Report the files as written, except on the nodes in `file_reports`."""
+        return tuple(
+            NodeFiles(
+                node=node,
+                managed={
+                    name: self.file_reports.get(node)
+                    or FileReport(
+                        state=FileState.CURRENT if stamp else FileState.REMOVED
+                    )
+                    for name, stamp in query.stamps.items()
+                },
+            )
+            for node, query in queries.items()
+        )
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Report every member as healthy, except those in `unfit`."""

@@ -45,6 +45,8 @@ class LocalDaemon:
         self.agents = directory / "agents"
         self.agents.mkdir(parents=True, exist_ok=True)
         (self.agents / "clusterd").symlink_to(ROOT / "resource_agents")
+        self.wrapper: tuple[str, ...] = ()
+        """A command that executes the daemon's command line."""
         self._process: subprocess.Popen[bytes] | None = None
 
     @property
@@ -59,7 +61,7 @@ class LocalDaemon:
         places += ["--secrets", str(self.directory / "secrets")]
         with (self.directory / "log").open("ab") as log:
             return subprocess.Popen(
-                [*command, *places, *more],
+                [*self.wrapper, *command, *places, *more],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -178,13 +180,15 @@ class LocalDaemon:
 
 
 @contextlib.contextmanager
-def machines(*names: str) -> Iterator[list[LocalDaemon]]:
+def machines(
+    *names: str, kind: type[LocalDaemon] = LocalDaemon
+) -> Iterator[list[LocalDaemon]]:
     """Yield one daemon, started and without a cluster, for each name."""
     if os.geteuid() != 0:
         pytest.skip("the daemon's API socket admits only root")
     # Not tmp_path: a Unix socket path is limited to 107 bytes.
     root = Path(tempfile.mkdtemp(prefix="clusterd-lone-"))
-    built = [LocalDaemon(root / name, name) for name in names]
+    built = [kind(root / name, name) for name in names]
     try:
         for each in built:
             each.start()

@@ -202,28 +202,34 @@ async def apply_config(context: RequestContext) -> Json:
     return {**response, **applied}
 
 
-async def reload_agent_metadata(context: RequestContext) -> None:
-    """Store the metadata and properties that an earlier log format could not hold."""
+async def reload_agent_metadata(
+    context: RequestContext, after: str = "the rolling upgrade was finalized"
+) -> bool:
+    """Store new agent metadata, and properties that an earlier log format lacked.
+
+    Return whether the configuration is valid with that metadata.
+    """
     state = context.state()
     if not state.versions:
-        return
+        return True
     text = state.versions[-1].text
     new = (await _load_text(context, text, f"version {state.version}")).configuration
     old = declared_configuration(state)
     if new is not None and new != old:  # This version reads the text differently.
         new = with_declarations(old, new)
     if new is None or (new == old and _declarations(new) == _declarations(old)):
-        return
+        return new is not None
     await context.commit(
         Configure(
             text=text,
             configuration=new,
             base=state.version,
             author=context.request.author,
-            message="agent metadata reloaded after the rolling upgrade was finalized",
+            message=f"agent metadata reloaded after {after}",
             wall=context.backend.now_wall(),
         )
     )
+    return True
 
 
 def _declarations(configuration: Configuration) -> list[tuple[str, tuple[str, ...]]]:

@@ -4,12 +4,13 @@ They are served from the local replica, so they also work without quorum.
 """
 
 import asyncio
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import cast
 
 from clusterd import __version__
 from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.context import RequestContext
+from clusterd.api.file_checks import check_files
 from clusterd.api.old_cluster import old_cluster_checks
 from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
@@ -41,9 +42,9 @@ async def get_status(context: RequestContext) -> Json:
 async def get_state(context: RequestContext) -> Json:
     """Return the complete replicated state, for debugging and `explain`.
 
-    Join tokens and user tokens appear only as digests.
+    Join tokens and user tokens appear only as digests, and managed files are left out.
     """
-    return cast("Json", to_data(context.state(), Replicated))
+    return cast("Json", to_data(replace(context.state(), files=()), Replicated))
 
 
 @methods.stream(
@@ -140,6 +141,10 @@ async def check_health(context: RequestContext) -> Json:
     document = health_document(backend.state(), found, backend.live().timing)
     document["checks"] += await old_cluster_checks(backend)
     document["checks"] += build_checks(builds)
+    responding = {each.node for each in found if each.vitals is not None}
+    document["checks"] += await context.await_read(
+        check_files(backend, responding), "comparing the nodes' files did not finish"
+    )
     if live.is_remote:
         checks = document["checks"]
         document["checks"] = [e for e in checks if e["check"] not in _CLUSTER_CHECKS]

@@ -12,6 +12,7 @@ from clusterd.cli.agent_options import local_options
 from clusterd.cli.agent_templates import agent_template
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.agent_checks import lint, validate
+from clusterd.cli.commands.agent_install import install, remove, rollback
 from clusterd.cli.commands.agent_run import run, trace
 from clusterd.cli.errors import CommandLineError, api_error, os_error_text
 from clusterd.cli.layout import BLANK_LINE, Cell, Lines, line, table
@@ -64,16 +65,19 @@ class AgentDocument(TypedDict):
 
 @click.group(cls=Group)
 def agent() -> None:
-    """List, run, check and create resource agents. Needs no cluster.
+    """List, run, check, create and install resource agents.
+
+    Only `install`, `rollback` and `remove` need a cluster.
 
     Examples:
       clusterctl agent list
       clusterctl agent show ocf:clusterd:VIP
       clusterctl agent run ./MyAgent start port=8080
+      clusterctl agent install ./MyAgent
     """
 
 
-for command in (validate, run, trace, lint):
+for command in (validate, run, trace, lint, install, rollback, remove):
     agent.add_command(command)
 
 
@@ -208,7 +212,7 @@ def new(path: str, language: str) -> None:
 
     Examples:
       clusterctl agent new ./Shop
-      clusterctl agent new /usr/lib/ocf/resource.d/acme/Shop --language shell
+      clusterctl agent new ./Shop --language shell
     """
     file = Path(path)
     if not _AGENT_NAME.fullmatch(file.name):

@@ -33,6 +33,7 @@ from clusterd.node.facts import Facts
 from clusterd.node.inputs import (
     Batch,
     ClientRequest,
+    FilesWritten,
     GuardAttached,
     GuardReleased,
     GuardStalled,
@@ -179,6 +180,9 @@ class RemoteMachine:
             case GuardAttached() | GuardStalled() | GuardReleased():
                 self._host.on_guard(event)
                 return self._renew_lease()
+            case FilesWritten():
+                self._host.files.record(event)
+                return self._host.dispatch_operations() if self._state.members else []
             case ReleaseRequested():
                 self._host.forfeit_session()
                 return self._renew_lease()

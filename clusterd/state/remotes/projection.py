@@ -30,6 +30,7 @@ from clusterd.model.secrets import secret_references
 from clusterd.model.status import Hold, HoldKind, NodeHistory, Status, history_key
 from clusterd.model.stop_plan import stop_order
 from clusterd.state.activity import may_be_active
+from clusterd.state.files import file_needs, users_of
 from clusterd.state.replicated import Replicated
 
 _Names = frozenset[ResourceName]
@@ -58,9 +59,15 @@ def project(state: Replicated, node: NodeName, member_id: int) -> Replicated:
         holds=tuple(e for e in status.holds if _concerns(e, node, configuration)),
         attributes=status.attributes_on(node),
     )
-    return replace(
+    view = replace(
         view, members=(*view.members, member), configuration=configuration, status=own
     )
+    if not state.files:
+        return view
+    # Views are sent often, so the member requests the contents separately.
+    needs = file_needs(view)
+    files = (each for each in state.files if users_of(each, needs))
+    return replace(view, files=tuple(each.without_content() for each in files))
 
 
 def secrets_of(view: Replicated) -> tuple[str, ...]:

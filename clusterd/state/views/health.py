@@ -51,11 +51,7 @@ def health_document(
             findings += _unreachable([e for e in found if e.node not in remotes])
         if name == "votes":
             findings += _missing_votes(state, found)
-        if remotes:
-            findings = _limited(findings)
-        checks += [_document(name, *each) for each in findings] or [
-            _document(name, "ok", ok_text, "")
-        ]
+        checks += check_documents(name, ok_text, findings, is_limited=bool(remotes))
     if asked := [each for each in found if each.node in remotes]:
         checks.append(_document("remotes", *_remote_responses(asked)))
     checks += [_document("trust", *each) for each in _non_voters(state)]
@@ -86,6 +82,14 @@ def removed_health_document(
         "examined": [node],
         "checks": [_document("membership", "error", text, REMOVED_HINT)],
     }
+
+
+def check_documents(
+    check: str, ok_text: str, findings: list[Finding], *, is_limited: bool
+) -> list[HealthCheckDocument]:
+    """Return the findings of a check, or else `ok_text`."""
+    shown = _limited(findings) if is_limited else findings
+    return [_document(check, *each) for each in shown or [("ok", ok_text, "")]]
 
 
 def _document(
@@ -200,11 +204,18 @@ def _agents(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield (
                 "error",
                 text,
-                f"install the agent on {each.node}, or ban {users} from that node",
+                f"{_install_hint(agent, each.node)}, or ban {users} from that node",
             )
         for name in each.missing_secrets:
             text = f"secret {name} is missing on {each.node}, but a resource uses it"
             yield "error", text, f"clusterctl secret set {name}"
+
+
+def _install_hint(agent: str, node: NodeName) -> str:
+    if agent.startswith("ocf:") and not agent.startswith("ocf:clusterd:"):
+        command = f"clusterctl agent install FILE --name {agent}"
+        return f"install the agent on {node} (on all nodes: {command})"
+    return f"install the agent on {node}"
 
 
 def _units(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:

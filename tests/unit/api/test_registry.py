@@ -20,6 +20,7 @@ ROOT = Path(__file__).parents[3]
 ROLES = {
     Role.READ: """
         agents attributes balancers builds config-diff config-log config-validate events
+        files file-show
         fencing health history lb-list lb-show links members membership metrics names
         plan status timing upgrade usage version wait whoami
         login login-code logout
@@ -32,6 +33,7 @@ ROLES = {
         lb-export lbaas-failover
     """,
     Role.ADMIN: """
+        file-get file-remove file-rollback file-set
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
         cluster-recover cluster-token cluster-tokens cluster-token-revoke
         config-apply confirm-off constraint-set facts node-convert node-reload

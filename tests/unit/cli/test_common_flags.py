@@ -21,7 +21,7 @@ READ_ONLY = {
     *("completion", "config export", "config import", "config validate"),
     *("cluster health", "cluster info", "constraint why", "lb render"),
     *("resource check", "resource failcount", "resource relations"),
-    *("fencing test", "user whoami", "cluster backup", "lb export"),
+    *("fencing test", "file get", "user whoami", "cluster backup", "lb export"),
 }
 AGENT_TOOLS = {"agent lint", "agent new", "agent run", "agent trace", "agent validate"}
 """For the author of an agent; they do not use a cluster."""

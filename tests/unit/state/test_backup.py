@@ -18,6 +18,7 @@ from clusterd.state.reply import Accepted, Refusal
 from clusterd.wire.backup import BACKUPS
 from tests.fakes.backend import CONFIGURATION, FakeBackend
 from tests.fakes.lbaas import SETTINGS, Lbaas
+from tests.unit.state.test_files import version
 
 SAVED = {
     Replicated: f"{' '.join(COPIED_FIELDS)} format versions members status users"
@@ -75,6 +76,8 @@ def old():
         commands.Configure(text=f"{TEXT}# again\n", configuration=configuration),
         commands.SetHold(hold=Hold(kind=HoldKind.BAN, node="n1", resource="vip")),
         commands.SetHold(hold=Hold(kind=HoldKind.STANDBY, node="n3")),
+        commands.SetFile(name="ocf:acme:Shop", version=version(b"old")),
+        commands.SetFile(name="ocf:acme:Shop", version=version(b"new")),
         commands.SetDrain(balancer="web", target="192.0.2.22:8080"),
         _constraint("n3"),
         _user("carol", "c0ffee"),
@@ -229,6 +232,15 @@ def test_restore_over_a_running_cluster_stops_nothing_and_reuses_no_version(old)
     assert _values(old, AttributeKind.CLUSTER) == {"generation": "7"}
     constraints = [each.constraint for each in state.status.holds if each.constraint]
     assert [each.get("node") for each in constraints] == ["n1"]
+
+
+def test_restore_keeps_the_agent_of_a_resource_that_has_yet_to_stop(old):
+    agent = str(next(old.replicated.configuration.primitives()).agent)
+    old.commit(commands.SetFile(name=agent, version=version()))
+
+    _restore(old, _saved(_fresh()))
+
+    assert [each.name for each in old.replicated.files] == [agent]
 
 
 def test_restore_is_refused_after_a_concurrent_configuration_change(old):

@@ -1,0 +1,67 @@
+"""Ask the nodes about their files, for `cluster health` and the file methods."""
+
+import asyncio
+import contextlib
+from collections.abc import Collection
+
+from clusterd.api.backend import Backend
+from clusterd.model.agent import AgentMetadata, AgentName
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
+from clusterd.state.documents import HealthCheckDocument
+from clusterd.state.file_reports import FileQuery
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.replicated import Replicated
+from clusterd.state.views.files import (
+    compared_by_node,
+    compared_files,
+    file_findings,
+    managed_stamps,
+)
+from clusterd.state.views.health import check_documents
+
+METADATA_TIMEOUT = 1.0
+"""Seconds; without an agent's metadata, the defaults of its parameters are skipped."""
+
+
+async def stamps_by_node(state: Replicated) -> dict[NodeName, dict[str, str]]:
+    """Return the stamps of the managed files that each node should have."""
+    found = {}
+    for member in state.hosts:
+        found[member.name] = managed_stamps(state, member)
+        if member.is_remote and state.files:
+            await asyncio.sleep(0)  # There may be a thousand.
+    return found
+
+
+async def check_files(
+    backend: Backend, responding: Collection[NodeName]
+) -> list[HealthCheckDocument]:
+    """Return the `files` check of those nodes; none if this node cannot make it."""
+    state, live = backend.state(), backend.live()
+    own = state.member(live.node)
+    if own is None or own.is_witness or state.format < FORMAT_2:
+        return []
+    metadata: dict[AgentName, AgentMetadata] = {}
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(METADATA_TIMEOUT):
+            used = {each.agent for each in state.configuration.primitives()}
+            metadata = {each.name: each for each in await backend.agents(used)}
+    compared = compared_files(state, metadata)
+    names, stamps = compared_by_node(state, compared), await stamps_by_node(state)
+    queries = {
+        each.name: FileQuery(
+            stamps=stamps[each.name], compared=tuple(names.get(each.name, ()))
+        )
+        for each in state.hosts
+        if each.name in responding
+        and each.state is MemberState.ONLINE
+        and (stamps[each.name] or each.name in names)
+    }
+    findings = file_findings(state, compared, await backend.inspect_files(queries))
+    ok_text = "agents and configuration files are the same on every node"
+    if live.is_remote:
+        ok_text = "this node's managed files are current"
+    return check_documents(
+        "files", ok_text, [*findings], is_limited=bool(state.remotes)
+    )

@@ -1,0 +1,60 @@
+"""Execute the how-tos on agents and managed files, after `clusterd install`."""
+
+import compileall
+import json
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+import clusterd
+from scripts.lab.cluster import ROOT
+from tests.lab.howto.page import TIMEOUT, follow, section, shell
+from tests.lab.matrix.rack import Rack, cgroup2_root
+from tests.lab.systemd_host import can_boot_systemd
+
+pytestmark = [pytest.mark.lab, pytest.mark.long]
+
+BY_HAND = "env -i PATH=/usr/bin:/bin ./MyService meta-data"
+"""Without the virtual environment that the pages' commands have in their PATH."""
+LEFT_OVER = "find /usr/lib/ocf/resource.d/acme /etc/shop -type f ! -name '.*'"
+
+
+@pytest.fixture
+def hosts(tmp_path):
+    """Yield three fresh hosts by name, installed and joined to a cluster."""
+    if cgroup2_root() is None or not can_boot_systemd():
+        pytest.skip("needs systemd and cgroup v2")
+    # The hosts see the sources read-only and would compile them for every process.
+    compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
+    visible = [e for e in (ROOT, sys.prefix, sys.base_prefix) if e != "/usr"]
+    with Rack(tmp_path, hosts=3, read_only=visible) as rack:
+        (rack.shared / "install").touch()
+        for host in rack.hosts:
+            host.power_on()
+        for host in rack.hosts:
+            host.await_boot()
+            host.run(f"{sys.prefix}/bin/clusterd", "install", timeout=TIMEOUT)
+        first, *others = rack.hosts
+        options = ("--timing=default", f"--address={first.address}")
+        first.run("clusterctl", "cluster", "init", "--cluster=prod", *options)
+        for host in others:
+            token = json.loads(first.run("clusterctl", "cluster", "token", "-ojson"))
+            address = f"--address={host.address}"
+            host.run("clusterctl", "cluster", "join", token["token"], address)
+            first.run("clusterctl", "wait", host.name, "--for=online")
+        yield {each.name: _terminal(each) for each in rack.hosts}
+
+
+def _terminal(host):
+    enter = ["nsenter", f"--target={host.pid}", "--all", "--"]
+    return SimpleNamespace(name=host.name, nsenter_command=enter.copy)
+
+
+def test_agent_and_configuration_file_reach_all_nodes(hosts):
+    for page in ("write-an-agent.md", "distribute-files.md"):
+        follow(section(page), hosts, {})
+
+    assert 'name="MyService"' in shell(hosts["n1"], BY_HAND)
+    assert [shell(each, LEFT_OVER) for each in hosts.values()] == ["", "", ""]

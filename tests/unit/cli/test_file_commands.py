@@ -1,0 +1,116 @@
+"""`clusterctl file` and `agent install` against a fake cluster."""
+
+import base64
+import json
+from dataclasses import replace
+
+import pytest
+
+from clusterd.api.client import ApiError, LocalClient
+from clusterd.api.protocol import Exit
+from clusterd.model.managed_file import FILE_BYTES_MAX
+from clusterd.state.file_reports import FileReport, FileState
+from tests.fakes.console import console
+
+
+@pytest.fixture
+def run(server, tmp_path):
+    (tmp_path / "a.ini").write_text("one\n")
+    (tmp_path / "a.ini").chmod(0o640)
+    (tmp_path / "b.ini").write_text("two\n")
+
+    def run(*commands):
+        lines = (each.replace("@", f"{tmp_path}/") for each in commands)
+        return console(server.path, tmp_path, *lines)
+
+    return run
+
+
+def test_install_is_idempotent_and_a_new_version_keeps_the_options(run):
+    first, again, _, listed, previous, _, current = run(
+        "file install @a.ini /etc/app.ini --owner app:web --resource shop",
+        "file install @a.ini /etc/app.ini",
+        "file install @b.ini /etc/app.ini",
+        "file list -o json",
+        "file get /etc/app.ini --previous -o json",
+        "file rollback /etc/app.ini",
+        "file get /etc/app.ini -o json",
+    )
+
+    assert "n1, n2, n3  current" in first.stdout
+    assert "resource shop is not configured yet" in first.stderr
+    assert again.stdout.startswith("/etc/app.ini is unchanged")
+    (file,) = json.loads(listed.stdout)["items"]
+    assert (file["mode"], file["owner"], file["group"]) == ("0640", "app", "web")
+    for each in (previous, current):
+        assert base64.b64decode(json.loads(each.stdout)["content"]) == b"one\n"
+
+
+def test_outcome_per_node_decides_the_exit_status(run, server):
+    reports = server.backend.file_reports
+    reports["n2"] = FileReport(state=FileState.PENDING)
+    (slow,) = run("file install @a.ini /etc/app.ini")
+    reports["n3"] = FileReport(state=FileState.FAILED, detail="disk full")
+
+    failed, health = run("file sync /etc/app.ini", "cluster health")
+
+    assert (slow.code, failed.code) == (Exit.UNKNOWN, Exit.REFUSED)
+    assert failed.stdout.splitlines()[-1].split() == ["n3", "failed", "disk", "full"]
+    assert "/etc/app.ini cannot be written on n3: disk full" in health.stdout
+
+
+@pytest.mark.parametrize(
+    ("command", "code", "text"),
+    [
+        ("file install @a.ini /etc/app.ini --dry-run", Exit.DIFFERS, ""),
+        ("file install @a.ini etc/app.ini", Exit.USAGE, "must be absolute"),
+        ("file install @a.ini /etc/../app.ini", Exit.USAGE, "invalid path"),
+        ("file install @a.ini /etc/a --mode 4755", Exit.USAGE, "invalid mode"),
+        ("file install @a.ini /etc/a --owner 33", Exit.USAGE, "invalid owner"),
+        ("file install @none /etc/a", Exit.USAGE, "cannot read"),
+        ("file install @ /etc/a", Exit.USAGE, "not a regular file"),
+        ("file install @big /etc/a", Exit.REFUSED, "256 KiB"),
+        ("file rollback /etc/a", Exit.NOT_FOUND, "is not managed"),
+        ("agent install @a.ini", Exit.REFUSED, "was not installed"),
+        ("agent install @a.ini --name clusterd:VIP", Exit.USAGE, "reserved"),
+        ("agent install @a.ini --name systemd:a", Exit.USAGE, "only OCF"),
+    ],
+)
+def test_bad_input_or_a_dry_run_stores_nothing(
+    run, server, tmp_path, command, code, text
+):
+    (tmp_path / "big").write_bytes(bytes(FILE_BYTES_MAX + 1))
+
+    (result,) = run(command)
+
+    assert (result.code, server.backend.replicated.files) == (code, ())
+    assert text in result.stderr
+
+
+@pytest.mark.parametrize(
+    "args",
+    [
+        {"name": "ocf:..:x", "content": ""},
+        {"name": "a:B", "content": "", "mode": "777"},
+        {"name": "/etc/a", "content": "é"},
+        {"name": "/etc/a", "content": "AAAA" * FILE_BYTES_MAX},
+    ],
+)
+def test_daemon_does_not_rely_on_the_checks_of_the_client(server, args):
+    with pytest.raises(ApiError, match=r"E-USAGE|E-TOO-LARGE"):
+        LocalClient(server.path).request("file-set", args, 30.0)
+
+
+def test_content_is_not_in_the_state_that_operators_and_reports_get(run, server):
+    run("file install @a.ini /etc/app.ini")
+
+    assert "files" not in LocalClient(server.path).request("state", {}, 30.0)
+
+
+def test_install_is_refused_until_the_upgrade_is_finalized(run, server):
+    server.backend.replicated = replace(server.backend.replicated, format=1)
+
+    (result,) = run("file install @a.ini /etc/app.ini")
+
+    assert "finalized" in result.stderr
+    assert server.backend.replicated.files == ()

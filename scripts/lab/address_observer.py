@@ -32,6 +32,7 @@ class AddressObserver:
         self._lock = threading.Lock()
         self._now: tuple[str, ...] = ()
         self._overlaps: list[tuple[float, float]] = []
+        self._vacancies: list[tuple[float, float]] = []
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
         self._thread.start()
@@ -58,9 +59,11 @@ class AddressObserver:
 
     def overlap_seconds(self, since: float) -> float:
         """Return how long more than one host has held the address since `since`."""
-        return sum(
-            end - max(start, since) for start, end in self._overlaps if end > since
-        )
+        return _total(self._overlaps, since)
+
+    def vacant_seconds(self, since: float) -> float:
+        """Return how long no host has held the address since `since`."""
+        return _total(self._vacancies, since)
 
     def stop(self) -> None:
         """Stop the observer thread and close its sockets."""
@@ -79,6 +82,8 @@ class AddressObserver:
             if len(holders) > 1:
                 # Count the whole interval since the previous sample.
                 self._overlaps.append((before, now))
+            elif not holders:
+                self._vacancies.append((before, now))
             before = now
 
     def _holds(self, channel: socket.socket) -> bool:
@@ -89,6 +94,10 @@ class AddressObserver:
             found = found or self._needle in data
             if _is_last(data):
                 return found
+
+
+def _total(spans: list[tuple[float, float]], since: float) -> float:
+    return sum(end - max(start, since) for start, end in spans if end > since)
 
 
 def _is_last(data: bytes) -> bool:

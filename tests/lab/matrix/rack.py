@@ -188,9 +188,12 @@ class Host:
 
     def run(self, *command, timeout=60.0):
         """Run a command in the host's namespaces and cgroup; return its output."""
+        return call(*self.login_command(), *command, timeout=timeout)
+
+    def login_command(self):
+        """Return the command prefix that enters the host's namespaces and cgroup."""
         enter = ("nsenter", f"--target={self.pid}", "--all", "--")
-        login = self._cgroup / "root/login"
-        return call(*_JOIN_CGROUP, login, *enter, *command, timeout=timeout)
+        return (*_JOIN_CGROUP, self._cgroup / "root/login", *enter)
 
     def path(self, inside):
         """Return the path by which a file of the running host is reached."""

@@ -11,12 +11,14 @@ from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import REQUEST_BYTES, Exit
 from clusterd.cli.backup_file import BackupFileError, decrypt_backup, encrypt_backup
 from clusterd.state.backup import Backup, saved_part
+from clusterd.state.formats import readable
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused
 from clusterd.wire.backup import BACKUPS
 from tests.fakes.api_server import ApiServerThread
-from tests.fakes.backend import FakeBackend
+from tests.fakes.backend import CONFIGURATION, FakeBackend
 from tests.fakes.console import console
+from tests.fakes.lbaas import Lbaas, backend_with
 
 PASSPHRASE = "correct horse"  # noqa: S105  # A test value.
 OLD_ADDRESS = "192.0.2.1:7447"
@@ -74,6 +76,7 @@ def test_backup_larger_than_a_request_is_restored_with_its_secrets(server, site)
         site.directory,
         "ticket grant payroll",
         "user create carol --role operate",
+        "user token carol",
         f"cluster backup {site.file} {site.options}",
     )
 
@@ -85,6 +88,11 @@ def test_backup_larger_than_a_request_is_restored_with_its_secrets(server, site)
     assert b"swordfish" not in site.file.read_bytes()
     assert site.backend.secrets == server.backend.secrets
     assert site.backend.state().versions == server.backend.state().versions
+    (token,) = server.backend.state().user_tokens
+    assert site.backend.state().user_tokens == ()
+    assert token.digest.encode() not in decrypt_backup(
+        site.file.read_bytes(), PASSPHRASE
+    )
     assert "clusterctl ticket grant payroll" in restored.stderr
     assert "clusterctl user create carol --role operate" in restored.stderr
 
@@ -169,6 +177,34 @@ def test_unusable_content_is_refused(site, old, new, text):
     site.write_content(BACKUPS.pack(site.backup).replace(old, new))
 
     assert text in site.refusal().stderr
+
+
+def test_backup_from_before_finalize_gains_the_settings_of_the_new_format(site):
+    text = CONFIGURATION.replace("prod", "prod\n  properties: {failure-retry: false}")
+    saved = saved_part(FakeBackend.with_nodes("n1", "n2", "n3", text=text).state())
+    earlier = replace(saved, format=1, configuration=readable(saved.configuration, 1))
+    site.write(replace(site.backup, state=earlier))
+
+    assert site.restore().code == 0
+
+    assert site.backend.state().configuration.properties.failure_retry is False
+
+
+def test_api_load_balancer_keeps_its_objects_and_can_be_changed(site):
+    old, new = Lbaas(backend_with()), Lbaas(FakeBackend.with_nodes("n1", "n2", text=""))
+    ids = old.build()
+    site.write(replace(site.backup, state=saved_part(old.backend.state())))
+
+    assert "1 load balancer" in site.restore("--wait").stdout
+    assert site.run("cluster confirm-restore --yes --wait").code == 0
+
+    new.backend.replicated = site.server.on_loop(site.backend.state)
+    for kind, identifier in ids.items():
+        assert new.show(kind, identifier)["id"] == identifier
+    assert (
+        new.show("loadbalancer", ids["loadbalancer"])["provisioning_status"] == "ACTIVE"
+    )
+    assert new.update("member", ids["member"], weight=5)["weight"] == 5
 
 
 def test_dry_run_changes_nothing(site):

@@ -1,0 +1,12 @@
+"""Skip the how-tos that need systemd on a machine that cannot boot it."""
+
+import pytest
+
+from tests.lab.matrix.rack import cgroup2_root
+from tests.lab.systemd_host import can_boot_systemd
+
+
+@pytest.fixture
+def systemd():
+    if cgroup2_root() is None or not can_boot_systemd():
+        pytest.skip("needs systemd and cgroup v2")

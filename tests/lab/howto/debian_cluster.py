@@ -1,0 +1,163 @@
+"""Three Debian hosts with systemd and an empty cluster, and independent observers."""
+
+import compileall
+import contextlib
+import json
+import shutil
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+import clusterd
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import ROOT
+from scripts.lab.testbed import boot_now
+from scripts.lab.topology import NETWORK, VIP
+from scripts.lab.traffic import Traffic, outage
+from tests.lab.howto.page import TIMEOUT, shell
+from tests.lab.matrix.rack import Rack, call, wait_until
+
+WATCH_SECONDS = 5.0
+"""Longer than a lease, so that an address that is not renewed is missed."""
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A way into namespaces, with the interface of `scripts.lab.host.Host`."""
+
+    name: str
+    prefix: object
+
+    def nsenter_command(self):
+        return [*map(str, self.prefix())]
+
+
+class SwitchTraffic(Traffic):
+    """The probe on the switch, which has no PID namespace of its own."""
+
+    def stop(self):
+        self._process.kill()
+        self._reader.join()
+        self._process.communicate()
+
+
+class DebianCluster:
+    """The hosts, a client that requests the VIP every 10 ms, and the VIP's holders."""
+
+    def __init__(self, rack, traffic, holders):
+        self.rack, self.traffic, self.holders = rack, traffic, holders
+        self.hosts = {e.name: Entry(e.name, e.login_command) for e in rack.hosts}
+        self._since = boot_now()
+
+    def on_all(self, script):
+        """Run a script on all hosts at once."""
+        with ThreadPoolExecutor() as pool:
+            return list(pool.map(lambda e: shell(e, script), self.hosts.values()))
+
+    def begin_measurement(self):
+        """Wait until one host serves the client, and count from then on."""
+        self._await_service()
+        self._since = boot_now()
+
+    def end_measurement(self, what):
+        """Wait for the service, and print what the client saw.
+
+        Returns the seconds in which no host had the VIP; two hosts fail the test.
+        """
+        self._await_service()
+        time.sleep(WATCH_SECONDS)
+        self._await_service()
+        requests = self.traffic.since(self._since)
+        found, overlap = outage(requests), self.holders.overlap_seconds(self._since)
+        vacant = self.holders.vacant_seconds(self._since)
+        print(  # noqa: T201  # The measurement.
+            f"MEASURED {what}: outage {found.seconds:.2f} s, {found.failed} of"
+            f" {len(requests)} requests failed, two holders {overlap:.2f} s,"
+            f" no holder {vacant:.2f} s"
+        )
+        assert overlap == 0, what
+        self._since = boot_now()
+        return vacant
+
+    def holder(self):
+        """Return the one host that has the VIP."""
+        (name,) = self.holders.now
+        return next(each for each in self.rack.hosts if each.name == name)
+
+    def power_off(self, host):
+        """Cut a host's power."""
+        self.holders.unwatch(host.name)
+        host.power_off()
+
+    def power_on(self, host):
+        """Boot a host and wait until it is online."""
+        host.power_on()
+        host.reconnect()
+        self.holders.watch(host.name, host.pid)
+        host.await_boot()
+        other = next(e for e in self.hosts.values() if e.name != host.name)
+        shell(other, f"clusterctl wait {host.name} --for online && clusterctl wait")
+
+    def _await_service(self):
+        since = boot_now()
+        wait_until(
+            "one host serves the VIP",
+            lambda: self.traffic.is_served(since) and len(self.holders.now) == 1,
+            TIMEOUT,
+        )
+
+
+@contextlib.contextmanager
+def debian_cluster(directory, packages=()):
+    """Boot the hosts. They have no mirror, but `packages` are in their apt cache."""
+    # The hosts see the sources read-only and would compile them for every process.
+    compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
+    visible = [e for e in (ROOT, sys.prefix, sys.base_prefix) if e != "/usr"]
+    with contextlib.ExitStack() as stack:
+        rack = stack.enter_context(Rack(directory, hosts=3, read_only=visible))
+        _write_image(rack.shared, packages)
+        holders = AddressObserver(VIP)
+        stack.callback(holders.stop)
+        for host in rack.hosts:
+            host.power_on()
+            holders.watch(host.name, host.pid)
+        for host in rack.hosts:
+            host.await_boot()
+        # A bridge without its own MAC address changes it when a port is removed.
+        call(*rack.on_switch, "ip", "link", "set", "br0", "address", "02:0:0:0:0:64")
+        call(*rack.on_switch, "ip", "address", "add", f"{NETWORK}.200/24", "dev", "br0")
+        traffic = SwitchTraffic(Entry("client", lambda: rack.on_switch), VIP, 80)
+        stack.callback(traffic.stop)
+        yield DebianCluster(rack, traffic, holders)
+
+
+def form_cluster(cluster):
+    """Create a cluster of all hosts, without resources."""
+    first, *others = cluster.rack.hosts
+    options = ("--cluster=prod", "--timing=default", f"--address={first.address}")
+    first.run("clusterctl", "cluster", "init", *options)
+    for host in others:
+        token = json.loads(first.run("clusterctl", "cluster", "token", "-o", "json"))
+        address = f"--address={host.address}"
+        host.run("clusterctl", "cluster", "join", token["token"], address)
+        first.run("clusterctl", "wait", host.name, "--for=online")
+
+
+def _write_image(shared, packages):
+    image = shared / "image"
+    shutil.copytree(ROOT / "packaging/systemd", image / "etc/systemd/system")
+    if packages:
+        archives = image / "var/cache/apt/archives"
+        (archives / "partial").mkdir(parents=True)
+        options = ("--download-only", "--no-install-recommends", "--yes")
+        cache = ("-o", f"Dir::Cache::archives={archives}", "-o", "Debug::NoLocking=1")
+        call("apt-get", "install", *options, *cache, *packages, timeout=TIMEOUT)
+    (shared / "install").write_text(
+        f"ln -sf {sys.prefix}/bin/clusterd {sys.prefix}/bin/clusterctl /usr/bin/\n"
+        "systemctl --root=/ enable clusterd clusterd-drain\n"
+        # As on a Debian host, unlike in a container image, packages start services.
+        "rm -f /usr/sbin/policy-rc.d\n"
+        "echo 'APT::Install-Recommends 0;' >/etc/apt/apt.conf.d/lab\n"
+    )

@@ -1,0 +1,136 @@
+"""Execute the how-to that takes a VIP over from Pacemaker and from keepalived."""
+
+import contextlib
+import shlex
+import sys
+
+import pytest
+
+from scripts.lab.cluster import ROOT
+from scripts.lab.topology import VIP
+from tests.lab.howto.debian_cluster import debian_cluster, form_cluster
+from tests.lab.howto.page import TIMEOUT, follow, section, shell
+from tests.lab.matrix.rack import wait_until
+
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.usefixtures("systemd")]
+
+KEEPALIVED = """\
+vrrp_instance web {{
+    state BACKUP
+    interface eth0
+    virtual_router_id 51
+    priority {priority}
+    virtual_ipaddress {{
+        {address}/24
+    }}
+}}
+"""
+COROSYNC = """\
+totem {{
+  version: 2
+  cluster_name: prod
+  crypto_cipher: none
+  crypto_hash: none
+}}
+nodelist {{
+{nodes}}}
+quorum {{
+  provider: corosync_votequorum
+}}
+"""
+NODE = "  node {{\n    ring0_addr: {0}\n    name: {1}\n    nodeid: {2}\n  }}\n"
+RESOURCE = f"""\
+<primitive id="vip" class="ocf" provider="heartbeat" type="IPaddr2">
+  <instance_attributes id="vip-params">
+    <nvpair id="vip-ip" name="ip" value="{VIP}"/>
+    <nvpair id="vip-netmask" name="cidr_netmask" value="24"/>
+  </instance_attributes>
+  <operations><op id="vip-monitor" name="monitor" interval="10s"/></operations>
+</primitive>
+"""
+SERVICE = f"""\
+[Service]
+ExecStart={sys.executable} {ROOT}/examples/api/server.py --port 80
+[Install]
+WantedBy=multi-user.target
+"""
+
+
+def _write(path, text):
+    return f"printf %s {shlex.quote(text)} >{path}\n"
+
+
+@contextlib.contextmanager
+def _web_servers(directory, packages):
+    with debian_cluster(directory, packages) as cluster:
+        unit = _write("/etc/systemd/system/web.service", SERVICE)
+        cluster.on_all(f"{unit}systemctl enable --now web")
+        cluster.on_all(
+            f"DEBIAN_FRONTEND=noninteractive apt-get install -y {' '.join(packages)}"
+        )
+        yield cluster
+
+
+def _take_over(cluster, title, old_units):
+    """Follow the section, then check that only clusterd moves the address."""
+    cluster.begin_measurement()
+    form_cluster(cluster)
+    cluster.begin_measurement()
+
+    follow(section("take-over-a-vip.md", title), cluster.hosts, {})
+
+    vacant = cluster.end_measurement(title)
+    shell(cluster.hosts["n1"], "clusterctl status --check")
+    host = cluster.holder()
+    host.cut_off()  # Unlike a power cut, this needs the address to be under the lease.
+    cluster.end_measurement("holder cut off")
+    cluster.power_off(host)
+    cluster.power_on(host)
+    assert cluster.end_measurement("return of the node") == 0
+    cluster.on_all(f"! systemctl is-active {old_units}")
+    return vacant
+
+
+def _start_keepalived(cluster):
+    for host, priority in zip(cluster.hosts.values(), (150, 100, 50), strict=True):
+        text = KEEPALIVED.format(priority=priority, address=VIP)
+        script = _write("/etc/keepalived/keepalived.conf", text)
+        shell(host, f"{script}systemctl enable --now keepalived")
+    wait_until("n1 is master", lambda: cluster.holders.now == ("n1",), TIMEOUT)
+
+
+def test_address_of_pacemaker_is_taken_over_in_place(tmp_path):
+    packages = ["pacemaker", "pacemaker-cli-utils", "resource-agents"]
+    with _web_servers(tmp_path, packages) as cluster:
+        nodes = "".join(
+            NODE.format(each.address, each.name, number)
+            for number, each in enumerate(cluster.rack.hosts, start=1)
+        )
+        cluster.on_all(
+            "systemctl stop pacemaker corosync\nrm -f /var/lib/pacemaker/cib/*\n"
+            + _write("/etc/corosync/corosync.conf", COROSYNC.format(nodes=nodes))
+            + "systemctl enable --now corosync pacemaker"
+        )
+        shell(
+            cluster.hosts["n1"],
+            "until crm_mon -1 | grep -q 'Online: . n1 n2 n3 '; do sleep 1; done\n"
+            "crm_attribute --name stonith-enabled --update false\n"
+            f"cibadmin --create --scope resources --xml-text {shlex.quote(RESOURCE)}",
+        )
+
+        assert _take_over(cluster, "From Pacemaker", "pacemaker corosync") == 0
+
+
+def test_address_of_keepalived_is_taken_over_in_place(tmp_path):
+    with _web_servers(tmp_path, ["keepalived"]) as cluster:
+        _start_keepalived(cluster)
+
+        assert _take_over(cluster, "From keepalived", "keepalived") == 0
+
+
+def test_address_of_keepalived_is_taken_over_after_a_clean_stop(tmp_path):
+    with _web_servers(tmp_path, ["keepalived"]) as cluster:
+        _start_keepalived(cluster)
+
+        title = "From keepalived, with a clean stop"
+        assert _take_over(cluster, title, "keepalived") > 0

@@ -11,6 +11,7 @@ Other arguments go to pytest. If they select tests (a path, -k, -m, --lf), a sin
 pytest process runs that selection, whatever its tiers.
 """
 
+import compileall
 import contextlib
 import json
 import os
@@ -102,6 +103,8 @@ def main(arguments: Sequence[str]) -> int:
     if {"-h", "--help"} & set(arguments):
         _print(f"{__doc__}")
         return subprocess.call([sys.executable, "-m", "pytest", "--help"])
+    # Under PYTHONDONTWRITEBYTECODE, each daemon and command would compile it again.
+    compileall.compile_dir("clusterd", quiet=2)
     forwarded = [each for each in arguments if each not in ("--lab", "--all")]
     stops_early = bool({"-x", "--exitfirst"} & set(arguments))
     stages = _stages(arguments)

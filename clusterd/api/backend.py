@@ -225,6 +225,14 @@ class Backend(Protocol):
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Store a secret (None deletes it); return the members that missed it."""
 
+    async def override_addresses(
+        self, wanted: Mapping[NodeName, str], author: str
+    ) -> None:
+        """Use these addresses of members until the log has them; needs no quorum.
+
+        Raises RequestRefusedError.
+        """
+
     async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
         """Rotate the CA; every member must respond, except offline remote members.
 

@@ -2,7 +2,7 @@
 
 import socket
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 
 from clusterd.api.protocol import (
@@ -61,6 +61,10 @@ class Client(ABC):
     def _connect(self, timeout: float) -> socket.socket:
         """Return a connected socket with this timeout. Raises ApiError."""
 
+    def _diagnose(self, fault: Fault) -> Fault:
+        """Return a more specific error for a failed connection, if one is known."""
+        return fault
+
     def request(
         self,
         verb: str,
@@ -99,10 +103,14 @@ class Client(ABC):
         except OSError as error:
             connection.close()
             cause = describe_os_error(error)
-            raise ApiError(unreachable_error(self.place, cause)) from None
+            raise ApiError(
+                self._diagnose(unreachable_error(self.place, cause))
+            ) from None
         if endless:
             connection.settimeout(_WAKE_INTERVAL)
-        return Stream(connection, self.place, None if endless else timeout)
+        return Stream(
+            connection, self.place, None if endless else timeout, self._diagnose
+        )
 
 
 class LocalClient(Client):
@@ -153,8 +161,14 @@ class Stream:
     """The response to one request: an iterable of events, then `result`."""
 
     def __init__(
-        self, connection: socket.socket, target: str, timeout: float | None
+        self,
+        connection: socket.socket,
+        target: str,
+        timeout: float | None,
+        diagnose: Callable[[Fault], Fault] = lambda fault: fault,
     ) -> None:
+        self._diagnose = diagnose
+        self._has_response = False
         self._connection = connection
         self._place = target
         self._timeout = timeout
@@ -211,6 +225,7 @@ class Stream:
         daemon = f"the daemon on {self._place}"
         try:
             if chunk := self._connection.recv(_CHUNK):
+                self._has_response = True
                 return chunk
             text = f"{daemon} closed the connection without responding"
         except OSError as error:
@@ -229,4 +244,4 @@ class Stream:
             exit=Exit.UNREACHABLE,
             is_unknown=True,
         )
-        raise ApiError(fault)
+        raise ApiError(fault if self._has_response else self._diagnose(fault))

@@ -15,6 +15,7 @@ from clusterd.api.errors import (
     request_error,
     require_accepted,
     timed_out,
+    waiting_error,
 )
 from clusterd.api.protocol import Exit, Request
 from clusterd.model.cluster import ClusterState
@@ -49,7 +50,8 @@ class RequestContext:
         """Return the cluster state; raise RequestRefusedError if there is none."""
         state = self.backend.state()
         if not state.cluster:
-            raise no_cluster()
+            waiting = self.backend.live().waiting
+            raise no_cluster() if waiting is None else waiting_error(waiting)
         return state
 
     def previous_reply(self) -> Accepted | None:

@@ -5,7 +5,7 @@ from typing import assert_never
 
 from clusterd.api.close_match import closest_match
 from clusterd.api.protocol import Exit, Fault
-from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
+from clusterd.state.local_view import REMOVED_HINT, LocalView, Obstacle, removed_text
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
 
@@ -98,6 +98,11 @@ def no_cluster() -> RequestRefusedError:
         "this node is not a member of any cluster",
         "clusterctl cluster init, or clusterctl cluster join TOKEN",
     )
+
+
+def waiting_error(obstacle: Obstacle) -> RequestRefusedError:
+    """Return the error of a member whose daemon waits before it takes part."""
+    return request_error("E-WAITING", obstacle.text, obstacle.hint, Exit.NOT_SAFE)
 
 
 def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedError:

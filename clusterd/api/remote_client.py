@@ -2,6 +2,7 @@
 
 import socket
 import ssl
+from dataclasses import replace
 from pathlib import Path
 
 from clusterd.api.access_file import Access
@@ -12,9 +13,13 @@ from clusterd.api.client import (
     describe_os_error,
     unreachable_error,
 )
+from clusterd.api.protocol import Fault
+from clusterd.host.clock import wall_time
 
 CONNECT_SECONDS = 3.0
 """Connection timeout per node, after which the next node is tried."""
+_HAS_EXPIRED = 10
+"""OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED."""
 
 
 class RemoteClient(Client):
@@ -22,6 +27,7 @@ class RemoteClient(Client):
 
     def __init__(self, access: Access, file: Path, grace: float = GRACE) -> None:
         super().__init__(access.cluster, access.user, grace)
+        self._access = access
         self._endpoints = access.endpoints
         self._context = ssl.create_default_context(cadata=access.ca_certificate)
         self._context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -35,7 +41,10 @@ class RemoteClient(Client):
         for node, address in self._endpoints:
             try:
                 return self._dial(node, address, timeout)
-            except ssl.SSLCertVerificationError:
+            except ssl.SSLCertVerificationError as error:
+                if error.verify_code == _HAS_EXPIRED:
+                    causes.append(f"{node} {address}: its certificate has expired")
+                    continue
                 cause = (
                     "the node's certificate was not issued by the CA in your"
                     " credentials file"
@@ -45,7 +54,27 @@ class RemoteClient(Client):
             except OSError as error:
                 cause = describe_os_error(error)
             causes.append(f"{node} {address}: {cause}")
-        raise ApiError(unreachable_error(self.place, "; ".join(causes), hint))
+        fault = unreachable_error(self.place, "; ".join(causes), hint)
+        raise ApiError(self._diagnose(fault))
+
+    def _diagnose(self, fault: Fault) -> Fault:
+        """Report expired credentials, which a node rejects without giving a reason."""
+        from cryptography import x509  # noqa: PLC0415  # Slow, and rarely needed.
+
+        own, *_, ca = x509.load_pem_x509_certificates(self._access.pem.encode())
+        end = min(own.not_valid_after_utc, ca.not_valid_after_utc)
+        if wall_time() < end.timestamp():
+            return fault
+        subject = f"the certificate of user {self.author}"
+        if end == ca.not_valid_after_utc:
+            subject = f"the cluster CA in the credentials of user {self.author}"
+        return replace(
+            fault,
+            code="E-EXPIRED",
+            text=f"{subject} expired on {end:%Y-%m-%d %H:%M} UTC",
+            hint="to get new credentials, run on a cluster node: clusterctl user create"
+            f" {self.author} --role ROLE",
+        )
 
     def _dial(self, node: str, address: str, timeout: float) -> socket.socket:
         host, _, port = address.rpartition(":")

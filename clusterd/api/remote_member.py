@@ -17,6 +17,7 @@ _LOCAL = (
     "builds",
     "node-reload",
     "links",
+    "node-address",
     "wait",
     "whoami",
     "standby",

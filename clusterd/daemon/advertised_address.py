@@ -1,9 +1,17 @@
 """Determine the address that this node advertises to the other members."""
 
+import asyncio
+import errno
 import ipaddress
 import socket
 
-from clusterd.net.addresses import PEER_PORT, complete_address, format_address, hosts_of
+from clusterd.net.addresses import (
+    PEER_PORT,
+    complete_address,
+    format_address,
+    hosts_of,
+    links_of,
+)
 from clusterd.net.errors import NetworkError
 from clusterd.netlink.addresses import AddressManager
 
@@ -59,6 +67,41 @@ def reject_loopback_names(address: str, peer_address: str | None) -> None:
             )
 
 
+async def local_links(address: str) -> tuple[str, ...]:
+    """Return the links of `address` whose host this machine could listen on now."""
+    if not address:
+        return ()
+    links = zip(links_of(address), hosts_of(address), strict=True)
+    return tuple([e for e, host in links if await asyncio.to_thread(_is_local, host)])
+
+
+def _is_local(host: str) -> bool:
+    try:
+        found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
+    except (OSError, UnicodeError):
+        return False  # The resolver may be late too.
+    for family, kind, _, _, endpoint in found:
+        try:
+            with socket.socket(family, kind) as probe:
+                probe.bind(endpoint)
+        except OSError as error:
+            if error.errno in (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.ENODEV):
+                continue  # Any other error is reported when it starts to listen.
+        # With `ip_nonlocal_bind`, usual beside HAProxy, any address can be bound.
+        ip = ipaddress.ip_address(str(endpoint[0]).partition("%")[0])
+        if ip.is_loopback or ip.is_unspecified or str(ip) in _interface_addresses():
+            return True
+    return False
+
+
+def _interface_addresses() -> list[str]:
+    addresses = AddressManager()
+    try:
+        return [each.address.ip for each in addresses.all()]
+    finally:
+        addresses.close()
+
+
 def _is_literal(host: str) -> bool:
     try:
         ipaddress.ip_address(host)
@@ -79,12 +122,7 @@ def _loopback_address(host: str) -> str | None:
 
 def _only_address() -> str:
     """Return this machine's only routable address. Raises AddressError otherwise."""
-    addresses = AddressManager()
-    try:
-        found = [each.address.ip for each in addresses.all()]
-    finally:
-        addresses.close()
-    parsed = ((text, ipaddress.ip_address(text)) for text in found)
+    parsed = ((text, ipaddress.ip_address(text)) for text in _interface_addresses())
     usable = [text for text, ip in parsed if not (ip.is_loopback or ip.is_link_local)]
     if len(usable) == 1:
         return usable[0]

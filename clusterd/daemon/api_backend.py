@@ -99,7 +99,9 @@ class DaemonBackend:
         self._paths = paths
         self._lifecycle = lifecycle
         self._backup_support = DaemonBackupSupport(lifecycle)
-        self._metrics = Metrics(lambda: lifecycle.any_engine)
+        self._metrics = Metrics(
+            lambda: lifecycle.any_engine, lifecycle.certificate_ends
+        )
 
     @property
     def _engine(self) -> Engine | None:
@@ -117,9 +119,16 @@ class DaemonBackend:
     def live(self) -> LocalView:
         """Return this node's non-replicated state: quorum, lease and links."""
         engine = self._any_engine
+        ends = self._lifecycle.certificate_ends()
         if engine is None:
-            node = NodeName("")
-            return LocalView(node=node, has_quorum=False, version=__version__)
+            startup = self._lifecycle.startup
+            return LocalView(
+                node=NodeName("") if startup is None else startup.identity.name,
+                has_quorum=False,
+                version=__version__,
+                certificates=ends,
+                waiting=None if startup is None else startup.obstacle,
+            )
         facts = engine.machine.facts(boot_time())
         view = local_view(facts, engine.state(), engine.machine.settings)
         links = tuple(map(_link, engine.links()))
@@ -134,6 +143,7 @@ class DaemonBackend:
             enforcement=_enforcement(facts, engine.local_member()),
             version=__version__,
             links=links,
+            certificates=ends,
             dampened=engine.machine.dampened,
         )
 
@@ -336,6 +346,12 @@ class DaemonBackend:
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Store a secret on every member; return those that missed it."""
         return await self._lifecycle.set_secret(name, value)
+
+    async def override_addresses(
+        self, wanted: Mapping[NodeName, str], author: str
+    ) -> None:
+        """Use these addresses of members until the log has them."""
+        await self._lifecycle.override_addresses(wanted, author)
 
     async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
         """Rotate the cluster CA."""

@@ -5,11 +5,12 @@ import itertools
 import os
 import secrets
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Generic, TypeAlias, TypeVar, assert_never, cast
 
 from clusterd import __version__
 from clusterd.agents.invocation import agent_input
+from clusterd.daemon.address_overrides import AddressOverrides
 from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.daemon.effect_dispatch import LocalEffect
 from clusterd.daemon.file_writer import ContentSource, FileWriter, stored_content
@@ -101,6 +102,9 @@ class BaseEngine(ABC, Generic[M_co]):
         )
         self._agent_calls = AgentCalls(instance, self._runner.perform)
         self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
+        self.overrides = AddressOverrides(paths.address_overrides)
+        self.logged_addresses: Mapping[NodeName, str] = {}
+        """The members to connect to, with their addresses in the replicated state."""
 
     def _settings(self) -> NodeSettings:
         identity = self.identity
@@ -135,6 +139,18 @@ class BaseEngine(ABC, Generic[M_co]):
     @abstractmethod
     def links(self) -> list[LinkStatistics]:
         """Return the state of the links that this node dials."""
+
+    def addresses(self) -> dict[NodeName, str]:
+        """Return `logged_addresses` with this node's overrides."""
+        return self.overrides.resolve(self.logged_addresses)
+
+    @abstractmethod
+    def apply_addresses(self) -> None:
+        """Connect to the current `addresses`."""
+
+    def _connect(self, logged: Mapping[NodeName, str]) -> None:
+        self.logged_addresses = logged
+        self.apply_addresses()
 
     @abstractmethod
     def _recorded_removal(self) -> str:

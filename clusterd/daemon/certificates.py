@@ -60,6 +60,7 @@ RENEWAL_RETRY_INTERVAL = 1.0
 _RETRY_INTERVAL_MAX = 3600.0
 _SIGNING_TIMEOUT = 4.0
 RENEW_BEFORE = tls.NODE_CERTIFICATE_LIFETIME / 2
+_ALWAYS = 2 * tls.NODE_CERTIFICATE_LIFETIME
 
 
 class Stage(Enum):
@@ -163,6 +164,16 @@ class CertificateManager:
                 tls.renew_credentials(credentials, authority, self._addresses, now)
             )
 
+    def set_addresses(self, addresses: Sequence[str]) -> None:
+        """List these links in the certificate from now on, if this node signs it."""
+        if tuple(addresses) != tuple(self._addresses):
+            self._addresses = addresses
+            self.renew(before=_ALWAYS)
+
+    def reload(self) -> None:
+        """Use the stored credentials, which another writer has changed."""
+        self._publish(load_credentials(self._directory))
+
     async def _renew_through_voter(self, state: Replicated) -> None:
         """Have a voter sign a new certificate if one is due. Raises NetworkError."""
         credentials = load_credentials(self._directory)
@@ -263,5 +274,8 @@ class CertificateManager:
 
     def _install(self, credentials: tls.Credentials) -> None:
         save_credentials(self._directory, credentials)
+        self._publish(credentials)
+
+    def _publish(self, credentials: tls.Credentials) -> None:
         for listener in self._listeners:
             listener(credentials)

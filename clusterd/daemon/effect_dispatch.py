@@ -1,16 +1,16 @@
 """Perform the network, disk and process I/O that the node's state machine requests."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
 from clusterd.daemon.fence_calls import FenceCalls
-from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.planner_client import PlannerClient, PlannerError
 from clusterd.daemon.proxies import ProxyAdapter
 from clusterd.daemon.raft_storage import RaftStorage
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
+from clusterd.model.names import NodeName
 from clusterd.net.peer_network import PeerNetwork
 from clusterd.net.remote_streams import RemoteStreams
 from clusterd.node.effects import (
@@ -58,7 +58,7 @@ class Adapters:
     network: PeerNetwork
     disk: RaftStorage
     remotes: RemoteStreams
-    member_addresses: MemberAddresses
+    connect: Callable[[Mapping[NodeName, str]], None]
     planner: PlannerClient
     fencing: FenceCalls
     proxies: ProxyAdapter
@@ -98,8 +98,7 @@ class EffectDispatcher:
                 )
                 adapters.perform_local(effect)
             case Connect(peers=peers):
-                adapters.network.set_peers(peers)
-                adapters.member_addresses.update(peers)
+                adapters.connect(peers)
             case SendVoter() | StoreView():
                 raise AssertionError("only a remote member has this effect")
             case _:

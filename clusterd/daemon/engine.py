@@ -25,6 +25,7 @@ from clusterd.membership.standing import Standing, standing_of
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
+from clusterd.net.addresses import links_of
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.peer_network import PeerNetwork
 from clusterd.net.remote_streams import RemoteHandlers
@@ -65,8 +66,9 @@ class Engine(BaseEngine[NodeMachine]):
         on_stop: Callable[[Stop], None],
         serve_peer: Callable[[NodeName, bytes], Awaitable[bytes]],
         serve_remote: Callable[[NodeName, bytes], Awaitable[bytes]],
+        links: tuple[str, ...],
     ) -> None:
-        """Open the log and connect the components.
+        """Open the log and connect the components; `start` listens on `links`.
 
         Raises StorageError or CertificateError.
         """
@@ -78,11 +80,12 @@ class Engine(BaseEngine[NodeMachine]):
             self._settings(), WireCodec(), store.restored, system_rng, boot_time()
         )
         self._guard.arguments = guard_arguments(paths, machine.timing.profile)
-        own = machine.state.member(identity.name)
+        self.initial_links = links
+        """The links on which this node started; empty once its log is up to date."""
         self.network = PeerNetwork(
             identity.name,
             load_credentials(paths.keys),
-            identity.address if own is None else own.address,
+            ",".join(links),
             raft_id=identity.raft_id,
             standing=self._standing,
             on_removed=self._on_removed,
@@ -117,7 +120,7 @@ class Engine(BaseEngine[NodeMachine]):
             network=self.network,
             disk=self._disk,
             remotes=self.remotes,
-            member_addresses=self.member_addresses,
+            connect=self._connect,
             planner=self.planner,
             fencing=self.fencing,
             proxies=self.proxies,
@@ -167,6 +170,19 @@ class Engine(BaseEngine[NodeMachine]):
     def peers(self) -> list[Member]:
         """Return the other full members and witnesses, but no remote members."""
         return [m for m in self.state().full_members if m.name != self.identity.name]
+
+    def apply_addresses(self) -> None:
+        """Connect to the current `addresses`, and listen on this node's.
+
+        The address in the identity file and `initial_links` stay open: a log that is
+        catching up may have an earlier address.
+        """
+        peers, identity = self.addresses(), self.identity
+        own = (peers.get(identity.name, identity.address), identity.address)
+        links = dict.fromkeys(link for each in own for link in links_of(each))
+        peers[identity.name] = ",".join(links | dict.fromkeys(self.initial_links))
+        self.network.set_peers(peers)
+        self.member_addresses.update(peers)
 
     def links(self) -> list[LinkStatistics]:
         """Return the state of each link to each other full member."""

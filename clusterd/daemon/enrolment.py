@@ -94,9 +94,10 @@ async def enrol(
 
 
 async def enrol_again(paths: Paths, token: Token, old: NodeIdentity) -> JoinResult:
-    """Ask for a remote member's certificate under this member's own name, ID and key.
+    """Ask for a new certificate under this member's own name, ID and key.
 
-    Nothing is stored. Raises NetworkError.
+    A witness stays one; any other member becomes or stays a remote member. Nothing is
+    stored. Raises NetworkError.
     """
     joined = await join(
         token,
@@ -107,10 +108,8 @@ async def enrol_again(paths: Paths, token: Token, old: NodeIdentity) -> JoinResu
         key=load_credentials(paths.keys).key,
         raft_id=old.raft_id,
     )
-    if (
-        tls.certified_member(joined.credentials.certificate).kind
-        is not MemberKind.REMOTE
-    ):
+    kind = tls.certified_member(joined.credentials.certificate).kind
+    if kind is not (MemberKind.WITNESS if old.is_witness else MemberKind.REMOTE):
         raise JoinError("the token is not for remote members")
     return joined
 
@@ -122,6 +121,7 @@ def save_remote_membership(
     identity = _identity(joined, address, is_witness=False)
     save_credentials(paths.keys, joined.credentials)
     paths.view.unlink(missing_ok=True)  # The voters in it may have been replaced.
+    paths.address_overrides.unlink(missing_ok=True)
     save_identity(paths.identity, identity)
     return identity
 

@@ -25,10 +25,10 @@ from clusterd.model.inheritance import plain_params
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of, split_address
+from clusterd.net.certificate_checks import certificate_ends
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.errors import PeerUnreachableError
 from clusterd.net.statistics import LinkStatistics
-from clusterd.net.tls import load_certificate
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.vitals import Vitals, VitalsResponse
 from clusterd.wire.codec import Codec, encode
@@ -75,7 +75,7 @@ async def serve(engine: AnyEngine, paths: Paths, request: bytes) -> bytes:
         return b"{}"
     vitals = await _member_vitals(engine, paths)
     if engine.state().format < FORMAT_2:  # An older member rejects unknown fields.
-        vitals = replace(vitals, enabled_units={})
+        vitals = replace(vitals, enabled_units={}, ca_ends_wall=None)
     return encode(vitals, Vitals)
 
 
@@ -116,7 +116,7 @@ def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:
 
 
 async def _member_vitals(engine: AnyEngine, paths: Paths) -> Vitals:
-    certificate = load_certificate(load_credentials(paths.keys).certificate)
+    ends = certificate_ends(load_credentials(paths.keys))
     state = engine.state()
     peers = {
         m.name: m.address for m in state.full_members if m.name != engine.identity.name
@@ -130,7 +130,8 @@ async def _member_vitals(engine: AnyEngine, paths: Paths) -> Vitals:
     }
     return replace(
         _machine_vitals(engine.identity.name, paths),
-        certificate_ends_wall=certificate.not_valid_after_utc.timestamp(),
+        certificate_ends_wall=ends.node_wall,
+        ca_ends_wall=ends.ca_wall,
         has_filter=engine.machine.facts(boot_time()).has_filter,
         links={
             name: _link_error([e for e in links if e.peer == name]) for name in peers

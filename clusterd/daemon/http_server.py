@@ -10,11 +10,14 @@ import asyncio
 import socket
 import time
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Generic, TypeVar
 
 from prometheus_client.exposition import CONTENT_TYPE_LATEST
 
+from clusterd.daemon.advertised_address import local_links
 from clusterd.daemon.readiness import agent_check_response, check_readiness
+from clusterd.model.note import Level, Note
 from clusterd.net.listener import Listener
 from clusterd.state.documents import StatusDocument
 from clusterd.state.replicated import Replicated
@@ -26,6 +29,7 @@ CONNECTIONS_MAX = 128
 ACCEPT_INTERVAL = 0.001
 PAUSE_FACTOR = 4
 """After a page was computed, the next waits this many times the CPU time it took."""
+_ADDRESS_INTERVAL = 1.0
 _PAGES = b"GET /metrics, /ready or /lb/RESOURCE\n"
 
 T = TypeVar("T")
@@ -76,17 +80,39 @@ class HttpServer:
         self._metrics = _Coalesced(metrics)
         self._status = _Coalesced(status)
         self._state = state
+        self._delayed_start: asyncio.Task[None] | None = None
         self._listener = Listener(
             self._serve, limit=CONNECTIONS_MAX, interval=ACCEPT_INTERVAL
         )
 
-    async def start(self, address: str) -> None:
-        """Listen on `host:port`. Raises OSError."""
+    async def start(self, address: str, log: Callable[[Note], None]) -> None:
+        """Listen on `host:port`, as soon as the machine has that address.
+
+        Raises OSError.
+        """
         host, _, port = address.rpartition(":")
-        await self._listener.start(host or None, int(port))
+        listen = partial(self._listener.start, host or None, int(port))
+        if not host or await local_links(address):
+            await listen()
+            return
+        text = f"no metrics until this machine has the address {address}"
+        log(Note(name="no-metrics", level=Level.WARNING, text=text))
+
+        async def listen_later() -> None:
+            while not await local_links(address):  # noqa: ASYNC110
+                await asyncio.sleep(_ADDRESS_INTERVAL)
+            try:
+                await listen()
+            except OSError as error:
+                text = f"no metrics: cannot listen on {address}: {error.strerror}"
+                log(Note(name="no-metrics", level=Level.ERROR, text=text))
+
+        self._delayed_start = asyncio.create_task(listen_later())
 
     async def close(self) -> None:
         """Stop listening."""
+        if self._delayed_start is not None:
+            self._delayed_start.cancel()
         await self._listener.close()
 
     async def _serve(self, connection: socket.socket) -> None:

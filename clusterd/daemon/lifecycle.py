@@ -1,10 +1,12 @@
 """Manage this node's cluster membership: bootstrap, join, start, leave, destroy."""
 
 import asyncio
+import contextlib
 import shutil
 import socket
 import ssl
-from collections.abc import Callable
+import traceback
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from clusterd.api.backend import (
@@ -16,10 +18,21 @@ from clusterd.api.backend import (
     TokenOptions,
     UserCredentials,
 )
-from clusterd.api.errors import from_refusal, no_cluster, not_safe, request_error
+from clusterd.api.errors import (
+    from_refusal,
+    no_cluster,
+    not_safe,
+    request_error,
+    waiting_error,
+)
 from clusterd.api.protocol import Exit
 from clusterd.api.remote_server import RemoteServer
 from clusterd.daemon import conversion, enrolment, peer_commands
+from clusterd.daemon.address_changes import (
+    ANNOUNCE,
+    ListeningAddressFollower,
+    check_addresses,
+)
 from clusterd.daemon.advertised_address import (
     AddressError,
     advertised_address,
@@ -32,6 +45,7 @@ from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.destroy import DestroyProtocol
 from clusterd.daemon.engine import Engine
+from clusterd.daemon.expiry import watch_expiry
 from clusterd.daemon.health import collect_vitals
 from clusterd.daemon.identity import NodeIdentity, load_identity, save_identity
 from clusterd.daemon.join import JoinHandler
@@ -42,9 +56,14 @@ from clusterd.daemon.proxy_calls import ProxyCalls
 from clusterd.daemon.raft_storage import FIRST_RAFT_ID, create_log
 from clusterd.daemon.remote_membership import RemoteMembership
 from clusterd.daemon.retry_trigger import trigger_retries
+from clusterd.daemon.startup import Startup
 from clusterd.daemon.witness import discard_keys
 from clusterd.host.clock import wall_time
-from clusterd.host.storage_errors import CorruptedLogError, MissingLogError
+from clusterd.host.storage_errors import (
+    CorruptedLogError,
+    MissingLogError,
+    StorageError,
+)
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -63,6 +82,7 @@ from clusterd.net.certificate_files import (
     remote_api_context,
     save_ca,
     save_credentials,
+    stored_certificate_ends,
 )
 from clusterd.net.errors import NetworkError
 from clusterd.net.join_server import JoinServer
@@ -74,6 +94,7 @@ from clusterd.safety.timing import DEFAULT, FAST, parse_timing
 from clusterd.state.apply import apply
 from clusterd.state.command import Found, Proposal
 from clusterd.state.formats import FORMAT
+from clusterd.state.local_view import CertificateEnds
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused, Reply
 from clusterd.state.vitals import VitalsResponse
@@ -132,6 +153,11 @@ class Lifecycle:
         self._destruction: DestroyProtocol | None = None
         self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
         self._remote_membership: RemoteMembership | None = None
+        self._followers: list[asyncio.Task[None]] = []
+        self._service_link = ""
+        self._delayed_start: asyncio.Task[None] | None = None
+        self.startup: Startup | None = None
+        """Set while this member waits for its address or a valid certificate."""
         self.engine: Engine | None = None
         self.proxy_calls: ProxyCalls | None = None
 
@@ -140,6 +166,12 @@ class Lifecycle:
         """The engine of a full or remote member; None outside a cluster."""
         remote = self._remote_membership
         return self.engine if remote is None else remote.engine
+
+    @property
+    def identity(self) -> NodeIdentity | None:
+        """This member's identity, also while it waits; None outside a cluster."""
+        holder = self.any_engine or self.startup
+        return None if holder is None else holder.identity
 
     @property
     def member_engine(self) -> Engine:
@@ -157,12 +189,66 @@ class Lifecycle:
         if identity is None:
             return
         try:
-            await self._start_membership(identity)
+            if identity.is_remote:
+                await self._start_membership(identity)
+            elif await (startup := Startup(self._paths, identity, self._log)).check():
+                await self._start_full_membership(identity, startup.links)
+            else:
+                self.startup = startup
+                self._delayed_start = asyncio.create_task(self._start_later(startup))
         except (CorruptedLogError, MissingLogError) as error:
             raise LogLostError(error, identity, self._paths.data) from error
 
+    async def _start_later(self, startup: Startup) -> None:
+        identity = startup.identity
+        try:
+            await startup.wait()
+            async with self._busy:
+                await self._start_full_membership(identity, startup.links)
+        except (CorruptedLogError, MissingLogError) as error:
+            lost = LogLostError(error, identity, self._paths.data)
+            self._on_stop(Stop(reason=str(lost), restart=False))
+        except (StorageError, NetworkError, OSError) as error:
+            self._on_stop(Stop(reason=str(error), restart=False))
+        except Exception:  # noqa: BLE001  # A bug must not leave the node waiting.
+            self._on_stop(Stop(reason=traceback.format_exc()))
+        else:
+            text = (
+                f"{identity.name} of cluster {identity.cluster} at {startup.links[0]}"
+            )
+            self._log(Note(name="started", level=Level.NOTICE, text=text))
+
+    async def override_addresses(
+        self, wanted: Mapping[NodeName, str], author: str
+    ) -> None:
+        """Use these addresses until the log has them. Raises RequestRefusedError."""
+        async with self._busy:
+            engine, startup = self.any_engine, self.startup
+            holder: AnyEngine | Startup
+            if engine is not None:
+                holder, logged = engine, engine.logged_addresses
+            elif startup is not None:
+                holder, logged = startup, startup.logged_addresses()
+            else:
+                raise no_cluster()
+            own, current = holder.identity.name, holder.overrides.resolve(logged)
+            await check_addresses(wanted, current, own, engine)
+            holder.overrides.update(wanted, logged, author)
+            if engine is not None:
+                engine.apply_addresses()
+
+    def certificate_ends(self) -> CertificateEnds | None:
+        """Return until when this member's certificates are usable, if it has any."""
+        try:
+            return stored_certificate_ends(self._paths.keys)
+        except (NetworkError, OSError):
+            return None
+
     async def stop(self) -> None:
         """Stop the engine and the listeners; resources keep running."""
+        if self._delayed_start is not None:
+            async with self._busy if self.startup else contextlib.nullcontext():
+                self._delayed_start.cancel()
         if self._remote is not None:
             await self._remote.close()
         await self._stop_membership()
@@ -177,15 +263,19 @@ class Lifecycle:
         if self.engine is not None and not self.engine.state().destroyed_by:
             await step_down(self.engine)
         tasks = (self._renewal, self._witness_cleanup, self._boot_blocks, self._retries)
-        for task in filter(None, tasks):
+        for task in filter(None, (*tasks, *self._followers)):
             task.cancel()
+        await self._stop_services()
+        if self.engine is not None:
+            await self.engine.stop()
+
+    async def _stop_services(self) -> None:
+        self._service_link = ""
         if self._join_server is not None:
             await self._join_server.stop()
             self._join_server = None
         if self._remote is not None:
             await self._remote.stop_listening()
-        if self.engine is not None:
-            await self.engine.stop()
 
     async def bootstrap(self, options: BootstrapOptions) -> ClusterMembership:
         """Create the CA, the initial log and the identity, and start the engine."""
@@ -219,12 +309,14 @@ class Lifecycle:
                 timing=timing,
             )
             save_identity(self._paths.identity, identity)
-            engine = await self._start_full_membership(identity)
+            engine = await self._start_full_membership(identity, links_of(address))
             await _wait_until_online(engine)
             return self._membership(identity, (name,))
 
     async def join(self, options: JoinOptions) -> ClusterMembership:
         """Join an existing cluster with a token and start the engine."""
+        if (identity := self.identity) is not None and identity.is_witness:
+            return await self._recertify_witness(identity, options.token)
         if self.any_engine is not None:
             return await asyncio.shield(self._start_joining_again(options.token))
         async with self._busy:
@@ -243,6 +335,22 @@ class Lifecycle:
         )
         await self._start_membership(identity)
         return self._membership(identity, tuple(node for _, node, _ in identity.seeds))
+
+    async def _recertify_witness(
+        self, identity: NodeIdentity, token: str
+    ) -> ClusterMembership:
+        """Get a new certificate for a witness's key; it keeps its log and its vote."""
+        try:
+            joined = await enrolment.enrol_again(
+                self._paths, parse_token(token), identity
+            )
+        except NetworkError as error:
+            text = f"this node is already a member of {identity.cluster}: {error}"
+            raise request_error("E-IN-CLUSTER", text, "", Exit.CONFLICT) from error
+        save_credentials(self._paths.keys, joined.credentials)
+        if self._certificates is not None:
+            self._certificates.reload()
+        return self._membership(identity, tuple(e.node for e in joined.reply.members))
 
     def _start_joining_again(self, token: str) -> asyncio.Task[ClusterMembership]:
         """Run `_join_again` in a task: it must not be cancelled between two engines."""
@@ -369,6 +477,7 @@ class Lifecycle:
         if engine.identity.is_remote:
             self._delete(_all_files(paths.secrets))
         self._delete(_all_files(paths.transitions))
+        self._delete([paths.address_overrides])
         paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
         log_files = paths.log.parent.glob(paths.log.name + "*")
         self._delete([*_all_files(paths.keys), *log_files, paths.view])
@@ -405,7 +514,7 @@ class Lifecycle:
     async def _start_membership(self, identity: NodeIdentity) -> None:
         self.engine = self.proxy_calls = self._remote_membership = None
         if not identity.is_remote:
-            await self._start_full_membership(identity)
+            await self._start_full_membership(identity, links_of(identity.address))
             return
         enrolment.delete_full_member_data(self._paths)
         remote = RemoteMembership(self._paths, identity, self._log, self._on_stop)
@@ -415,7 +524,10 @@ class Lifecycle:
             self._delete_remote_when_destroyed(remote)
         )
 
-    async def _start_full_membership(self, identity: NodeIdentity) -> Engine:
+    async def _start_full_membership(
+        self, identity: NodeIdentity, links: tuple[str, ...]
+    ) -> Engine:
+        """Start the engine and its services, listening on `links` at first."""
         self._certificates = certificates = CertificateManager(
             self._paths.keys, links_of(identity.address), self._log
         )
@@ -428,28 +540,36 @@ class Lifecycle:
             return await dispatcher.serve_remote(sender, request)
 
         engine = Engine(
-            self._paths, identity, self._log, self._on_stop, serve_peer, serve_remote
+            self._paths,
+            identity,
+            self._log,
+            self._on_stop,
+            serve_peer,
+            serve_remote,
+            links,
         )
         self._destruction = destruction = DestroyProtocol(engine)
         dispatcher = PeerRpcDispatcher(
             engine, self._paths, certificates, destruction, self._log
         )
         dispatcher.register(conversion.CONVERT, self._serve_conversion)
+        context = remote_api_context(self._paths.keys)
+
+        async def on_listening(bound: tuple[str, ...]) -> None:
+            certificates.set_addresses(links_of(engine.identity.address))
+            await self._move_services(engine, bound[0], context)
+
+        addresses = ListeningAddressFollower(
+            engine, self._paths, self._log, on_listening
+        )
+        dispatcher.register(ANNOUNCE, addresses.serve_announcement)
         await engine.start()
         self.engine, self.proxy_calls = engine, dispatcher.proxy_calls
-        join_handler = JoinHandler(engine, self._paths.keys)
-        self._join_server = JoinServer(
-            load_credentials(self._paths.keys),
-            join_service_address(identity.address),
-            on_join=join_handler.on_join,
-            log=self._log,
-        )
-        await self._join_server.start()
-        context = remote_api_context(self._paths.keys)
-        await self._start_remote_api(remote_api_address(identity.address), context)
+        self.startup = None
+        await self._move_services(engine, links[0], context)
         certificates.subscribe(
             engine.network.set_credentials,
-            self._join_server.set_credentials,
+            self._set_join_credentials,
             lambda _: reload_context(context, self._paths.keys),
             lambda _: engine.proxies.on_ca_changed(),
             network=engine.network,
@@ -458,6 +578,8 @@ class Lifecycle:
         self._renewal = asyncio.create_task(
             certificates.renew_periodically(engine.state)
         )
+        expiry = watch_expiry(engine, self._paths, certificates, self._log)
+        self._followers = [*map(asyncio.create_task, (addresses.run(), expiry))]
         if identity.is_witness:
             self._witness_cleanup = asyncio.create_task(
                 discard_keys(engine, self._paths, self._log)
@@ -472,6 +594,28 @@ class Lifecycle:
             self._delete_when_destroyed(engine, destruction)
         )
         return engine
+
+    async def _move_services(
+        self, engine: Engine, link: str, context: ssl.SSLContext
+    ) -> None:
+        """Run the join service and the remote API on `link`. Raises NetworkError."""
+        if link == self._service_link:
+            return
+        if self._service_link:
+            await self._stop_services()
+        self._service_link = link
+        self._join_server = JoinServer(
+            load_credentials(self._paths.keys),
+            join_service_address(link),
+            on_join=JoinHandler(engine, self._paths.keys).on_join,
+            log=self._log,
+        )
+        await self._start_remote_api(remote_api_address(link), context)
+        await self._join_server.start()
+
+    def _set_join_credentials(self, credentials: tls.Credentials) -> None:
+        if self._join_server is not None:
+            self._join_server.set_credentials(credentials)
 
     async def _start_remote_api(self, address: str, context: ssl.SSLContext) -> None:
         """Start the remote API; a failure to listen is only a warning."""
@@ -510,6 +654,8 @@ class Lifecycle:
         return await collect_vitals(self.any_engine, self._paths)
 
     def _require_no_cluster(self) -> None:
+        if self.startup is not None and self.startup.obstacle is not None:
+            raise waiting_error(self.startup.obstacle)
         if self.any_engine is not None:
             cluster = self.any_engine.identity.cluster
             raise request_error(

@@ -138,7 +138,7 @@ async def _serve(
     await local.start(str(paths.api_socket), listening)
     _start_web_socket(web, paths)
     if options.metrics:
-        await http_server.start(options.metrics)
+        await http_server.start(options.metrics, journal.log)
     if options.role:
         await _start_witness(lifecycle, options)
     loop.add_signal_handler(signal.SIGHUP, reloader.begin)
@@ -173,8 +173,8 @@ def _start_web_socket(web: WebServer, paths: Paths) -> None:
 
 async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> None:
     """Join as a witness on the first start. Raises NotAWitnessError."""
-    engine = lifecycle.any_engine
-    if engine is None and options.token:
+    identity = lifecycle.identity
+    if identity is None and options.token:
         await lifecycle.join(
             JoinOptions(
                 token=_token_text(options.token),
@@ -184,8 +184,8 @@ async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> N
                 is_witness=True,
             )
         )
-    elif engine is not None and not engine.identity.is_witness:
-        name, cluster = engine.identity.name, engine.identity.cluster
+    elif identity is not None and not identity.is_witness:
+        name, cluster = identity.name, identity.cluster
         raise NotAWitnessError(
             f"node {name} is a full member of cluster {cluster}, not a witness"
             " (vote-only node); run `clusterctl cluster leave`, then start it as a"
@@ -216,13 +216,14 @@ def _cgroup(given: str | None) -> Path | None:
 
 
 def _startup_message(lifecycle: Lifecycle) -> str:
-    engine = lifecycle.any_engine
-    if engine is None:
+    identity = lifecycle.identity
+    if identity is None:
         return (
             "this node is not in a cluster yet; run `clusterctl cluster init` or"
             " `clusterctl cluster join TOKEN`"
         )
-    identity = engine.identity
+    if lifecycle.startup is not None:
+        return f"{identity.name} of cluster {identity.cluster}, not taking part yet"
     if identity.is_remote:
         return f"{identity.name}, a remote member of cluster {identity.cluster}"
     return f"{identity.name} of cluster {identity.cluster} at {identity.address}"

@@ -17,14 +17,17 @@ from prometheus_client.registry import Collector
 from clusterd import __version__
 from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
-from clusterd.host.clock import boot_time
+from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.user import User
 from clusterd.state.documents import (
     Health,
     NodeStateName,
     ResourceStateName,
     StatusDocument,
 )
+from clusterd.state.local_view import CertificateEnds
 from clusterd.state.usage import Usage
+from clusterd.state.views.certificates import UserState, user_state
 
 _Samples = Iterable[tuple[Mapping[str, str], float]]
 
@@ -32,7 +35,12 @@ _Samples = Iterable[tuple[Mapping[str, str], float]]
 class Metrics(Collector):
     """Computes metrics at scrape time; outside a cluster, `engine` returns None."""
 
-    def __init__(self, engine: Callable[[], AnyEngine | None]) -> None:
+    def __init__(
+        self,
+        engine: Callable[[], AnyEngine | None],
+        certificate_ends: Callable[[], CertificateEnds | None] = lambda: None,
+    ) -> None:
+        self._certificate_ends = certificate_ends
         self._status: StatusDocument | None = None
         self._engine = engine
         self._usage: Sequence[Usage] = ()
@@ -59,6 +67,9 @@ class Metrics(Collector):
         if status is not None:
             yield from _cluster_metrics(status)
         engine = self._engine()
+        if (ends := self._certificate_ends()) is not None:
+            users = () if engine is None else engine.state().users
+            yield from _certificate_metrics(ends, users, wall_time())
         if engine is not None:
             yield from _node_metrics(engine)
             if isinstance(engine, Engine):
@@ -186,6 +197,34 @@ def _node_metrics(engine: AnyEngine) -> Iterable[Metric]:
     )
     yield _gauge(
         "raft_applied_index", "Index of the last applied Raft log entry.", state.index
+    )
+
+
+def _certificate_metrics(
+    ends: CertificateEnds, users: Sequence[User], now_wall: float
+) -> Iterable[Metric]:
+    """Users are only counted, because the metrics port has no authentication."""
+    yield _gauge(
+        "ca_expiry_timestamp_seconds",
+        "Unix time at which the cluster CA expires.",
+        ends.ca_wall,
+    )
+    yield _gauge(
+        "node_certificate_expiry_timestamp_seconds",
+        "Unix time at which this node's certificate or its CA expires.",
+        ends.node_wall,
+    )
+    states = Counter(user_state(each, now_wall) for each in users)
+    yield metric_family(
+        "user_certificates",
+        "Number of users whose certificate is in each state.",
+        [({"state": each}, states[each]) for each in get_args(UserState)],
+    )
+    left = (each.expires_wall for each in users if each.expires_wall > now_wall)
+    yield metric_family(
+        "user_certificate_expiry_timestamp_seconds",
+        "Unix time at which the next user certificate or its CA expires.",
+        [({}, min(each, ends.ca_wall)) for each in sorted(left)[:1]],
     )
 
 

@@ -29,6 +29,11 @@ class Paths:
         return self.data / "node.json"
 
     @property
+    def address_overrides(self) -> Path:
+        """The new addresses of members that the log does not have yet."""
+        return self.data / "addresses.json"
+
+    @property
     def keys(self) -> Path:
         """Certificates and keys."""
         return self.data / "tls"

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 from clusterd.daemon import (
+    address_changes,
     balancers,
     builds,
     certificates,
@@ -39,6 +40,7 @@ from clusterd.wire.codec import decode
 Handler = Callable[[NodeName, bytes], Awaitable[bytes]]
 
 _SERVED_WITHOUT_LEADER = (
+    address_changes.ANNOUNCE,
     usage.PREFIX,
     machine_facts.PREFIX,
     health.PREFIX,

@@ -92,6 +92,13 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
     async def _download(self, file: ManagedFile) -> bytes:
         return await download(self.network, file, lambda: file in self.state().files)
 
+    def apply_addresses(self) -> None:
+        """Connect to the voters at their current `addresses`."""
+        voters = self.addresses()
+        self.network.set_voters(voters)
+        own = {self.identity.name: self.identity.address}
+        self.member_addresses.update({**voters, **own})
+
     def _recorded_removal(self) -> str:
         is_removed = bool(self.state().members) and self.local_member() is None
         return "a voter has sent its removal" if is_removed else ""
@@ -115,9 +122,7 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
             case StoreView():
                 self._store(effect)
             case Connect(peers=voters):
-                self.network.set_voters(voters)
-                own = {self.identity.name: self.identity.address}
-                self.member_addresses.update({**voters, **own})
+                self._connect(voters)
             case _:
                 assert isinstance(effect, LocalEffect), "only a voter has this effect"
                 self._perform_local(effect)

@@ -16,8 +16,10 @@ from clusterd.daemon import (
     peer_commands,
     usage,
 )
+from clusterd.daemon.address_changes import AddressFollower
 from clusterd.daemon.boot_blocks import keep_boot_blocks
 from clusterd.daemon.certificates import CertificateManager
+from clusterd.daemon.expiry import watch_expiry
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.leave import POLL_INTERVAL, drain
 from clusterd.daemon.paths import Paths
@@ -68,7 +70,9 @@ class RemoteMembership:
         self.engine.start()
         blocks = keep_boot_blocks(self.engine, self._paths.boot_blocks, self._log)
         renewal = self._certificates.renew_periodically(self.engine.state)
-        self._tasks += map(asyncio.create_task, (blocks, renewal))
+        expiry = watch_expiry(self.engine, self._paths, self._certificates, self._log)
+        addresses = AddressFollower(self.engine, self._paths, self._log).run()
+        self._tasks += map(asyncio.create_task, (blocks, renewal, expiry, addresses))
 
     async def stop(self) -> None:
         """Stop them; resources, the runner and the guard keep running."""

@@ -10,13 +10,15 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import serialization
 
 from clusterd.model.names import NodeName
-from clusterd.net.errors import CertificateError
+from clusterd.net.errors import CertificateError, ValidityError
 from clusterd.net.tls import (
     Credentials,
+    certified_member,
     common_name,
     load_certificate,
     load_certificates,
 )
+from clusterd.state.local_view import EXTEND_HINT, CertificateEnds, renewal_hint
 
 
 def check_credentials(
@@ -32,9 +34,63 @@ def check_credentials(
             "give each node its own data directory and certificate",
         )
     check_issuer(certificate, ca, f"the certificate of `{node}`")
-    check_dates(ca, "the cluster CA certificate", now_wall)
-    check_dates(certificate, f"the certificate of `{node}`", now_wall)
+    check_chain_dates(credentials.certificate, ca, now_wall)
     _check_key(credentials)
+
+
+def check_chain_dates(
+    certificate: bytes, ca: x509.Certificate, now_wall: float
+) -> None:
+    """Raise ValidityError unless a member's certificate and its CA are valid now."""
+    member = certified_member(certificate)
+    check_dates(ca, "the cluster CA certificate", now_wall, EXTEND_HINT)
+    check_dates(
+        load_certificate(certificate),
+        f"the certificate of `{member.name}`",
+        now_wall,
+        renewal_hint(member.name, member.kind),
+    )
+
+
+def expiry_wall(certificate: bytes) -> float:
+    """Return the Unix time at which a PEM certificate expires."""
+    return load_certificate(certificate).not_valid_after_utc.timestamp()
+
+
+def split_certificates(pem: bytes) -> list[bytes]:
+    """Return each certificate in this PEM. Raises CertificateError."""
+    return [e.public_bytes(serialization.Encoding.PEM) for e in load_certificates(pem)]
+
+
+def certificate_ends(credentials: Credentials) -> CertificateEnds:
+    """Return until when the CA and the certificate that it issued are usable."""
+    ca = expiry_wall(issuing_ca(credentials))
+    own = expiry_wall(credentials.certificate)
+    return CertificateEnds(ca_wall=ca, node_wall=min(ca, own))
+
+
+def with_extended_ca(trusted: bytes, offered: bytes) -> bytes:
+    """Return the trusted CAs, with `offered` in place of one that it extends.
+
+    `offered` need not come from a trusted source: it must be signed by the CA that it
+    replaces, and differ from it only by a later end.
+    """
+    new = load_certificate(offered)
+
+    def is_extended(old: x509.Certificate) -> bool:
+        return (
+            _has_issued(old, new)
+            and new.public_key() == old.public_key()
+            and new.subject == old.subject
+            and list(new.extensions) == list(old.extensions)
+            and new.not_valid_before_utc == old.not_valid_before_utc
+            and new.not_valid_after_utc > old.not_valid_after_utc
+        )
+
+    return b"".join(
+        (new if is_extended(each) else each).public_bytes(serialization.Encoding.PEM)
+        for each in load_certificates(trusted)
+    )
 
 
 def needs_renewal(
@@ -116,18 +172,19 @@ def check_issuer(
         )
 
 
-def check_dates(certificate: x509.Certificate, subject: str, now_wall: float) -> None:
-    """Raise CertificateError if the certificate is expired or not yet valid."""
+def check_dates(
+    certificate: x509.Certificate, subject: str, now_wall: float, renewal: str
+) -> None:
+    """Raise ValidityError outside the validity period; `renewal` says how to renew."""
     now = datetime.datetime.fromtimestamp(now_wall, datetime.UTC)
     if now > certificate.not_valid_after_utc:
-        raise CertificateError(
+        raise ValidityError(
             f"{subject} expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} "
             f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
-            "correct this machine's clock if it is wrong; otherwise join the cluster"
-            " again with a new token",
+            f"correct this machine's clock if it is wrong; otherwise {renewal}",
         )
     if now < certificate.not_valid_before_utc:
-        raise CertificateError(
+        raise ValidityError(
             f"{subject} is not valid before "
             f"{certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
             f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",

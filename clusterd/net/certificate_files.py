@@ -3,12 +3,14 @@
 Key files are created with mode 0600, and are rejected if other users can access them.
 """
 
+import functools
 import os
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from clusterd.net.certificate_checks import certificate_ends
 from clusterd.net.errors import (
     CertificateError,
     FingerprintMismatchError,
@@ -21,6 +23,7 @@ from clusterd.net.tls import (
     create_key,
     find_ca_for_key,
 )
+from clusterd.state.local_view import CertificateEnds
 
 _PRIVATE = 0o600
 _PUBLIC = 0o644
@@ -39,6 +42,11 @@ def save_ca(directory: Path, ca: CertificateAuthority) -> None:
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     _write(directory / "ca.key", ca.key, _PRIVATE)
     _write(directory / "ca.crt", ca.certificate, _PUBLIC)
+
+
+def save_trusted_cas(directory: Path, trusted: bytes) -> None:
+    """Replace only the trusted CA certificates."""
+    _write(directory / "ca.crt", trusted, _PUBLIC)
 
 
 def save_ca_key(directory: Path, ca: CertificateAuthority) -> None:
@@ -82,6 +90,20 @@ def load_credentials(directory: Path) -> Credentials:
         key=_read_private(directory / "node.key"),
         trusted_cas=_read(directory / "ca.crt"),
     )
+
+
+def stored_certificate_ends(directory: Path) -> CertificateEnds:
+    """Return until when the stored credentials are usable; cheap while unchanged.
+
+    Raises CertificateError or OSError.
+    """
+    files = (os.stat(f"{directory}/{name}") for name in ("ca.crt", "node.crt"))  # noqa: PTH116
+    return _ends(directory, *((each.st_ino, each.st_mtime_ns) for each in files))
+
+
+@functools.lru_cache(maxsize=1)
+def _ends(directory: Path, *_versions: tuple[int, int]) -> CertificateEnds:
+    return certificate_ends(load_credentials(directory))
 
 
 def load_ca(directory: Path) -> CertificateAuthority:

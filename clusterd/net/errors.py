@@ -22,6 +22,10 @@ class CertificateError(NetworkError):
     """A certificate or key is expired, untrusted, unreadable or not private."""
 
 
+class ValidityError(CertificateError):
+    """A certificate has expired or is not valid yet."""
+
+
 class PeerUnreachableError(NetworkError):
     """A request to a member failed; the member may still have executed it."""
 

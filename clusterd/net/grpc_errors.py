@@ -11,7 +11,7 @@ from clusterd.state.local_view import UNKNOWN_CA
 
 # Substrings of gRPC's error details, most specific first.
 _CAUSES = (
-    ("certificate has expired", "the peer's certificate has expired"),
+    ("certificate has expired", "the peer's certificate or the cluster CA has expired"),
     (
         "not yet valid",
         "the peer's certificate is not valid yet: check the clocks of both nodes",

@@ -19,7 +19,11 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import split_address
-from clusterd.net.certificate_checks import check_credentials, check_dates, check_issuer
+from clusterd.net.certificate_checks import (
+    check_chain_dates,
+    check_credentials,
+    check_issuer,
+)
 from clusterd.net.channels import CONNECT_DEADLINE, client_options
 from clusterd.net.errors import (
     CertificateError,
@@ -162,8 +166,7 @@ async def _fetch_verified_chain(
         raise FingerprintMismatchError(address, token.fingerprint, found)
     member, ca = load_certificate(chain[0]), load_certificate(chain[-1])
     check_issuer(member, ca, f"the certificate presented by {address}")
-    check_dates(ca, "the cluster CA certificate", now_wall)
-    check_dates(member, f"the certificate of `{common_name(chain[0])}`", now_wall)
+    check_chain_dates(chain[0], ca, now_wall)
     return chain
 
 

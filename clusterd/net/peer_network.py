@@ -95,6 +95,7 @@ class PeerNetwork:
             remotes=self.remotes,
         )
         self._servers: dict[str, PeerServer] = {}
+        self._listening = asyncio.Lock()
         self.port = 0
         """The bound port after `start`; useful if `bind` has port 0."""
 
@@ -122,18 +123,22 @@ class PeerNetwork:
         await server.start()
         return taken
 
-    async def _update_listeners(self) -> None:
+    @property
+    def unbound(self) -> tuple[str, ...]:
+        """This node's addresses on which it does not listen."""
+        return tuple(e for e in links_of(self._own_address) if e not in self._servers)
+
+    async def update_listeners(self) -> None:
         """Listen on this node's current addresses; log those that fail."""
-        wanted = links_of(self._own_address)
-        for address in wanted:
-            if address not in self._servers:
+        async with self._listening:
+            for address in self.unbound:
                 try:
                     await self._listen(address)
                 except NetworkError as error:
                     note = Note(name="no-link", level=Level.ERROR, text=str(error))
                     self._local.log(note)
-        for address in self._servers.keys() - set(wanted):
-            await self._servers.pop(address).stop(_GRACE)
+            for address in self._servers.keys() - set(links_of(self._own_address)):
+                await self._servers.pop(address).stop(_GRACE)
 
     def set_credentials(self, credentials: Credentials) -> None:
         """Use these credentials for new connections.
@@ -185,7 +190,7 @@ class PeerNetwork:
         own = peers.get(self._local.node, self._own_address)
         if own != self._own_address:
             self._own_address = own
-            self._run_in_background(self._update_listeners())
+            self._run_in_background(self.update_listeners())
         wanted = {n: a for n, a in peers.items() if n != self._local.node}
         for name, peer in list(self._peers.items()):
             if wanted.get(name) != peer.address:

@@ -66,13 +66,35 @@ def create_ca(cluster: str, now_wall: float) -> CertificateAuthority:
     """Create a self-signed cluster CA that is valid for ten years."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = _x509_name(f"{cluster} cluster authority")
-    certificate = (
-        _builder(name, name, key.public_key(), now_wall, CA_LIFETIME)
+    certificate = _self_sign(name, key, now_wall, CA_LIFETIME)
+    return CertificateAuthority(certificate=certificate, key=_key_pem(key))
+
+
+def extend_ca(
+    ca: CertificateAuthority, now_wall: float, lifetime: datetime.timedelta
+) -> bytes:
+    """Return a certificate for the same CA that is valid until `lifetime` from now.
+
+    It keeps its start, so it stays valid if `now_wall` came from a wrong clock.
+    """
+    old = load_certificate(ca.certificate)
+    created = (old.not_valid_before_utc + BACKDATE).timestamp()
+    age = datetime.timedelta(seconds=int(now_wall) - created)
+    return _self_sign(old.subject, load_key(ca.key), created, age + lifetime)
+
+
+def _self_sign(
+    name: x509.Name,
+    key: ec.EllipticCurvePrivateKey,
+    now_wall: float,
+    lifetime: datetime.timedelta,
+) -> bytes:
+    return _pem(
+        _builder(name, name, key.public_key(), now_wall, lifetime)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(is_ca=True), critical=True)
         .sign(key, hashes.SHA256())
     )
-    return CertificateAuthority(certificate=_pem(certificate), key=_key_pem(key))
 
 
 def create_key() -> bytes:

@@ -99,6 +99,8 @@ def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply
     if known is not None:
         if token.converts and not known.is_remote:
             return _convert(state, token, known, command)
+        if command.raft_id and known.is_witness:
+            return _recertify_witness(state, token, known, command)
         return state, _repeat_join(state, token, known, command)
     refused = _check_new_member(state, token, command)
     if refused is not None:
@@ -126,6 +128,26 @@ def _repeat_join(
         hint="choose another name, or remove the old member: clusterctl node"
         f" remove {known.name}",
     )
+
+
+def _recertify_witness(
+    state: Replicated, token: JoinToken, known: Member, command: AddMember
+) -> tuple[Replicated, Reply]:
+    """Spend a witness token on a new certificate for the key that it joined with."""
+    if token.kind is not MemberKind.WITNESS:
+        return state, not_safe(
+            f"{known.name} is a witness, but the token is not for a witness",
+            hint="clusterctl cluster token --witness",
+        )
+    if not known.key_digest or known.key_digest != command.key_digest:
+        return state, not_safe(
+            f"the cluster has not recorded this key for {known.name}",
+            hint=f"run `clusterctl node remove {known.name}`, then join with an empty"
+            " data directory",
+        )
+    text = f"witness {known.name} received a new certificate"
+    event = entry("audit", text, command.wall, node=known.name, author=token.author)
+    return accept(_use_token(state, token, known), event, detail=known.raft_id)
 
 
 def _check_new_member(

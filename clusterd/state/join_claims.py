@@ -47,7 +47,7 @@ def check_remote_claims(state: Replicated, command: AddMember) -> Refused | None
             f"the name {name} could be mistaken for that of member {twins[0].name}",
             hint="choose another name",
         )
-    return check_declared_kind(state, name, is_remote=True) or _check_address(
+    return check_declared_kind(state, name, is_remote=True) or check_remote_address(
         state, name, command.address
     )
 
@@ -91,7 +91,9 @@ def _words(version: ConfigVersion) -> frozenset[str]:
     return frozenset(map(short_name, words))
 
 
-def _check_address(state: Replicated, name: NodeName, address: str) -> Refused | None:
+def check_remote_address(
+    state: Replicated, name: NodeName, address: str
+) -> Refused | None:
     """Refuse an address to which a load balancer must not send this node's traffic.
 
     Two remote members may claim the same address: otherwise one could lock out another.
@@ -121,6 +123,13 @@ def _check_address(state: Replicated, name: NodeName, address: str) -> Refused |
     if owner is not None:
         return not_safe(f"{claimed} is the address of {owner}", hint)
     return None
+
+
+def virtual_ip_at(state: Replicated, address: str) -> str | None:
+    """Return the resource whose virtual IP is a link of `address`, or None."""
+    owners = _virtual_ips(state.configuration)
+    ips = (_ip_of(link) for link in address.split(","))
+    return next((owners[ip] for ip in ips if ip is not None and ip in owners), None)
 
 
 def _ip_of(endpoint: str) -> _Address | None:

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clusterd.model.attribute import AttributeChange
+from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
 from clusterd.safety.timing import REMOTE
 
@@ -35,6 +36,42 @@ REJOIN_HINT = (
     " TOKEN` on this node"
 )
 """How a remote member that missed a CA rotation gets a new certificate."""
+EXTEND_HINT = (
+    "run `clusterctl cluster key extend` on one full member, and when the cluster is"
+    " back, `clusterctl cluster key rotate`"
+)
+"""The way back after the cluster CA has expired."""
+
+
+def renewal_hint(node: NodeName, kind: MemberKind | None) -> str:
+    """Return how a member of this kind replaces its expired certificate."""
+    if kind is None or kind is MemberKind.FULL:
+        return f"run `systemctl reload clusterd` on {node}"
+    join = f"`clusterctl cluster join TOKEN` on {node}"
+    return (
+        f"run `clusterctl cluster token --{kind.value}` on a full member, then {join}"
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CertificateEnds:
+    """The Unix times until which this node's CA and its certificate are usable."""
+
+    ca_wall: float
+    node_wall: float
+    """Never later than `ca_wall`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Obstacle:
+    """What a member's daemon waits for before it starts to take part."""
+
+    cause: str
+    """Differs between obstacles, whereas `text` may also contain the time."""
+    check: str
+    """The health check that reports it."""
+    text: str
+    hint: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -93,6 +130,8 @@ class LocalView:
     """This node is a remote member, and its state is only its own part."""
     remotes: frozenset[NodeName] = frozenset()
     """The remote members, which send their heartbeats less often."""
+    certificates: CertificateEnds | None = None
+    waiting: Obstacle | None = None
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""

@@ -22,6 +22,7 @@ from clusterd.state.command import (
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.held_resources import held_resources
 from clusterd.state.history import accept, append_history, entry
+from clusterd.state.join_claims import check_remote_address
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.reply import (
     Accepted,
@@ -71,8 +72,10 @@ def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Rep
     member = state.member(command.node)
     if member is None:
         return state, unknown_node(command.node)
-    if member.is_remote:
-        return state, has_no_links(member)
+    if member.is_remote and (
+        refused := check_remote_address(state, member.name, command.address)
+    ):
+        return state, refused
     changed = state.with_member(replace(member, address=command.address))
     event = entry(
         "address",
@@ -89,8 +92,7 @@ def has_no_links(member: Member) -> Refused:
     return not_safe(
         f"{member.name} is a remote member: it connects to the voters and has no links"
         " of its own",
-        hint=f"to change its address, let {member.name} leave the cluster and join"
-        " again",
+        hint=f"to change its address: clusterctl node address {member.name}=IP",
     )
 
 

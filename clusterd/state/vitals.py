@@ -25,6 +25,7 @@ class Vitals:
     disk_free: int = 0
     disk_size: int = 0
     certificate_ends_wall: float | None = None
+    """The end of the node's certificate or of its CA, whichever is earlier."""
     is_punctual: bool = True
     """The daemon has real-time priority."""
     has_filter: bool = True
@@ -35,6 +36,7 @@ class Vitals:
     missing_secrets: tuple[str, ...] = ()
     enabled_units: Mapping[ResourceName, tuple[str, ...]] = field(default_factory=dict)
     """By exclusive resource, the enabled systemd units that would start it."""
+    ca_ends_wall: float | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -61,6 +61,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the coordinator changes frequently: check node load and the network"
+      - alert: ClusterCaExpires
+        expr: min by (job) (clusterd_ca_expiry_timestamp_seconds) - time() < 180 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the cluster CA expires within 180 days: clusterctl cluster key rotate"
+      - alert: ClusterCaExpiresSoon
+        expr: min by (job) (clusterd_ca_expiry_timestamp_seconds) - time() < 30 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "the cluster CA expires within 30 days or has expired: clusterctl cluster health"
+      - alert: ClusterNodeCertificateExpires
+        expr: (clusterd_node_certificate_expiry_timestamp_seconds < clusterd_ca_expiry_timestamp_seconds) - time() < 30 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "the certificate of {{ $labels.instance }} was not renewed and expires within 30 days: clusterctl cluster health"
+      - alert: ClusterUserCertificateExpires
+        expr: max by (job) (clusterd_user_certificates{state="expiring"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificates of {{ $value }} users expire soon: clusterctl user list"
       - alert: LoadBalancerPoolDown
         expr: clusterd_lb_pool_usable_members == 0 and on (instance, balancer) clusterd_lb_proxy_active == 1
         for: 30s

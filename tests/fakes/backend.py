@@ -62,6 +62,7 @@ from clusterd.state.command import (
     Release,
     RemoveMember,
     ReportProxy,
+    SetAddress,
     SetAttributes,
     SetRollouts,
     TakeOver,
@@ -501,6 +502,13 @@ class FakeBackend:
         self.secrets[name] = value
         members = self.replicated.members
         return tuple(m.name for m in members if m.state is MemberState.LOST)
+
+    async def override_addresses(
+        self, wanted: Mapping[NodeName, str], author: str
+    ) -> None:
+        """Commit the addresses at once, as their members would."""
+        for node, address in wanted.items():
+            await self.propose(SetAddress(node=node, address=address, author=author))
 
     async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
         """Replace the CA; with `leaves_out_online`, no remote member takes part."""

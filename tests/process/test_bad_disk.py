@@ -132,7 +132,7 @@ def test_identity_of_another_node_is_refused(node: LocalDaemon) -> None:
         pytest.param(40 * YEAR, "not valid before", id="clock before it"),
     ],
 )
-def test_ca_outside_its_validity_period_is_refused(
+def test_ca_outside_its_validity_period_is_waited_for(
     node: LocalDaemon, issued: float, words: str
 ) -> None:
     """With a valid CA, the daemon would renew its own certificate at startup."""
@@ -141,9 +141,11 @@ def test_ca_outside_its_validity_period_is_refused(
     save_ca(node.data / "tls", authority)
     save_credentials(node.data / "tls", own)
 
-    status, output = node.refuses_to_start()
+    node.start()
 
-    assert status == CANNOT_RUN, output
+    output = node.ctl("status", "--timeout", "30").stderr
+    assert node.stop() == 0
+    assert "E-WAITING" in output
     assert words in output
     assert "hint: " in output
     assert "clock" in output

@@ -233,3 +233,17 @@ def test_open_event_stream_ends_when_the_role_changes(site: Site, change: str) -
         assert len(events) == len(history)
 
     site.run(scenario)
+
+
+def test_expired_user_is_told_so_and_how_to_get_new_credentials(site: Site) -> None:
+
+    async def scenario() -> None:
+        issued = site.backend.issue_credentials("eve", -60.0)
+
+        error = await refused(site.client_with_pem("eve", issued.pem), "status")
+
+        assert (error.code, error.exit) == ("E-EXPIRED", Exit.UNREACHABLE)
+        assert "the certificate of user eve expired on" in error.text
+        assert "clusterctl user create eve" in error.hint
+
+    site.run(scenario)

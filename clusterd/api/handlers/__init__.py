@@ -4,6 +4,7 @@ Importing this package loads the scheduler, so clients must not import it.
 """
 
 from clusterd.api.handlers import (
+    addresses,
     attributes,
     backup,
     balancers,
@@ -37,6 +38,7 @@ GROUPS = (
     tokens.methods,
     ca.methods,
     nodes.methods,
+    addresses.methods,
     resources.methods,
     config.methods,
     files.methods,

@@ -72,8 +72,9 @@ async def bootstrap(context: RequestContext) -> Json:
 async def join(context: RequestContext) -> Json:
     """Join the cluster that issued the token.
 
-    On a remote member, with a token for remote members of the same cluster, get a new
-    certificate instead. This is the way back after a missed CA rotation.
+    On a remote member or witness, with a token of the same cluster for that kind of
+    member, get a new certificate instead. This is the way back after a missed CA
+    rotation, or after the certificate has expired.
     """
     if not _may_join_again(context):
         _require_no_cluster(context)
@@ -329,11 +330,13 @@ async def _wait_for_election(context: RequestContext) -> None:
 
 
 def _may_join_again(context: RequestContext) -> bool:
-    """Tell whether this is a remote member, or its conversion may have broken off."""
+    """Tell whether this member has no CA key, or its conversion may have broken off."""
     if context.backend.remote_name() is not None:
         return True
     state, live = context.backend.state(), context.backend.live()
     own = state.member(live.node)
+    if own is not None and own.is_witness:
+        return state.format >= FORMAT_2
     is_non_voter = own is not None and not own.has_vote
     return is_non_voter and state.format >= FORMAT_2 and not live.has_quorum
 

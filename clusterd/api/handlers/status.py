@@ -22,7 +22,11 @@ from clusterd.model.user import Role
 from clusterd.state.builds import build_checks
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
-from clusterd.state.views.health import health_document, removed_health_document
+from clusterd.state.views.health import (
+    health_document,
+    removed_health_document,
+    waiting_health_document,
+)
 from clusterd.state.views.status import history_since
 from clusterd.wire.codec import to_data
 
@@ -130,6 +134,8 @@ async def check_health(context: RequestContext) -> Json:
     A remote member, or a node that has no cluster, checks only itself.
     """
     live = context.backend.live()
+    if live.waiting is not None:
+        return cast("Json", waiting_health_document(live.node, live.waiting))
     if live.removal:
         document = removed_health_document(context.state(), live.node, live.removal)
         return cast("Json", document)

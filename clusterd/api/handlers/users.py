@@ -2,11 +2,12 @@
 
 from clusterd.api.access_file import Access, format_access_file
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import usage_error
+from clusterd.api.errors import request_error, usage_error
 from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup, Web
 from clusterd.model.user import Role, User
 from clusterd.state.command import RemoveUser, SetUser
+from clusterd.state.local_view import EXTEND_HINT
 
 methods = MethodGroup("Users")
 
@@ -24,7 +25,7 @@ async def create_user(context: RequestContext) -> Json:
     """Create a user with a new certificate, revoking their earlier one and tokens.
 
     `role` is `read` (the default), `operate` or `admin`. `access` is the content of the
-    user's access file.
+    user's access file. The certificate ends no later than the cluster CA.
     """
     state, arguments = context.state(), context.arguments
     context.refuse_on_witness("create a user")
@@ -34,6 +35,11 @@ async def create_user(context: RequestContext) -> Json:
     if not 0 < validity <= VALIDITY_MAX:
         raise usage_error("a user certificate can be valid for at most ten years")
     wall = context.backend.now_wall()
+    if (ends := context.backend.live().certificates) is not None:
+        if ends.ca_wall <= wall:
+            text = "the cluster CA has expired and cannot issue a certificate"
+            raise request_error("E-EXPIRED", text, EXTEND_HINT)
+        validity = min(validity, ends.ca_wall - wall)
     issued = context.backend.issue_credentials(name, validity)
     user = User(
         name=name,

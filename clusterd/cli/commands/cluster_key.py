@@ -1,14 +1,17 @@
-"""`clusterctl cluster key rotate`: replace the cluster's CA key and certificate."""
+"""`clusterctl cluster key`: replace the cluster CA, or extend an expired one."""
 
+import time
+from pathlib import Path
 from typing import NotRequired, TypedDict, cast
 
 import click
 
-from clusterd.api.protocol import Json
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Fault, Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.options import session_options
-from clusterd.cli.session import Session
+from clusterd.cli.session import Session, now_wall
 
 ROTATE_TIMEOUT = 120.0
 ROTATION_EFFECT = (
@@ -28,11 +31,18 @@ class AuthorityDocument(TypedDict):
     left_out: NotRequired[list[str]]
 
 
+class ExtensionDocument(TypedDict):
+    """The new end of the cluster CA, as Unix time."""
+
+    expires_wall: float
+
+
 @click.group(cls=Group)
 def key() -> None:
-    """Rotate the cluster CA.
+    """Rotate the cluster CA, or extend it after it has expired.
 
     Node certificates need no maintenance: each is renewed halfway through its lifetime.
+    The CA is valid for ten years; rotate it before then.
 
     Examples:
       clusterctl cluster key rotate
@@ -72,6 +82,54 @@ def rotate(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
         session.print_document(AuthorityDocument, response)
     else:
         print_rotation(session, response)
+
+
+@key.command()
+@click.option(
+    "--data", type=click.Path(file_okay=False, path_type=Path),
+    default="/var/lib/clusterd", metavar="DIR",
+    help="The daemon's directory for persistent state (default: /var/lib/clusterd).",
+)  # fmt: skip
+@session_options()
+@direct_change("extend the cluster CA in {data}")
+def extend(session: Session, data: Path, *, yes: bool) -> None:
+    """Make an expired CA valid for another 90 days; needs no daemon.
+
+    Run it as root on one full member. It changes only that machine's CA certificate,
+    and the other members fetch it from there. The CA key stays the same, so rotate the
+    CA once the cluster is back.
+
+    Examples:
+      clusterctl cluster key extend --yes
+      clusterctl cluster key rotate --yes    when all members are online
+    """
+    # These load gRPC and the cryptography library, which would slow down `rotate`.
+    from clusterd.net.ca_extension import extend_stored_ca  # noqa: PLC0415
+    from clusterd.net.errors import CertificateError  # noqa: PLC0415
+
+    if not yes:
+        clock = f"this machine's clock says {_date(now_wall())}"
+        session.confirm(
+            f"Extend the CA in {data}? Check first: {clock}.",
+            f"{clock}; if that is correct, pass --yes to confirm",
+        )
+    try:
+        end = extend_stored_ca(data / "tls", now_wall())
+    except CertificateError as error:
+        raise ApiError(Fault(code="E-KEYS", text=error.text, hint=error.hint)) from None
+    except OSError as error:
+        text = f"cannot write {error.filename or data}: {error.strerror}"
+        raise ApiError(Fault(code="E-KEYS", text=text)) from None
+    text = f"the cluster CA is now valid until {_date(end)}"
+    session.print_result(ExtensionDocument, {"expires_wall": end}, text)
+    session.inform(
+        "start clusterd wherever it is not running; when all members are online:"
+        " clusterctl cluster key rotate"
+    )
+
+
+def _date(wall: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(wall))
 
 
 def print_rotation(session: Session, rotation: AuthorityDocument) -> None:

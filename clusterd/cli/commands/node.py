@@ -42,6 +42,7 @@ def node() -> None:
 node.add_command(attr)
 node.add_command(link)
 node.add_lazy_commands("node_settings", "label", "utilization")
+node.add_lazy_commands("node_address", "address")
 node.add_lazy_commands("node_convert", "convert")
 node.add_lazy_commands("node_reload", "reload")
 node.add_command(standby)

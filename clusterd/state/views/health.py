@@ -1,5 +1,6 @@
 """The checks behind `clusterctl cluster health`, each with a suggested fix."""
 
+import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
 
@@ -11,11 +12,18 @@ from clusterd.state.local_view import (
     REJOIN_HINT,
     REMOVED_HINT,
     UNKNOWN_CA,
+    Obstacle,
     removed_text,
 )
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.views.bans import is_banned
+from clusterd.state.views.certificates import (
+    CERTIFICATE_DAYS,
+    ca_findings,
+    node_findings,
+    user_findings,
+)
 from clusterd.state.views.failures import restart_loops
 from clusterd.state.views.protection import protection_documents
 from clusterd.state.views.protection_text import summaries
@@ -23,11 +31,9 @@ from clusterd.state.vitals import Vitals, VitalsResponse
 
 CLOCK_SKEW_MAX = 1.0
 """Seconds. Safety does not depend on wall clocks, but comparing logs does."""
-CERTIFICATE_DAYS = 30
 DISK_LOW, DISK_FULL = 500 * 2**20, 50 * 2**20
 FINDINGS_LISTED = 5
 """Findings shown for each check in a cluster with remote members."""
-_DAY = 86_400.0
 
 Finding: TypeAlias = tuple[Verdict, str, str]
 """Severity, description and suggested fix."""
@@ -90,6 +96,12 @@ def check_documents(
     """Return the findings of a check, or else `ok_text`."""
     shown = _limited(findings) if is_limited else findings
     return [_document(check, *each) for each in shown or [("ok", ok_text, "")]]
+
+
+def waiting_health_document(node: NodeName, obstacle: Obstacle) -> HealthDocument:
+    """Return the health of a member whose daemon waits before it takes part."""
+    check = _document(obstacle.check, "error", obstacle.text, obstacle.hint)
+    return {"cluster": "", "node": node, "examined": [node], "checks": [check]}
 
 
 def _document(
@@ -288,18 +300,18 @@ def _numbers(version: str) -> tuple[int, ...]:
     return tuple(int(part) for part in version.split(".") if part.isdigit())
 
 
-def _certificates(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+def _certificates(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+    if not vitals:
+        return
+    now = vitals[0].wall
+    ca_end = min((e.ca_ends_wall for e in vitals if e.ca_ends_wall), default=math.inf)
+    yield from ca_findings(ca_end, now)
     for each in vitals:
         end = each.certificate_ends_wall
-        if end is None or end - each.wall > CERTIFICATE_DAYS * _DAY:
-            continue
-        days = int((end - each.wall) / _DAY)
-        hint = f"on {each.node}: check the clock, then systemctl restart clusterd"
-        if end <= each.wall:
-            yield "error", f"the certificate of {each.node} has expired", hint
-        else:
-            text = f"the certificate of {each.node} expires in {days} days"
-            yield "warning", text, hint
+        if end is not None and end < ca_end:
+            yield from node_findings(state, each.node, end, each.wall)
+    yield from user_findings(state, "expiring", now)
+    yield from user_findings(state, "expired", now)
 
 
 def _disk(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:

@@ -13,6 +13,7 @@ from clusterd.state.activity import may_be_active
 from clusterd.state.documents import Health, ProblemDocument, Severity, StatusDocument
 from clusterd.state.local_view import REJOIN_HINT, UNKNOWN_CA, LocalView
 from clusterd.state.replicated import Replicated
+from clusterd.state.views import certificates
 
 
 def own_part(view: Replicated, local: LocalView) -> Replicated:
@@ -39,7 +40,7 @@ def as_remote_status(
     if not local.removal:
         failed = {history_name(each.instance) for each in view.status.fail_counts}
         tops = (view.configuration.top_of(each) for each in failed)
-        own = {f"node {local.node}", *local.unreleased}
+        own = {f"node {local.node}", certificates.SUBJECT, *local.unreleased}
         own.update(name for top in tops if top for name in names_within(top))
         problems = [
             *_connection_problems(local),
@@ -71,6 +72,8 @@ def _connection_problems(local: LocalView) -> Iterator[ProblemDocument]:
     hint = "on a full member: clusterctl status"
     if UNKNOWN_CA in cause:
         hint = REJOIN_HINT
+    elif not any(each.state == "up" for each in local.links):
+        hint += "; if the voters have moved, here: clusterctl node address NAME=ADDRESS"
     yield _problem("error", "quorum", text, cause, hint)
 
 

@@ -38,6 +38,7 @@ from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
+from clusterd.state.views.certificates import certificate_problems
 from clusterd.state.views.failures import failed_starts, failure_document, failures
 from clusterd.state.views.load_balancers import (
     describe_wait,
@@ -76,6 +77,11 @@ def _status_document(
     failed = failures(replicated, now_wall)
     protection = protection_documents(present, local.timing)
     found = problems(replicated, local, resources, failed, protection)
+    if not local.removal:
+        found += certificate_problems(
+            replicated, local.node, local.certificates, now_wall
+        )
+        found.sort(key=lambda each: each["severity"] != "error")
     return {
         "cluster": replicated.cluster,
         "node": local.node,

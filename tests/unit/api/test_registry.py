@@ -38,6 +38,7 @@ ROLES = {
         cluster-recover cluster-token cluster-tokens cluster-token-revoke
         config-apply confirm-off constraint-set facts node-convert node-reload
         fail fence fencing-test node-link node-remove rotate-keys secret-set
+        node-address
         backup restore restore-confirm restore-upload
         timing-set upgrade-finalize user-create user-remove users vote
         user-token user-tokens user-token-revoke

@@ -81,7 +81,7 @@ def test_agent_checks_and_http_share_the_port() -> None:
         backend = FakeBackend.with_nodes("n1")
         server = HttpServer(_no_metrics, _no_status, backend.state)
         port = reserve_port()
-        await server.start(f"127.0.0.1:{port}")
+        await server.start(f"127.0.0.1:{port}", print)
         answers = []
         for request in requests:
             reader, writer = await asyncio.open_connection("127.0.0.1", port)

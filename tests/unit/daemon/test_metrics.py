@@ -9,6 +9,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from clusterd.daemon.metrics import Metrics
 from clusterd.daemon.proxy_metrics import proxy_metrics
+from clusterd.state.local_view import CertificateEnds
 from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
 from tests.fakes.proxy_fleet import EXPIRES_WALL
@@ -26,7 +27,8 @@ load-balancers:
 
 def _text(backend: FakeBackend) -> str:
     status = status_document(backend.state(), backend.live(), backend.now_wall())
-    return Metrics(lambda: None).text(status).decode()
+    ends = CertificateEnds(ca_wall=2e9, node_wall=1.9e9)
+    return Metrics(lambda: None, lambda: ends).text(status).decode()
 
 
 def _proxy_samples(backend: FakeBackend, seconds: float = 10.0) -> dict[str, float]:

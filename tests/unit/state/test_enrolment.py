@@ -228,12 +228,11 @@ def test_name_declared_as_remote_needs_a_remote_token():
     assert log.must(join("c1", address="[2001:db8::1]:7447"))
 
 
-def test_remote_member_gets_no_vote_and_no_links():
+def test_remote_member_gets_no_vote():
     log = Log()
     log.must(join("c1"))
 
     assert "cannot vote" in log.refusal(SetVote(node=C1, has_vote=True))
-    assert "no links" in log.refusal(SetAddress(node=C1, address="192.0.2.9:1"))
 
 
 def test_conversion_keeps_the_id_and_session_of_an_online_non_voter():
@@ -265,3 +264,27 @@ def test_events_of_remote_members_leave_room_for_the_others():
         *(each.text for each in own[REMOTE_QUOTA:]),
         *map(str, range(HISTORY_KEPT - REMOTE_QUOTA, HISTORY_KEPT)),
     ]
+
+
+def test_witness_gets_a_new_certificate_only_with_its_key_and_a_witness_token():
+    log = Log()
+    for digest in ("first", "second"):
+        log.token(digest, kind=MemberKind.WITNESS)
+    number = log.must(join("w", "first"))
+    members = log.state.members
+
+    assert "not for a witness" in log.refusal(join("w", "full", raft_id=number))
+    other_key = join("w", "second", raft_id=number, key_digest="other")
+    assert "not recorded this key" in log.refusal(other_key)
+    assert log.must(join("w", "second", raft_id=number)) == number
+    assert log.state.members == members
+    assert "already used" in log.refusal(join("w2", "second"))
+
+
+def test_address_of_a_remote_member_is_checked_as_when_it_joined():
+    log = Log()
+    log.must(join("c1"))
+
+    assert "address of n1" in log.refusal(SetAddress(node=C1, address="192.0.2.1:7447"))
+    log.must(SetAddress(node=C1, address="192.0.2.51:7447"))
+    assert [each.address for each in log.state.remotes] == ["192.0.2.51:7447"]

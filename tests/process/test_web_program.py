@@ -94,7 +94,7 @@ def test_schemathesis_finds_no_server_error(tmp_path):
             *("--header", f"Authorization: Bearer {site.token(Role.ADMIN)}"),
             *("--exclude-path", "/api/v1/events/stream"),  # It never ends.
             *("--max-examples", "100", "--seed", "1", "--no-color"),
-            *("--suppress-health-check", "all"),
+            *("--suppress-health-check", "all", "--request-timeout", "60"),
             cwd=tmp_path,
         )
 

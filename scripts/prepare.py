@@ -50,11 +50,14 @@ QUIET_PIP = {"PIP_ROOT_USER_ACTION": "ignore", "PIP_DISABLE_PIP_VERSION_CHECK": 
 
 def main() -> None:
     """Prepare for `run` or `dev`."""
+    if sys.argv[1:] == ["browser"]:
+        _install_browser()
+        return
     if sys.argv[1:] == ["openstack"]:
         _install_openstack_clients()
         return
     if sys.argv[1:] not in (["run"], ["dev"]):
-        _fail("usage: scripts/prepare run|dev|openstack", status=64)
+        _fail("usage: scripts/prepare run|dev|browser|openstack", status=64)
     extras = "[dev]" if sys.argv[1] == "dev" else ""
     directory = os.open(ROOT / "scripts", os.O_RDONLY)
     try:
@@ -111,6 +114,14 @@ def _apt(*words: str) -> None:
     # As if in single-user mode: no service starts because it was installed.
     quiet = {"DEBIAN_FRONTEND": "noninteractive", "RUNLEVEL": "1"}
     _call(["apt-get", "--quiet", "--quiet", *words], quiet)
+
+
+def _install_browser() -> None:
+    """Install Debian's Chromium and Playwright, for the dashboard's long tests."""
+    _install_debian_packages({"/usr/bin/chromium": "chromium"})
+    _create_venv()
+    python = str(VENV / "bin/python")
+    _call([python, "-m", "pip", "install", "-qq", "playwright"], QUIET_PIP)
 
 
 def _create_venv() -> None:

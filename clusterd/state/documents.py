@@ -29,6 +29,7 @@ ReleaseName = Literal["kernel", "process", "stop", "node", "fence", "none"]
 ProtectionBasis = Literal[
     "explicit", "declared", "evidence", "pending", "assumed", "maintenance", "unleased"
 ]
+RelationKind = Literal["order", "colocation", "anti-colocation"]
 Severity = Literal["error", "warning"]
 
 
@@ -133,6 +134,16 @@ class ResourceDocument(TypedDict):
     members: list["ResourceDocument"]
     shared_name: NotRequired[str]
     usage: NotRequired[list["UsageDocument"]]
+
+
+class RelationDocument(TypedDict):
+    """`dependent` starts after, runs with or avoids `primary`."""
+
+    primary: str
+    dependent: str
+    kind: RelationKind
+    mandatory: bool
+    constraint: str
 
 
 class ProtectionDocument(TypedDict):

@@ -116,7 +116,7 @@ async def validate_config(context: RequestContext) -> Json:
 @methods.request(
     "config-diff",
     Role.READ,
-    args="text? file? version? with_configuration?",
+    args="text? file? version? to_version? with_configuration?",
     result="ok base changes diagnostics summary protection?"
     " protection_changed? not_compared? configuration? api_load_balancers?",
     web=Web.CLUSTER,
@@ -127,26 +127,40 @@ async def diff_config(context: RequestContext) -> Json:
     `summary` lists the actions that applying `text` would cause; it is null if the
     planner did not respond. `with_configuration` also returns the parsed configuration,
     with the defaults from agent metadata. Role `read` gets masked parameter values.
+    With `to_version`, `version` is compared with that stored version instead.
     """
     state = context.state()
     number = context.arguments.integer("version")
+    to_version = context.arguments.integer("to_version")
     if number is None:
+        if to_version is not None:
+            raise usage_error("`to_version` requires `version`")
         loaded = await _load_request(context)
         if loaded.configuration is None:
             return _comparison(state, loaded, ok=False)
         new = readable(loaded.configuration, state.format)
         return await _preview(context, state, loaded, new)
-    old = await _load_text(
-        context, _find_version(number, state).text, f"version {number}"
-    )
-    is_trusted = may_see_parameters(context.caller)
-    if not is_trusted:
-        old = _without_source(old)
+    old = await _load_version(context, state, number)
     if old.configuration is None:
         return _comparison(state, old, ok=False)
-    pair = (readable(old.configuration, state.format), declared_configuration(state))
+    new = declared_configuration(state)
+    if to_version is not None:
+        later = await _load_version(context, state, to_version)
+        if later.configuration is None:
+            return _comparison(state, later, ok=False)
+        new = readable(later.configuration, state.format)
+    pair = (readable(old.configuration, state.format), new)
+    is_trusted = may_see_parameters(context.caller)
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
     return _comparison(state, old, ok=True, changes=changes)
+
+
+async def _load_version(
+    context: RequestContext, state: Replicated, number: int
+) -> Loaded:
+    text = _find_version(number, state).text
+    loaded = await _load_text(context, text, f"version {number}")
+    return loaded if may_see_parameters(context.caller) else _without_source(loaded)
 
 
 def _without_source(loaded: Loaded) -> Loaded:

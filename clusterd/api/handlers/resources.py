@@ -39,6 +39,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.restart import can_reload
 from clusterd.state.views.load_balancers import describe_wait
+from clusterd.state.views.relations import relation_documents
 from clusterd.state.views.resources import resource_document
 
 methods = MethodGroup("Resources")
@@ -101,6 +102,16 @@ def _agent_document(metadata: AgentMetadata) -> Json:
         ],
         "release": metadata.release,
     }
+
+
+@methods.request("relations", Role.READ, result="relations", web=Web.CLUSTER)
+async def list_relations(context: RequestContext) -> Json:
+    """List the orders and colocations between top-level resources.
+
+    Tags and resource sets are expanded into pairs, at most 5,000.
+    """
+    found = relation_documents(context.state().configuration)
+    return cast("Json", {"relations": found})
 
 
 @methods.change("move", Role.OPERATE, args="resource node? message?", web=Web.CLUSTER)

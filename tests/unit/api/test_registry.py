@@ -23,7 +23,7 @@ ROLES = {
         files file-show
         fencing health history lb-list lb-show links members membership metrics names
         plan status timing upgrade usage version wait whoami
-        login login-code logout
+        login login-code logout relations
         lbaas-list lbaas-show lbaas-stats lbaas-status
     """,
     Role.OPERATE: """
@@ -50,7 +50,7 @@ WEB = {
     Web.PROCESS: "events login status",
     Web.CLUSTER: """
         cleanup config-diff config-log config-show health history links members move
-        online plan scheduler-state standby
+        online plan relations scheduler-state standby
     """,
     Web.LOAD_BALANCERS: """
         lb-drain lb-enable lb-list lb-show logout whoami lbaas-create lbaas-delete

@@ -13,12 +13,14 @@ PUBLIC = (
     r"GET /(healthz|readyz|api/v1/openapi.json)",
     r"(GET|POST) /login",
     r"GET /v2(\.0)?/?",
+    r"GET /static/.*",
 )
 """The routes that need no token."""
 ROLES = {
     r"GET /api/v1/explain": Role.OPERATE,
     r"PUT /v2.*/failover": Role.OPERATE,
     r"(POST|PUT|DELETE) /v2.*": Role.ADMIN,
+    r"GET /actions/.*": Role.OPERATE,
     r"POST /logout": Role.READ,
 }
 """The first match counts. Other routes need `read` for GET, or else `operate`."""

@@ -1,0 +1,228 @@
+"""Change the cluster from a page: GET shows the plan, and only POST commits it.
+
+The form carries a digest of the plan. If the plan is different by the time it is
+confirmed, nothing is changed and the new plan is shown.
+"""
+
+import hashlib
+import json
+import secrets
+from collections.abc import Mapping
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Any
+
+from fastapi import APIRouter
+from fastapi.responses import RedirectResponse, Response
+
+from clusterd.analysis.documents import OutlookDocument
+from clusterd.analysis.preview import preview_change
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Json
+from clusterd.web.analysis import analyze
+from clusterd.web.auth import Caller, Operator, read_form
+from clusterd.web.dashboard.live import Content, Viewer
+from clusterd.web.dashboard.templating import url
+from clusterd.web.errors import WebError, http_status
+
+router = APIRouter(include_in_schema=False)
+
+TIMEOUT = 30.0
+"""Seconds; a plan may have to wait for its turn in the planner."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Action:
+    """A change that the dashboard offers. `title` and `command` name its fields."""
+
+    method: str
+    title: str
+    button: str
+    command: str
+    required: tuple[str, ...] = ()
+    optional: tuple[str, ...] = ()
+    takes_message: bool = False
+    can_interrupt: bool = False
+    """Whether the plan also shows the interruptions, as `clusterctl` does."""
+
+
+ACTIONS = {
+    "move": Action(
+        method="move",
+        title="Move {resource}",
+        button="Move",
+        command="move {resource} {node}",
+        required=("resource",),
+        optional=("node",),
+        takes_message=True,
+        can_interrupt=True,
+    ),
+    "standby": Action(
+        method="standby",
+        title="Put {node} in standby",
+        button="Put in standby",
+        command="standby {node}",
+        required=("node",),
+        optional=("override",),
+        takes_message=True,
+        can_interrupt=True,
+    ),
+    "online": Action(
+        method="online",
+        title="Bring {node} online",
+        button="Bring online",
+        command="online {node}",
+        required=("node",),
+    ),
+    "cleanup": Action(
+        method="cleanup",
+        title="Clear the failures of {resource}",
+        button="Clean up",
+        command="cleanup {resource}",
+        required=("resource",),
+        optional=("node",),
+    ),
+    "drain": Action(
+        method="lb-drain",
+        title="Drain {server} of {balancer}",
+        button="Drain",
+        command="lb drain {balancer} {server}",
+        required=("balancer", "server"),
+        takes_message=True,
+    ),
+    "undrain": Action(
+        method="lb-enable",
+        title="End the drain of {server} of {balancer}",
+        button="End drain",
+        command="lb enable {balancer} {server}",
+        required=("balancer", "server"),
+    ),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class _Request:
+    """An action with the values of its fields; a missing optional one is empty."""
+
+    name: str
+    action: Action
+    fields: dict[str, str]
+
+    @classmethod
+    def parse(cls, name: str, values: Mapping[str, str]) -> "_Request":
+        if name not in ACTIONS:
+            raise WebError(HTTPStatus.NOT_FOUND, "E-USAGE", f"unknown action `{name}`")
+        action = ACTIONS[name]
+        names = (*action.required, *action.optional)
+        fields = {each: values.get(each, "").strip() for each in names}
+        for each in action.required:
+            if not fields[each]:
+                raise WebError(
+                    HTTPStatus.BAD_REQUEST, "E-USAGE", f"`{each}` is missing"
+                )
+        return cls(name, action, fields)
+
+    @property
+    def params(self) -> dict[str, Json]:
+        params: dict[str, Json] = {k: v for k, v in self.fields.items() if v}
+        if "node" in self.action.required:
+            params["nodes"] = [params.pop("node")]
+        if "override" in params:
+            params["override"] = [params["override"]]
+        return params
+
+    @property
+    def subject(self) -> tuple[str, str]:
+        """The path of the page that shows the effect."""
+        field = self.action.required[0]
+        section = {"balancer": "load-balancers"}.get(field, f"{field}s")
+        return section, self.fields[field]
+
+    @property
+    def command(self) -> str:
+        words = ["clusterctl", self.action.command.format(**self.fields).strip()]
+        words += [
+            f"--{each} {self.fields[each]}"
+            for each in self.action.optional
+            if self.fields[each] and f"{{{each}}}" not in self.action.command
+        ]
+        return " ".join(words)
+
+
+@router.get("/actions/{name}")
+async def show_plan(viewer: Viewer, caller: Operator, name: str) -> Response:
+    """Show what an action would do, with a form to confirm it."""
+    wanted = _Request.parse(name, viewer.request.query_params)
+    return await viewer.show_form(await _plan(caller, wanted))
+
+
+@router.post("/actions/{name}")
+async def confirm(viewer: Viewer, caller: Operator, name: str) -> Response:
+    """Commit an action if its plan is still the one that was shown."""
+    form = await read_form(viewer.request)
+    wanted = _Request.parse(name, form)
+    method, message = wanted.action.method, form.get("message", "")
+    params = {**wanted.params, "request_id": form.get("request_id") or None}
+    origin = _origin(viewer, wanted)
+    try:
+        now: Any = await caller.call(method, {**params, "dry_run": True}, TIMEOUT)
+        if now["would_change"]:  # Otherwise it is done, perhaps by a repeated POST.
+            if _digest(now) != form.get("plan"):
+                changed = await _plan(caller, wanted, message, has_changed=True)
+                return await viewer.show_form(changed)
+            reason = {"message": message} if wanted.action.takes_message else {}
+            await caller.call(method, {**params, **reason}, TIMEOUT)
+    except ApiError as error:
+        return await viewer.show_form(_refusal(wanted, error))
+    done = url(*wanted.subject, done=name, origin=origin if now["would_change"] else "")
+    return RedirectResponse(done, HTTPStatus.SEE_OTHER)
+
+
+def _origin(viewer: Viewer, wanted: _Request) -> str:
+    """Return the node that a moved resource, or its promoted role, is leaving."""
+    status = viewer.feed.status
+    for each in status["resources"] if status and wanted.name == "move" else ():
+        if each["name"] == wanted.fields["resource"]:
+            promoted = [e for e in each["members"] if e["role"] == "promoted"]
+            return next(iter((promoted or [each])[0]["nodes"]), "")
+    return ""
+
+
+async def _plan(
+    caller: Caller, wanted: _Request, message: str = "", *, has_changed: bool = False
+) -> Content:
+    action = wanted.action
+    params = {**wanted.params, "dry_run": True}
+    if action.can_interrupt:
+        params["with_state"] = True
+    outlook: OutlookDocument | None = None
+    try:
+        answer: Any = await caller.call(action.method, params, TIMEOUT)
+        if "state" in answer:
+            outlook = await analyze(
+                caller, lambda e: preview_change(e, answer["state"])
+            )
+    except ApiError as error:
+        return _refusal(wanted, error)
+    variables = {
+        "wanted": wanted,
+        "answer": answer,
+        "outlook": outlook,
+        "digest": _digest(answer),
+        "request_id": secrets.token_hex(12),
+        "message": message,
+        "has_changed": has_changed,
+    }
+    code = HTTPStatus.CONFLICT if has_changed else HTTPStatus.OK
+    return Content("plan.html", action.title.format(**wanted.fields), variables, code)
+
+
+def _refusal(wanted: _Request, error: ApiError) -> Content:
+    title = wanted.action.title.format(**wanted.fields)
+    variables = {"wanted": wanted, "fault": error.fault}
+    return Content("refused.html", title, variables, http_status(error.fault))
+
+
+def _digest(answer: Mapping[str, Any]) -> str:
+    shown = json.dumps([answer["summary"], answer["plan"]])
+    return hashlib.sha256(shown.encode()).hexdigest()[:32]

@@ -1,0 +1,218 @@
+"""Every page of the dashboard in every state of the cluster."""
+
+from collections import Counter
+from dataclasses import replace
+from functools import partial
+
+import pytest
+from lxml import html
+
+from clusterd.model.names import NodeName
+from clusterd.model.status import Hold, HoldKind
+from clusterd.model.user import Role
+from clusterd.state.command import SetHold
+from tests.fakes import dashboard_scenes as scenes
+from tests.fakes.web_site import serve_site
+from tests.unit.web.dashboard.reading import load, text
+
+PAGES = (
+    *("/", "/nodes", "/nodes/n1", "/nodes/n2", "/incidents", "/load-balancers"),
+    *("/configuration", "/configuration/1", "/load-balancers/web"),
+    *("/resources/vip", "/resources/storage", "/resources/exports"),
+    "/resources/database",
+)
+SCENES = {**scenes.SCENES, "large": partial(scenes.large, 120)}
+MISSING = {
+    "empty": {PAGES[3], *PAGES[7:]},
+    "large": {PAGES[8], *PAGES[10:]},
+}
+MARKUP = '"><img src=x onerror=alert(1)>\n\nevent: expired\n{{ 7*7 }}'
+
+
+@pytest.fixture(scope="module")
+def sites(tmp_path_factory, request):
+    """Return a function that gives a reader's or operator's client of a scene."""
+    served, clients = {}, {}
+
+    def client(scene, role=Role.OPERATE):
+        if scene not in served:
+            serving = serve_site(SCENES[scene](), tmp_path_factory.mktemp("s"))
+            served[scene] = site = serving.__enter__()
+            request.addfinalizer(partial(serving.__exit__, None, None, None))
+            clients.update(
+                {(scene, e): site.client(e) for e in (Role.READ, Role.OPERATE)}
+            )
+        return clients[scene, role]
+
+    return client
+
+
+def assert_well_formed(page):
+    """Check what the script, the content security policy and screen readers need."""
+    assert [each for each, n in Counter(page.xpath("//@id")).items() if n > 1] == []
+    assert len(page.xpath("//h1")) == 1
+    assert not page.xpath("//@style | //style | //@*[starts-with(name(), 'on')]")
+    assert page.xpath("//script/@src") == ["/static/dashboard.js"]
+    assert set(page.xpath("//img/@src")) == {"/static/icon.svg"}
+    for link in page.xpath("//@href | //@src | //@action"):
+        assert link.startswith(("/", "#", "?"))
+        assert not link.startswith("//")
+    for icon in page.xpath("//use/@href"):
+        assert page.get_element_by_id(icon[1:]).tag == "symbol"
+
+
+@pytest.mark.parametrize(
+    ("scene", "role"),
+    [*((each, Role.OPERATE) for each in SCENES), ("failing", Role.READ)],
+)
+def test_every_page_renders(sites, scene, role):
+    for path in PAGES:
+        status = 404 if path in MISSING.get(scene, ()) else 200
+
+        page = load(sites(scene, role), path, status)
+
+        assert_well_formed(page)
+        assert bool(page.xpath("//*[@id='no-quorum']")) == (scene == "without_quorum")
+        if role is Role.READ or scene == "without_quorum":
+            assert "/actions/" not in html.tostring(page, encoding="unicode")
+
+
+@pytest.mark.parametrize(
+    ("scene", "path", "element", "expected"),
+    [
+        ("healthy", "/", "health", "The cluster is healthy No problems."),
+        ("healthy", "/", "row-database", "Unpromoted Unpromoted Promoted"),
+        ("healthy", "/resources/storage", "why-data", "data is started on n2, because"),
+        ("healthy", "/resources/vip", "what-if", "n1 goes down → n2"),
+        ("healthy", "/resources/vip", "box-database", "started 3/3"),
+        ("healthy", "/resources/vip", "dependencies", "vip runs with api-clone"),
+        ("healthy", "/resources/postgres", "instances", "n3 Promoted"),
+        ("healthy", "/nodes/n2", "what-if", "one more failure would lose it"),
+        ("healthy", "/nodes/n2", "what-if", "start data n3"),
+        ("healthy", "/configuration", "text", "+load-balancers:"),
+        ("healthy", "/load-balancers", "balancer-web", "5 of 5 up"),
+        ("failing", "/", "problems", "node n2 is offline"),
+        ("failing", "/", "problems", "clusterctl node show n2"),
+        ("failing", "/", "column-n2", "offline"),
+        ("failing", "/", "summary", "no vote to spare"),
+        ("failing", "/resources/exports", "failures", "cannot bind :2049"),
+        ("failing", "/nodes/n1", "what-if", "Quorum is lost"),
+        ("failing", "/load-balancers/web", "member-api/n1:5000", "Down HTTP 503"),
+        ("failing", "/load-balancers/web", "holds", "kernel update"),
+        ("failing", "/incidents?q=lost", "incidents", "n2 is lost"),
+        ("failing", "/incidents?q=nothing", "incidents", "No match"),
+        ("without_quorum", "/nodes", "no-quorum", "n1 reaches 1 of 3 votes"),
+        ("without_quorum", "/", "column-n2", "unreachable"),
+        ("empty", "/", "matrix", "No resources yet"),
+        ("empty", "/load-balancers", "main", "No load balancers yet"),
+        ("empty", "/configuration", "main", "No configuration yet"),
+        ("large", "/", "row-compute", "117 started"),
+        ("large", "/nodes", "nodes", "Since compute-83 Offline"),
+        ("large", "/nodes?page=999", "pager", "of 123"),
+        ("large", "/nodes?q=STANDBY+remote&page=x", "nodes", "Members 2"),
+        ("large", "/nodes/compute-7", "what-if", "Quorum is kept with 3 of 3 votes"),
+        ("large", "/resources/compute", "explanation", "remote members are not shown"),
+    ],
+)
+def test_page_shows(sites, scene, path, element, expected):
+    assert expected in text(load(sites(scene), path), element)
+
+
+def test_reader_sees_scores_but_no_simulation(sites):
+    reader = sites("healthy", Role.READ)
+
+    assert "n2 Chosen" in text(load(reader, "/resources/storage"), "why-data")
+    assert "Requires the role operate" in text(load(reader, "/nodes/n2"), "what-if")
+
+
+def test_parameters_that_an_operator_has_loaded_stay_hidden_from_a_reader(sites):
+    assert scenes.PASSWORD in text(load(sites("healthy"), "/configuration"))
+
+    reader = sites("healthy", Role.READ)
+
+    changes = text(load(reader, "/configuration"), "changes")
+    assert "postgres params.password" in changes
+    assert "(changed)" in changes
+    for path in PAGES:
+        source = html.tostring(load(reader, path), encoding="unicode")
+        assert scenes.PASSWORD not in source
+        assert "first-password" not in source
+
+
+def test_names_messages_and_agent_output_stay_text(tmp_path):
+    backend = scenes.failing(agent_output=MARKUP)
+    commented = f"# <b>comment</b>\n{scenes.TEXT}".replace(scenes.PASSWORD, "'<i>x'")
+    scenes.configure(backend, commented, MARKUP, MARKUP)
+    hold = Hold(
+        kind=HoldKind.STANDBY, node=NodeName("n2"), author=MARKUP, message=MARKUP
+    )
+    backend.commit(SetHold(hold=hold))
+    backend.replicated = replace(backend.replicated, cluster=MARKUP)
+    backend.proxy_errors = {"n1": MARKUP}
+    backend.report_proxies()
+    shown = " ".join(MARKUP.split())
+
+    with serve_site(backend, tmp_path) as site:
+        client = site.client(user=MARKUP)
+        pages = {path: load(client, path) for path in PAGES}
+        for path, status in (
+            ("/?q={}&done=move&origin={}", 200),
+            ("/nodes/{}", 404),
+            ("/resources/{}", 404),
+            ("/load-balancers/{}", 404),
+            ("/actions/{}", 404),
+            ("/actions/move?resource={}", 404),
+            ("/configuration/{}", 400),
+        ):
+            pages[path] = load(
+                client, path.replace("{}", "%22%3E%3Cimg src=x%3E"), status
+            )
+
+    for page in pages.values():
+        assert_well_formed(page)
+    assert shown in text(pages["/"], "holds")
+    assert shown in text(pages["/"], "status")
+    assert shown in text(pages["/resources/exports"], "failures")
+    assert shown in text(pages["/incidents"])
+    assert shown in text(pages["/load-balancers/web"], "notes")
+    assert shown in text(pages["/configuration"], "versions")
+    assert "# <b>comment</b>" in text(pages["/configuration"], "text")
+    assert "<i>x" in text(pages["/configuration"], "changes")
+
+
+def test_login_page_is_public_and_shows_a_refusal(site):
+    client = site.client(None)
+    client.headers["Origin"] = site.url
+
+    refused = client.post("/login", data={"token": "wrong"})
+
+    assert client.get("/nodes").headers["location"] == "/login"
+    assert_well_formed(load(client, "/login"))
+    assert refused.status_code == 401
+    assert "unknown, revoked or expired" in text(html.fromstring(refused.text))
+
+
+def test_static_files_are_revalidated_and_limited_to_the_known_ones(site):
+    client = site.client(None)
+
+    tag = client.get("/static/dashboard.css").headers["etag"]
+    again = client.get("/static/dashboard.css", headers={"If-None-Match": tag})
+
+    assert again.status_code == 304
+    assert client.get("/static/__init__.py").status_code == 404
+
+
+def test_old_version_shows_its_own_changes_and_not_later_ones(tmp_path):
+    backend = scenes.healthy()
+    scenes.configure(
+        backend, scenes.TEXT.replace("203.0.113.10", "203.0.113.11"), "", ""
+    )
+
+    with serve_site(backend, tmp_path) as site:
+        client = site.client()
+        second, third = (text(load(client, f"/configuration/{n}")) for n in (2, 3))
+
+    assert "params.password" in second
+    assert "203.0.113.11" not in second
+    assert "params.ip 203.0.113.10 → 203.0.113.11" in third
+    assert "params.password" not in third

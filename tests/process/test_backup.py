@@ -53,12 +53,14 @@ def test_restored_resource_starts_only_after_the_old_daemon_is_gone():
         (old.directory / "secrets").mkdir(exist_ok=True)
         (old.directory / "secrets/ipmi").touch(0o600)
         (old.directory / "secrets/ipmi").write_text("swordfish")
-        for each in (old, new):
-            each.agent("Flag", AGENT)
+        source = old.directory / "Flag"
+        source.write_text(f"#!/bin/sh\n{AGENT}\n")
+        old.must("agent", "install", str(source), "--name=test:Flag", "--no-lint")
         assert old.apply(SITE).returncode == 0
 
-        new.must("cluster", "restore", *_back_up(old), "--wait")
+        restored = new.must("cluster", "restore", *_back_up(old), "--wait")
 
+        assert "1 resource, 1 agent, 1 secret" in restored.stdout
         refused = new.ctl("cluster", "confirm-restore", "--yes")
         assert refused.returncode == Exit.NOT_SAFE
         assert f"{old.address}: the old cluster responds" in refused.stderr
@@ -78,11 +80,20 @@ def test_large_backup_reaches_all_nodes_and_survives_a_restart():
         for number in range(VERSIONS_KEPT):
             comments = f"# {number:0998}\n" * 1000
             assert old.apply(f"resources: {{}}\n{comments}").returncode == 0
+        source, target = old.directory / "shop.ini", old.directory / "etc/shop.ini"
+        source.write_text("workers = 4\n")
+        old.must("file", "install", str(source), str(target), "--mode=640")
+        words, versions = _back_up(old), _versions(old)
+        old.end()
+        target.unlink()
 
-        new[1].must("cluster", "restore", *_back_up(old))
+        new[1].must("cluster", "restore", *words)
 
         new[2].stop()
         new[2].start()
         for each in new:
-            each.wait("the versions", lambda e=each: _versions(e) == _versions(old))
+            each.wait("the versions", lambda e=each: _versions(e) == versions)
         assert new[2].ctl("maintenance", "off").returncode == Exit.NOT_SAFE
+        new[2].wait("the file", target.exists)
+        assert target.read_text() == source.read_text()
+        assert target.stat().st_mode & 0o777 == 0o640

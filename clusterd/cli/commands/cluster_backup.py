@@ -321,6 +321,8 @@ def _describe(file: Path, found: Backup, warnings: list[str]) -> BackupDocument:
             "configuration_versions": len(state.versions),
             "resources": len(state.configuration.resources),
             "load_balancers": len(state.configuration.load_balancers),
+            "agents": sum(each.is_agent for each in state.files),
+            "files": sum(not each.is_agent for each in state.files),
             "secrets": len(found.secrets),
             "users": len(state.users),
             "tickets": tickets,

@@ -15,11 +15,15 @@ CONFIGURATION = """\
 resources:
   job: {agent: clusterd:Process, params: {command: sleep 1000, settle: 50ms}}
 """
-SLOW = "  slow: {agent: test:Gated, operations: {start: {timeout: 10min}}}\n"
+SLOW = "  slow: {agent: test:Gated, operations: {start: {timeout: 600s}}}\n"
 HANG = "import selectors, signal; selectors.DefaultSelector = signal.pause"
 GATED = """\
 case $1 in
-meta-data) echo '<resource-agent name="Gated"><actions/></resource-agent>' ;;
+meta-data)
+    echo '<resource-agent name="Gated"><parameters/><actions>'
+    printf '<action name="%s" timeout="600s"/>' start stop
+    echo '<action name="monitor" timeout="30s" interval="10s"/>'
+    echo '</actions></resource-agent>' ;;
 start) echo start >>"$0.calls"; read -r _ <"$0.gate"; touch "$0.on" ;;
 stop) rm -f "$0.on" ;;
 monitor) test -e "$0.on" || exit 7 ;;
@@ -72,7 +76,8 @@ def test_reload_waits_for_a_running_operation_and_keeps_the_resources(node):
     agent = node.agent("Gated", GATED)
     os.mkfifo(f"{agent}.gate")
     calls = agent.with_suffix(".calls")
-    node.apply(CONFIGURATION + SLOW)
+    applied = node.apply(CONFIGURATION + SLOW)
+    assert applied.returncode == 0, applied.stderr
     node.wait("a start", lambda: calls.exists() and bool(job_pids(node)))
     old, job = helper_pids(node), job_pids(node)
 

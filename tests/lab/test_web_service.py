@@ -67,6 +67,8 @@ def test_unit_runs_unprivileged_and_sees_only_its_own_socket():
             "mkdir -p /etc/clusterd && cd /etc/clusterd && openssl req -x509 -nodes"
             " -newkey rsa:2048 -subj /CN=localhost -keyout web.pem -out web.pem"
         )
+        # As on a real host; systemd mounts credentials from another namespace.
+        shell("mount --make-shared /run")
         host.add({"clusterd-web.service.d/tls.conf": TLS})
         shell("systemctl restart clusterd-web")
         host.wait_until(
@@ -91,7 +93,7 @@ def test_link_of_the_kept_demo_logs_chromium_in_by_address_and_by_name():
                 base, page = link.partition("/login")[0], browser.new_page()
                 page.goto(link.strip())
                 page.wait_for_url(f"{base}/")
-                assert page.goto(f"{base}/api/v1/status").json()["cluster"] == "demo"
+                assert page.goto(f"{base}/api/v1/status").json()["node"] == "n1"
     finally:
         destroy = re.search(r"to destroy it: (.*)", output)[1]
         subprocess.run(["sh", "-c", destroy], check=True)

@@ -74,6 +74,26 @@ def test_dead_daemon_is_shown_and_hides_the_actions(page, site):
     assert page.locator(".when-stale").is_visible()
 
 
+def test_lost_quorum_hides_the_button_of_an_open_plan(page, site):
+    page.goto(f"{site.url}/actions/standby?node=n2")
+
+    site.backend.has_quorum = False
+
+    page.locator("#no-quorum").wait_for()
+    assert not page.get_by_role("button", name="Put in standby").is_visible()
+
+
+def test_phone_starts_the_graph_at_the_resource_itself(page, site):
+    page.set_viewport_size({"width": 360, "height": 700})
+    page.goto(f"{site.url}/resources/vip")
+    page.locator("#box-vip").wait_for()
+    page.reload()  # The graph is now part of the page as it loads.
+
+    box = page.locator("#box-vip").bounding_box()
+
+    assert 0 <= box["x"] <= 360 - box["width"]
+
+
 def test_ended_session_returns_to_the_login_page(page, site):
     (cookie,) = (e for e in page.context.cookies() if e["name"].endswith(site.url[-5:]))
 

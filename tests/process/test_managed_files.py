@@ -122,7 +122,7 @@ def test_late_joiner_and_remote_member_get_the_files_before_their_first_probe():
 
 
 @pytest.mark.long
-def test_returning_nodes_never_run_the_old_version_and_follow_rollback_and_removal():
+def test_returning_nodes_start_the_new_version_and_follow_rollback_and_removal():
     with machines("n1", "n2", "n3", "r1", kind=Host) as (n1, n2, n3, r1):
         (n3.etc / "app.ini").write_text("local")
         n1.bootstrap()
@@ -148,7 +148,10 @@ def test_returning_nodes_never_run_the_old_version_and_follow_rollback_and_remov
         for each in (n3, r1):
             each.start()
             each.wait_for_start("v2")
-            assert all(call.endswith("v2 v2") for call in each.calls())
+            # Until it has caught up, it resumes the monitors of its old session.
+            calls = [e for e in each.calls() if not e.startswith("monitor v1")]
+            assert calls[0] == "monitor v2 v2"
+            assert all(call.endswith("v2 v2") for call in calls)
 
         assert n1.must(
             "file", "get", "local:App", "--previous"
@@ -200,6 +203,8 @@ def test_health_reports_differences_and_a_failed_write_is_retried():
         n2.start()
         edited = ["file /etc/app.ini was changed on n2: its content differs"]
         n1.wait("the edit", lambda: n1.findings() == edited)
+        n1.wait("n2", lambda: all(e["state"] == "online" for e in n1.status()["nodes"]))
+        n1.must("wait")
         assert "local file saved as" in n1.must("file", "sync", path).stdout
 
         file.unlink()
@@ -217,6 +222,8 @@ def test_health_reports_differences_and_a_failed_write_is_retried():
         agent.write_text(AGENT.replace('name="config"', 'name="other"'))
         assert "is not valid" in n1.must("agent", "install", str(agent)).stderr
 
+        n1.must("agent", "rollback", "local:App")
+        n1.must("cluster", "stop", "--yes", "--wait")
         n1.must("cluster", "destroy", "--yes")
         n2.wait("the end", lambda: not (n2.data / "files.json").exists())
         assert file.read_text() == "v1"

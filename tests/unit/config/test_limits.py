@@ -19,9 +19,9 @@ from clusterd.config.load_balancers.values import TEXT_MAX
 from clusterd.config.loader import load
 from clusterd.config.schema_load_balancers import TIMEOUT_MAX
 from clusterd.host.runner_protocol import LINE_MAX
-from clusterd.model import attribute, names, replicas, score
+from clusterd.model import attribute, managed_file, names, replicas, score
 from clusterd.policy.unpack import clone_options
-from clusterd.state import attributes, configuration, users
+from clusterd.state import attributes, configuration, files, users
 from clusterd.state.load_balancers import api_records
 
 PAGE = Path(__file__).parents[3] / "docs/reference/limits.md"
@@ -42,6 +42,9 @@ ENFORCED = {
     "Name in the configuration": max(n for n in range(999) if values.is_name("a" * n)),
     "Parameter name": max(n for n in range(999) if values.is_key("a" * n)),
     "Duration in the configuration": values.DURATION_MAX,
+    "Managed file": managed_file.FILE_BYTES_MAX,
+    "Managed files": files.FILES_MAX,
+    "All managed files": files.TOTAL_BYTES_MAX,
     "Score": score.INFINITY,
     "Clone instances": clone_options.INSTANCES_MAX,
     "Bundle replicas": replicas.REPLICAS_MAX,

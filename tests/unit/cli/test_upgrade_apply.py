@@ -29,7 +29,8 @@ def run(server, tmp_path):
 
 
 def test_coordinator_goes_last_and_a_second_run_does_nothing(fleet, run):
-    assert "on n1, n2, n3: daemon, guard, runner" in run("cluster health").stdout
+    health = " ".join(run("cluster health").stdout.split())
+    assert "on n1, n2, n3: daemon, guard, runner" in health
     assert (run("cluster upgrade").code, run(f"{APPLY} --dry-run").code) == (10, 10)
     assert fleet.reloads == []
 

@@ -13,7 +13,14 @@ from clusterd.net.certificate_files import save_ca
 from clusterd.net.witness_limits import witness_may_send
 from clusterd.raft.entry import Entry, EntryKind
 from clusterd.raft.message import Message, MessageKind
-from clusterd.state.command import CleanUp, Intend, IssueToken, Proposal, RollBackFile
+from clusterd.state.command import (
+    CleanUp,
+    Intend,
+    IssueToken,
+    Proposal,
+    Restore,
+    RollBackFile,
+)
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.replicated import Replicated
 from clusterd.wire.command import command_to_bytes
@@ -80,6 +87,11 @@ def _proposal(command):
         (EntryKind.NORMAL, _proposal(IssueToken(digest="d", expires_wall=1.0)), False),
         (EntryKind.NORMAL, _proposal(Intend()), False),
         (EntryKind.NORMAL, _proposal(RollBackFile(name="a:B")), False),
+        (
+            EntryKind.NORMAL,
+            _proposal(Restore(saved=Replicated(), fingerprint="", base=0)),
+            False,
+        ),
         (EntryKind.NORMAL, b"garbage", False),
         (EntryKind.CONF_CHANGE_V2, b"", False),
     ],

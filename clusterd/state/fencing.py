@@ -6,6 +6,7 @@ from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Proof
 from clusterd.state.command import EndFencing, Release, StartFencing
+from clusterd.state.configuration import UNCONFIRMED_RESTORE
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.membership import is_releasable, release
 from clusterd.state.replicated import Replicated
@@ -25,6 +26,8 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
     member = state.member(command.target)
     if member is None:
         return state, unknown_node(command.target)
+    if state.awaits_confirmation and command.action is not FenceAction.ON:
+        return state, UNCONFIRMED_RESTORE  # The devices may control the old hosts.
     for known in state.fencings:
         wanted = (known.target, known.action) == (command.target, command.action)
         if wanted and known.is_pending:

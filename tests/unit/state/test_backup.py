@@ -7,10 +7,12 @@ import pytest
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.balancer_state import BalancerState
 from clusterd.model.cib import CibConstraint
+from clusterd.model.fencing import FenceAction
 from clusterd.model.status import Hold, HoldKind, Operation, Status
 from clusterd.model.user import Role, User
 from clusterd.state import command as commands
 from clusterd.state.backup import COPIED_FIELDS, Backup, is_empty, saved_part
+from clusterd.state.configuration import UNCONFIRMED_RESTORE
 from clusterd.state.load_balancers.api_records import declared_configuration
 from clusterd.state.operations import rejection_reason
 from clusterd.state.replicated import Replicated
@@ -259,3 +261,15 @@ def test_cluster_with_only_users_is_empty_but_not_one_with_a_ticket():
 
     _set(new, AttributeKind.TICKET, "mail", "granted")
     assert not is_empty(new.state())
+
+
+def test_operator_cannot_fence_a_node_until_the_restore_is_confirmed(old):
+    new = _restore(_fresh(), _saved(old))
+    fence = commands.StartFencing(
+        target="n3", action=FenceAction.OFF, reason="hangs", by_operator=True
+    )
+
+    assert new.commit(fence) == UNCONFIRMED_RESTORE
+    assert not new.state().fencings
+    _confirmed(new)
+    assert isinstance(new.commit(fence), Accepted)

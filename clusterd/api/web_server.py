@@ -170,7 +170,7 @@ class WebServer(ApiServer):
             )
         declared = {each.rstrip("?") for each in method.args.split()}
         declared -= _WITHHELD_ARGUMENTS.get(method.name, set())
-        if method.build is not None:
+        if method.build is not None and not is_limited:
             declared.add("with_state")
         if unknown := sorted(request.args.keys() - declared):
             raise usage_error(

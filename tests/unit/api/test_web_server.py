@@ -15,6 +15,7 @@ from clusterd.model.user import Role, TokenScope
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data
 from tests.fakes.backend import CONFIGURATION, FakeBackend
+from tests.fakes.lbaas import DECLARED, backend_with
 from tests.fakes.user_tokens import add_token
 
 UNLIMITED = WebBudget(loop_burst=1e6, planner_burst=1e6)
@@ -136,6 +137,20 @@ def test_state_of_a_dry_run_has_no_credentials(tmp_path):
     state = from_data(Replicated, socket.run(dry_run))
 
     assert (len(state.members), state.user_tokens) == (3, ())
+
+
+def test_token_for_load_balancers_gets_no_state_from_a_dry_run(tmp_path):
+    socket = Socket(tmp_path, backend_with(DECLARED))
+    token = add_token(socket.backend, Role.ADMIN, scope=TokenScope.LOAD_BALANCERS)
+    args = {"balancer": "web", "server": "192.0.2.21:8080", "dry_run": True}
+
+    async def outcomes():
+        return [
+            await socket.outcome("lb-drain", token, **args),
+            await socket.outcome("lb-drain", token, **args, with_state=True),
+        ]
+
+    assert socket.run(outcomes) == ["done", "E-USAGE"]
 
 
 def test_request_beyond_the_limit_of_open_ones_is_refused(tmp_path):

@@ -124,13 +124,28 @@ def _status(paths: Paths) -> StatusDocument | None:
 
 
 def _active_here(status: StatusDocument) -> list[str]:
+    """Return the resources that run here, are starting or stopping, or did not stop."""
+
     def is_here(resources: Iterable[ResourceDocument]) -> bool:
         return any(
             status["node"] in each["nodes"] or is_here(each["members"])
             for each in resources
         )
 
-    return [each["name"] for each in status["resources"] if is_here([each])]
+    node, resources = status["node"], status["resources"]
+    names = [each["name"] for each in resources if is_here([each])]
+    names += (
+        each["resource"]
+        for each in status["operations"]
+        if each["node"] == node and each["operation"] != "monitor"
+    )
+    if any(each["state"] == "blocked" for each in resources):
+        names += (
+            each["resource"]
+            for each in status["failures"]
+            if each["node"] == node and each["operation"] == "stop"
+        )
+    return [*dict.fromkeys(names)]
 
 
 def _is_listening(path: Path) -> bool:

@@ -15,6 +15,8 @@ from clusterd.config.values import InvalidValueError
 
 PAGE_MAX = 1000
 PARAMETERS_MAX = 100
+"""Each item of a comma-separated list counts: it costs a pass over the documents."""
+SORT_KEYS_MAX = 8
 
 _ALIASES = {
     "loadbalancer_id": "loadbalancers",
@@ -49,8 +51,10 @@ class Query:
     @classmethod
     def parse(cls, keys: Collection[str], parameters: Sequence[str]) -> "Query":
         """Parse `NAME=VALUE` texts. Raises RequestRefusedError."""
-        if len(parameters) > PARAMETERS_MAX:
-            raise usage_error(f"a request can have {PARAMETERS_MAX} query parameters")
+        if len(parameters) + sum(e.count(",") for e in parameters) > PARAMETERS_MAX:
+            raise usage_error(
+                f"a request can have {PARAMETERS_MAX} query parameters and list items"
+            )
         given: dict[str, list[str]] = {}
         for name, _, value in (each.partition("=") for each in parameters):
             given.setdefault(name, []).append(value)
@@ -69,6 +73,8 @@ class Query:
             raise usage_error("`sort_dir` needs a `sort_key`")
         directions += [""] * (len(names) - len(directions))
         pairs = [each.partition(":")[::2] for each in _split(given.pop("sort", []))]
+        if len(pairs) + len(names) > SORT_KEYS_MAX:
+            raise usage_error(f"a request can have {SORT_KEYS_MAX} sort keys")
         for name, direction in (*pairs, *zip(names, directions, strict=True)):
             if direction not in ("", "asc", "desc"):
                 raise usage_error("the sort direction must be `asc` or `desc`")

@@ -203,7 +203,9 @@ def read_regex(text: str) -> str:
     read_line(text)
     try:
         with warnings.catch_warnings(action="ignore"):  # About `[[:alpha:]]`.
-            re.compile(text)
+            # As bytes, like HAProxy. Each range of Unicode characters would also take
+            # milliseconds to compile, and the daemon's event loop calls this.
+            re.compile(text.encode())
     except (re.error, OverflowError, RecursionError) as error:
         raise InvalidValueError(
             f"invalid regular expression: {error}",

@@ -156,6 +156,12 @@ RULE = {"type": "HEADER", "compare_type": "EQUAL_TO", "key": "X", "value": "y"}
         ("rule", {**RULE, "value": "y\n  lua-load x"}, "E-USAGE", "one line"),
         ("rule", {**RULE, "key": "X) y"}, "E-USAGE", "header or cookie name"),
         ("rule", {**RULE, "compare_type": "REGEX", "value": "("}, "E-USAGE", "regular"),
+        (
+            "rule",
+            {**RULE, "compare_type": "REGEX", "value": r"(?i)[ -\uffff]"},
+            "E-USAGE",
+            "regular",
+        ),
     ],
 )
 def test_invalid_object_is_refused(api, ids, kind, body, code, text):
@@ -562,6 +568,17 @@ def test_query_selects_and_orders(api, ids, query, names):
 )
 def test_unknown_query_parameter_is_refused(api, query):
     assert api.fault("lbaas-list", kind="pool", query=[query]).code == "E-USAGE"
+
+
+@pytest.mark.parametrize(
+    ("name", "count"), [("sort", 9), ("sort_key", 9), ("fields", 101), ("tags", 101)]
+)
+def test_list_within_a_query_parameter_is_limited(api, name, count):
+    """Each item costs the event loop a pass over all objects."""
+    allowed, refused = (f"{name}={','.join(['id'] * n)}" for n in (count - 1, count))
+
+    api.call("lbaas-list", kind="pool", query=[allowed])
+    assert api.fault("lbaas-list", kind="pool", query=[refused]).code == "E-USAGE"
 
 
 def test_parent_filters_follow_the_links(api, ids):

@@ -10,6 +10,7 @@ import pytest
 
 from clusterd.agents import metadata
 from clusterd.api import arguments, protocol, server
+from clusterd.api.lbaas import query
 from clusterd.cli import assignments
 from clusterd.config import report, text_checks, values, yaml_tree
 from clusterd.config.cib import document
@@ -56,6 +57,7 @@ ENFORCED = {
     "Attributes in one of them": api_records.TEXT_MAX,
     "Objects in all of them": api_records.TOTAL_OBJECTS_MAX,
     "Attributes in all of them": api_records.TOTAL_TEXT_MAX,
+    "Query parameters in a request to it": query.PARAMETERS_MAX,
     "Load balancer timeout": TIMEOUT_MAX,
     "Conditions in a route": routes.MATCHES_MAX,
     "Diagnostics": report.SHOWN_MAX,

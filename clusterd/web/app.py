@@ -93,6 +93,9 @@ def _as_api_error(request: Request, error: Exception) -> ApiError:
         return WebError(error.status_code, "E-USAGE", str(error.detail))
     if isinstance(error, RequestValidationError):
         first = error.errors()[0]
+        if first["type"] == "json_invalid" or tuple(first["loc"]) == ("body",):
+            hint = "send it with `Content-Type: application/json`, as curl --json does"
+            return WebError(400, "E-USAGE", "the body is not a JSON object", hint)
         place = ".".join(map(str, first["loc"]))
         return WebError(400, "E-USAGE", f"invalid {place}: {first['msg']}")
     _log.error("%s %r failed", request.method, request.scope["path"], exc_info=error)

@@ -9,13 +9,13 @@ from dataclasses import dataclass, replace
 from typing import Any, cast
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Request
+from clusterd.api.protocol import WEB_SOCKET, Request
 from clusterd.host.clock import wall_time
 from clusterd.model.user import Role, TokenScope
 from clusterd.state.documents import HistoryDocument
 from clusterd.state.user_tokens import TOKENS_MAX
 from clusterd.web.daemon_client import DaemonClient
-from clusterd.web.errors import http_status
+from clusterd.web.errors import WebError, http_status
 
 CACHE_SECONDS = 10.0
 TIMEOUT = 5.0
@@ -70,6 +70,10 @@ class IdentityCache:
                 return known
             raise
         self.forget(token)
+        if "scope" not in found:  # Only the web socket checks tokens.
+            text = "clusterd-web is not connected to the daemon's web socket"
+            hint = f"--socket must name {WEB_SOCKET} in the daemon's run directory"
+            raise WebError(503, "E-UNREACHABLE", text, hint)
         if len(self._known) >= TOKENS_MAX:
             del self._known[next(iter(self._known))]
         self._known[token] = Identity(

@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Annotated, Any, Literal, TypedDict
 
-from fastapi import APIRouter, Body, Depends, Header, Query, Response
+from fastapi import APIRouter, Body, Depends, Header, Query, Request, Response
 from fastapi.responses import StreamingResponse
 from pydantic import BaseModel, ConfigDict, Field, create_model
 
@@ -28,10 +28,21 @@ from clusterd.policy.events import Event, NodeChange, NodeEvent, QuorumEvent
 from clusterd.state.documents import HistoryDocument, StatusDocument
 from clusterd.web import analysis
 from clusterd.web.auth import Caller, Feed, WebCaller, with_role
+from clusterd.web.errors import WebError
 from clusterd.web.feed import StatusFeed
 from clusterd.web.openapi import documented_responses
 
-router = APIRouter(prefix="/api/v1", tags=["cluster"])
+
+async def _refuse_query_of_post(request: Request) -> None:
+    """FastAPI would ignore it, so `?dry_run=true` would make the change."""
+    if request.method == "POST" and request.query_params:
+        text = "a POST request takes no query parameters; nothing was done"
+        raise WebError(400, "E-USAGE", text, "put the arguments into the JSON body")
+
+
+router = APIRouter(
+    prefix="/api/v1", tags=["cluster"], dependencies=[Depends(_refuse_query_of_post)]
+)
 
 KEEPALIVE_SECONDS = 15.0
 NODES_MAX = 1000

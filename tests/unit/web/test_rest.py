@@ -1,15 +1,20 @@
 """The REST API, the probes and the checks that every request passes."""
 
+import asyncio
 import json
 import socket
 
 import jsonschema
 import pytest
 
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import WEB_REQUEST_BYTES
 from clusterd.model.user import Role
 from clusterd.state.command import RevokeUserToken
+from clusterd.web.daemon_client import DaemonClient
+from clusterd.web.identities import IdentityCache
 from scripts.lab.waiting import wait_until
+from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 from tests.fakes.web_site import serve_site
 
@@ -76,6 +81,8 @@ def test_standby_and_online_change_the_node_and_fail_without_quorum(site):
         ("events", {"follow": "true"}, None, 400),
         ("events", {"since_wall": "nan"}, None, 400),
         ("move", {}, {"resource": "vip", "dryrun": True}, 400),
+        ("move", {"dry_run": "true"}, {"resource": "vip"}, 400),
+        ("simulate", {"node_fail": "n1"}, {}, 400),
         ("move", {}, {"resource": "vip", "dry_run": "no"}, 400),
         ("move", {}, {"resource": "\ud800"}, 400),
         ("move", {}, {"resource": "<b>"}, 404),
@@ -97,6 +104,30 @@ def test_response_matches_the_openapi_document(admin, path, query, body, status)
     declared = document["paths"][path][method]["responses"][str(status)]
     schema = declared["content"]["application/json"]["schema"]
     jsonschema.Draft202012Validator({**document, **schema}).validate(response.json())
+
+
+@pytest.mark.parametrize(
+    ("content", "kind"),
+    [("{}", "x-www-form-urlencoded"), ("{", "json"), ("[]", "json"), ("", "json")],
+)
+def test_body_that_is_no_json_object_is_refused_with_a_hint(admin, content, kind):
+    headers = {"Content-Type": f"application/{kind}"}
+
+    response = admin.post("/api/v1/move", content=content, headers=headers)
+
+    assert response.status_code == 400
+    assert "application/json" in response.json()["error"]["hint"]
+
+
+def test_token_is_refused_on_the_socket_that_does_not_check_it(tmp_path):
+    backend, path = FakeBackend.with_nodes("n1"), tmp_path / "api.sock"
+    identities = IdentityCache(DaemonClient(path))
+
+    with (
+        ApiServerThread(backend, str(path)).serving(),
+        pytest.raises(ApiError, match="not connected to the daemon's web socket"),
+    ):
+        asyncio.run(identities.identify("cdt_0", "127.0.0.1"))
 
 
 def test_simulated_failure_moves_the_resource(admin):

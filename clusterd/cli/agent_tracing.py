@@ -17,6 +17,12 @@ from clusterd.host.process import SDK_INTERPRETER
 _SHELLS = frozenset({"sh", "bash", "dash", "ksh", "mksh", "zsh", "busybox"})
 _TRACE_MAX_BYTES = 8 << 20
 """Only the end of a longer trace is shown."""
+_PYTHON_TRACER = (
+    "import sys, sysconfig, trace;"
+    " sys.argv[1:1] = '--trace', '--ignore-dir', sysconfig.get_path('stdlib');"
+    " trace.main()"
+)
+"""Trace all but the standard library, which only the agent's interpreter can locate."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,15 +68,14 @@ def _trace_command(agent: LocalAgent) -> tuple[str, ...]:
     if program.startswith("python") or program == SDK_INTERPRETER:
         python = command_line(agent.file, "")[0]
         python = command_args[0] if python == str(agent.file) else python
-        ignore = "--ignore-dir=/usr/lib:/usr/local/lib"
-        return (python, "-m", "trace", "--trace", ignore, str(agent.file))
+        return (python, "-c", _PYTHON_TRACER, str(agent.file))
     raise _cannot_trace(f"{agent.file} is neither a shell nor a Python program")
 
 
 def _wrapper_script(command_args: tuple[str, ...], trace: Path) -> str:
     """Return a script that writes the trace to a file and the exit reason to stderr."""
     command, file = shlex.join(command_args), shlex.quote(str(trace))
-    stdout = f">{file} 2>&1" if "trace" in command_args else f"2>{file}"
+    stdout = f">{file} 2>&1" if _PYTHON_TRACER in command_args else f"2>{file}"
     return (
         "#!/bin/sh\n"
         f'{command} "$@" {stdout}\n'

@@ -114,6 +114,9 @@ def _resolve_name(text: str, directories: Sequence[Path]) -> AgentName:
 
 
 def _unknown_agent_error(name: str, directories: Sequence[Path]) -> ApiError:
+    if os.path.isfile(name):  # noqa: PTH113  # Path.is_file raises for a long name.
+        text = f'no agent "{name}" on this node. Did you mean the file ./{name}?'
+        return _agent_error("E-UNKNOWN-AGENT", text)
     names = list(map(str, list_all_agents(directories)))
     near = get_close_matches(name, names, n=1, cutoff=0.4)
     tail = f" Did you mean {near[0]}?" if near else ""

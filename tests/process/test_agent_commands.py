@@ -287,6 +287,16 @@ def test_trace_goes_to_stderr_and_keeps_result(shop: Path) -> None:
     assert result.code == 1
 
 
+def test_python_trace_omits_the_standard_library(tmp_path: Path) -> None:
+    file = tmp_path / "Mine"
+    assert agent("new", file).code == 0
+
+    result = agent("trace", file, "meta-data")
+
+    assert "Mine(4): " in result.err
+    assert "importlib" not in result.err
+
+
 def test_shipped_agent_is_found_by_type() -> None:
     result = agent("show", "VIP")
 

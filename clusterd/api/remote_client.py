@@ -49,7 +49,7 @@ class RemoteClient(Client):
                     "the node's certificate was not issued by the CA in your"
                     " credentials file"
                 )
-                command = f"clusterctl user create {self.author}"
+                command = f"clusterctl user create {self.author} --role ROLE"
                 hint = f"to get new credentials, run on a cluster node: {command}"
             except OSError as error:
                 cause = describe_os_error(error)

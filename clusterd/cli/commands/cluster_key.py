@@ -138,6 +138,7 @@ def print_rotation(session: Session, rotation: AuthorityDocument) -> None:
     for each in rotation["users"]:
         session.inform(
             f"user {each} needs new credentials: clusterctl user create {each}"
+            " --role ROLE (`clusterctl user list` shows the role)"
         )
     if left_out := rotation.get("left_out"):
         session.write(f"left out: {', '.join(left_out)}")

@@ -114,7 +114,8 @@ def list_users(session: Session) -> None:
             [
                 each["name"],
                 each["role"],
-                format_clock(each["expires_wall"], now, time.localtime),
+                format_clock(each["expires_wall"], now, time.localtime)
+                + (" (expired)" if each["expires_wall"] <= now else ""),
             ]
             for each in users
         ]

@@ -68,7 +68,7 @@ class Directory:
             with os.fdopen(descriptor, "wb") as file:
                 file.write(content)
                 file.flush()
-                os.fchown(descriptor, facts.uid, facts.gid)
+                _set_owner(descriptor, facts)
                 os.fchmod(descriptor, facts.mode)
                 os.fsync(descriptor)
             self.rename(temporary, name)
@@ -149,3 +149,11 @@ def _link_target(parent: int, name: str, path: Path, *, create: bool) -> Path | 
         return Path(os.readlink("", dir_fd=entry))
     finally:
         os.close(entry)
+
+
+def _set_owner(descriptor: int, facts: FileFacts) -> None:
+    try:
+        os.fchown(descriptor, facts.uid, facts.gid)
+    except OSError as error:
+        text = f"cannot set the owner to {facts.uid}:{facts.gid}: {error.strerror}"
+        raise OSError(error.errno, text) from None

@@ -5,11 +5,13 @@ from pathlib import Path
 from typing import NotRequired, TypedDict, cast
 
 import click
+from click.core import ParameterSource
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Fault, Json
+from clusterd.api.protocol import SOCKET_PATH, Fault, Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session, now_wall
 
@@ -107,6 +109,13 @@ def extend(session: Session, data: Path, *, yes: bool) -> None:
     from clusterd.net.ca_extension import extend_stored_ca  # noqa: PLC0415
     from clusterd.net.errors import CertificateError  # noqa: PLC0415
 
+    source = click.get_current_context().get_parameter_source("data")
+    is_elsewhere = session.context or session.socket_path != SOCKET_PATH
+    if is_elsewhere and source is ParameterSource.DEFAULT:
+        raise CommandLineError(
+            "this command changes files on this machine, not the selected context or"
+            " socket; name the daemon's directory with --data DIR"
+        )
     if not yes:
         clock = f"this machine's clock says {_date(now_wall())}"
         session.confirm(

@@ -104,7 +104,7 @@ def test_expired_certificate_is_reported_by_both_sides() -> None:
             from_one = await one.wait_for_note("peer-unreachable")
             from_two = await two.wait_for_note("peer-unreachable")
 
-        assert "the peer's certificate has expired" in from_one.text
+        assert "certificate or the cluster CA has expired" in from_one.text
         assert "the peer rejects this node's certificate" in from_two.text
         assert "the certificate of `node2` expired on" in from_two.text
 

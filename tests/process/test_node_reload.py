@@ -9,7 +9,7 @@ import pytest
 
 from tests.process.local_daemon import machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.long]
 
 CONFIGURATION = """\
 resources:
@@ -95,7 +95,6 @@ def test_reload_waits_for_a_running_operation_and_keeps_the_resources(node):
     assert "lost" not in node.log
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("process", "statement", "reason"),
     [

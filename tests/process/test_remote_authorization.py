@@ -160,7 +160,10 @@ def test_its_own_socket_refuses_or_answers_from_its_own_part(nodes):
     assert {outcomes[name] for name in METHODS.keys() - SERVED} == {"E-REMOTE"}
     assert {name: outcomes[name] for name in SERVED & outcomes.keys()} == {
         "attribute-set": "E-REMOTE",
+        "builds": "E-REMOTE",
         "cluster-join": "E-USAGE",
+        "node-address": "E-USAGE",
+        "node-reload": "E-REMOTE",
         "online": "E-REMOTE",
         "standby": "E-REMOTE",
         "wait": "E-USAGE",

@@ -197,7 +197,7 @@ def test_access_file_from_before_a_ca_rotation_gets_a_hint(
         assert (
             "not issued by the CA in your credentials file" in refused.value.fault.text
         )
-        assert refused.value.fault.hint.endswith("clusterctl user create alice")
+        assert refused.value.fault.hint.endswith("user create alice --role ROLE")
 
     site.run(scenario)
 

@@ -137,7 +137,9 @@ def test_all_voters_and_a_remote_member_move_at_once(cluster: Cluster) -> None:
     cluster.wait("no overrides", lambda: not any(map(_has_overrides, hosts)), TIMEOUT)
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd")
+@pytest.mark.skipif(
+    os.geteuid() != 0 or not can_boot_systemd(), reason="needs root and systemd"
+)
 def test_service_waits_for_an_address_that_appears_late_at_boot() -> None:
     add_address = ("ip", "address", "add", "192.0.2.1/32", "dev", "lo")
     with host_disk() as disk:

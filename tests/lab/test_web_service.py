@@ -78,7 +78,9 @@ def test_unit_runs_unprivileged_and_sees_only_its_own_socket():
 
 @pytest.mark.skipif(not shutil.which("chromium"), reason="needs Chromium")
 def test_link_of_the_kept_demo_logs_chromium_in_by_address_and_by_name():
-    playwright = pytest.importorskip("playwright.sync_api")
+    playwright = pytest.importorskip(
+        "playwright.sync_api", reason="run scripts/prepare browser"
+    )
     demo = (sys.executable, "-m", "scripts.lab.demo", "--faults", "none", "--keep")
     output = subprocess.check_output(demo, cwd=TREE, text=True)
     try:

@@ -17,8 +17,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from scripts.lab.rack import NETWORK, Rack, cgroup2_root, wait_until
 from scripts.lab.traffic import Traffic
-from tests.lab.matrix.rack import NETWORK, Rack, cgroup2_root, wait_until
 from tests.lab.systemd_host import can_boot_systemd
 from tests.lab.test_rolling_upgrade import PORT, REQUEST_TIMEOUT, SERVER
 

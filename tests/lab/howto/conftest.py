@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.lab.matrix.rack import cgroup2_root
+from scripts.lab.rack import cgroup2_root
 from tests.lab.systemd_host import can_boot_systemd
 
 

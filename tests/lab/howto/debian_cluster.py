@@ -13,11 +13,11 @@ from pathlib import Path
 import clusterd
 from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import ROOT
+from scripts.lab.rack import Rack, call, wait_until
 from scripts.lab.testbed import boot_now
 from scripts.lab.topology import NETWORK, VIP
 from scripts.lab.traffic import Traffic, outage
 from tests.lab.howto.page import TIMEOUT, shell
-from tests.lab.matrix.rack import Rack, call, wait_until
 
 WATCH_SECONDS = 5.0
 """Longer than a lease, so that an address that is not renewed is missed."""

@@ -10,8 +10,8 @@ import pytest
 
 import clusterd
 from scripts.lab.cluster import ROOT
+from scripts.lab.rack import Rack, cgroup2_root
 from tests.lab.howto.page import TIMEOUT, follow, section, shell
-from tests.lab.matrix.rack import Rack, cgroup2_root
 from tests.lab.systemd_host import can_boot_systemd
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]

@@ -7,10 +7,10 @@ import sys
 import pytest
 
 from scripts.lab.cluster import ROOT
+from scripts.lab.rack import wait_until
 from scripts.lab.topology import VIP
 from tests.lab.howto.debian_cluster import debian_cluster, form_cluster
 from tests.lab.howto.page import TIMEOUT, follow, section, shell
-from tests.lab.matrix.rack import wait_until
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.usefixtures("systemd")]
 

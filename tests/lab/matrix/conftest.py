@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from scripts.lab.rack import cgroup2_root
 from tests.lab.matrix.kinds import OCF_ROOT, POSTGRES
-from tests.lab.matrix.rack import cgroup2_root
 
 PROGRAMS = (
     "/lib/systemd/systemd",

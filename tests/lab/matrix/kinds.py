@@ -5,7 +5,7 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.lab.matrix.rack import NETWORK, NETWORK6
+from scripts.lab.rack import NETWORK, NETWORK6
 
 UNITS = "/etc/systemd/system"
 OCF_ROOT = "/usr/lib/ocf"

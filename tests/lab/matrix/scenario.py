@@ -14,9 +14,9 @@ from pathlib import Path
 import clusterd
 from clusterd.api.client import ApiError, LocalClient
 from scripts.lab.host import LabError
+from scripts.lab.rack import Rack, wait_until
 from tests.lab.matrix import observer
 from tests.lab.matrix.kinds import CLEAN_DATABASE, COMMON_FILES, UNITS
-from tests.lab.matrix.rack import Rack, wait_until
 
 TREE = Path(__file__).resolve().parents[3]
 STOP_TIMEOUT = "12s"

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from scripts.lab.host import LabError
+from scripts.lab.rack import call, wait_until
 from tests.lab.matrix.kinds import KINDS
-from tests.lab.matrix.rack import call, wait_until
 from tests.lab.matrix.scenario import booted
 
 pytestmark = pytest.mark.lab

@@ -11,7 +11,9 @@ import signal
 import subprocess
 import threading
 import time
+from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Self
 
 from scripts.lab.host import LabError
 
@@ -22,7 +24,7 @@ _JOIN_CGROUP = ("sh", "-c", 'mkdir -p "$0" && echo $$ >"$0/cgroup.procs" && exec
 _ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"}
 
 
-def call(*command, timeout=60.0):
+def call(*command: object, timeout: float = 60.0) -> str:
     """Run a command and return its output. Raises LabError if it fails."""
     done = subprocess.run(
         list(map(str, command)),
@@ -39,7 +41,9 @@ def call(*command, timeout=60.0):
     return done.stdout
 
 
-def wait_until(what, condition, timeout, period=0.1):
+def wait_until(
+    what: str, condition: Callable[[], object], timeout: float, period: float = 0.1
+) -> None:
     """Poll until `condition` holds. Raises LabError after `timeout` seconds."""
     deadline = time.monotonic() + timeout
     while not condition():
@@ -48,7 +52,7 @@ def wait_until(what, condition, timeout, period=0.1):
         time.sleep(period)
 
 
-def cgroup2_root():
+def cgroup2_root() -> Path | None:
     """Return the mount point of the unified cgroup hierarchy, or None."""
     mounts = map(str.split, Path("/proc/mounts").read_text().splitlines())
     return next((Path(each[1]) for each in mounts if each[2] == "cgroup2"), None)
@@ -61,16 +65,21 @@ class Rack:
     its root and runs `shared/install`.
     """
 
-    def __init__(self, directory, *, hosts, read_only=()):
+    def __init__(
+        self, directory: Path, *, hosts: int, read_only: Sequence[Path | str] = ()
+    ) -> None:
         self.directory = directory
         self.shared = directory / "shared"
         self.read_only = read_only
-        self.devices = []
-        self.cgroup = cgroup2_root() / f"clusterd-matrix-{os.getpid()}-{directory.name}"
+        self.devices: list[str] = []
+        if (root := cgroup2_root()) is None:
+            raise LabError("hosts with systemd need cgroup v2")
+        self.cgroup = root / f"clusterd-matrix-{os.getpid()}-{directory.name}"
         self.hosts = [Host(self, number) for number in range(1, hosts + 1)]
         self._cleanup = contextlib.ExitStack()
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
+        """Create the switch; the hosts stay without power."""
         with contextlib.ExitStack() as cleanup:
             for name in ("image", "hosts", "watchdog"):
                 (self.shared / name).mkdir(parents=True)
@@ -88,6 +97,7 @@ class Rack:
                     stdout=subprocess.PIPE,
                 )
             )
+            assert self._switch.stdout is not None
             if not self._switch.stdout.readline():
                 raise LabError("cannot create the switch: root is required")
             self.cgroup.mkdir()
@@ -97,15 +107,16 @@ class Rack:
             self._cleanup = cleanup.pop_all()
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
+        """Switch off the hosts and remove everything but their journals."""
         self._cleanup.close()
 
     @property
-    def on_switch(self):
+    def on_switch(self) -> tuple[str, ...]:
         """The command prefix that enters the namespaces of the switch."""
         return ("nsenter", f"--target={self._switch.pid}", "--net", "--mount")
 
-    def add_loop_device(self):
+    def add_loop_device(self) -> str:
         """Return a loop device with ext4 that hosts see from their next boot on."""
         image = self.directory / f"loop{len(self.devices)}.img"
         call("mkfs.ext4", "-q", "-F", image, "8M")
@@ -125,12 +136,12 @@ class Host:
     cause of every boot but those of `power_on`.
     """
 
-    def __init__(self, rack, number):
+    def __init__(self, rack: Rack, number: int) -> None:
         self.name = f"n{number}"
         self.address = f"{NETWORK}.{100 + number}"
-        self.pid = None
-        self.resets = []
-        self.watchdog_timeout = None
+        self.pid: int | None = None
+        self.resets: list[str] = []
+        self.watchdog_timeout: float | None = None
         self._rack = rack
         self._number = number
         self._cgroup = rack.cgroup / self.name
@@ -138,11 +149,11 @@ class Host:
         self._is_cut_off = False
         self._lock = threading.RLock()
         self._closed = threading.Event()
-        self._unshare = None
-        self._supervisor = None
-        self._watchdog_deadline = None
+        self._unshare: subprocess.Popen[str] | None = None
+        self._supervisor: threading.Thread | None = None
+        self._watchdog_deadline: float | None = None
 
-    def power_on(self):
+    def power_on(self) -> None:
         """Boot; return when systemd has been executed."""
         with self._lock:
             if self._supervisor is None:
@@ -154,7 +165,7 @@ class Host:
             if self._unshare is None:
                 self._boot()
 
-    def power_off(self):
+    def power_off(self) -> None:
         """Unplug the port first: killing alone would send TCP resets."""
         with self._lock:
             if self._unshare is None:
@@ -174,38 +185,38 @@ class Host:
             self._read_watchdog()
             self._watchdog_deadline = None
 
-    def cut_off(self):
+    def cut_off(self) -> None:
         """Drop all frames at the switch, also after a reset; the carrier stays up."""
         with self._lock:
             self._is_cut_off = True
             self._link("set", self.name, "nomaster")
 
-    def reconnect(self):
+    def reconnect(self) -> None:
         """End `cut_off`."""
         with self._lock:
             self._is_cut_off = False
             self._link("set", self.name, "master", "br0")
 
-    def run(self, *command, timeout=60.0):
+    def run(self, *command: object, timeout: float = 60.0) -> str:
         """Run a command in the host's namespaces and cgroup; return its output."""
         return call(*self.login_command(), *command, timeout=timeout)
 
-    def login_command(self):
+    def login_command(self) -> tuple[str | Path, ...]:
         """Return the command prefix that enters the host's namespaces and cgroup."""
         enter = ("nsenter", f"--target={self.pid}", "--all", "--")
         return (*_JOIN_CGROUP, self._cgroup / "root/login", *enter)
 
-    def path(self, inside):
+    def path(self, inside: str) -> Path:
         """Return the path by which a file of the running host is reached."""
         return Path(f"/proc/{self.pid}/root{inside}")
 
-    def await_boot(self):
+    def await_boot(self) -> None:
         """Wait until systemd has started all enabled units."""
         bus = "/run/dbus/system_bus_socket"
         wait_until(f"{self.name} boots", lambda: self.path(bus).exists(), 60)
         self.run("systemctl", "start", "multi-user.target")
 
-    def close(self):
+    def close(self) -> None:
         """Switch off for good, and keep the journal beside the disks."""
         self._closed.set()
         if self._supervisor is None:
@@ -219,7 +230,7 @@ class Host:
             text = call(*self._rack.on_switch, *dump)
             (self._rack.directory / f"{self.name}.log").write_text(text)
 
-    def _boot(self):
+    def _boot(self) -> None:
         rack = self._rack
         namespaces = ("--mount", "--net", "--uts", "--ipc", "--cgroup")
         # `unshare` stays outside of the cgroup that the host takes for its root.
@@ -239,7 +250,9 @@ class Host:
             stderr=subprocess.STDOUT,
             text=True,
         )
-        output = []
+        assert self._unshare.stdin is not None
+        assert self._unshare.stdout is not None
+        output: list[str] = []
         while (line := self._unshare.stdout.readline()) != "ready\n":
             if not line:
                 raise LabError(f"{self.name} does not boot: {''.join(output)}")
@@ -251,7 +264,7 @@ class Host:
         self._unshare.stdin.write("\n")
         self._unshare.stdin.flush()
 
-    def _plug_in(self):
+    def _plug_in(self) -> None:
         mac = f"02:00:00:00:00:{self._number:02x}"
         peer = ("peer", "name", "eth0", "address", mac, "netns", self.pid)
         self._link("add", self.name, "up", "type", "veth", *peer)
@@ -264,17 +277,18 @@ class Host:
         )
         call("nsenter", f"--target={self.pid}", "--net", "sh", "-ec", script)
 
-    def _link(self, *words):
+    def _link(self, *words: object) -> None:
         call(*self._rack.on_switch, "ip", "link", *words)
 
-    def _read_watchdog(self):
+    def _read_watchdog(self) -> None:
         with contextlib.suppress(BlockingIOError):
             is_disarmed = os.read(self._watchdog, 65536).endswith(b"V")
+            assert self.watchdog_timeout is not None
             self._watchdog_deadline = (
                 None if is_disarmed else time.monotonic() + self.watchdog_timeout
             )
 
-    def _supervise(self):
+    def _supervise(self) -> None:
         """Play the watchdog and the firmware."""
         while not self._closed.is_set():
             select.select([self._watchdog], [], [], 0.05)
@@ -294,7 +308,7 @@ class Host:
                 self.resets.append(cause)
 
 
-def _remove_cgroup(cgroup):
+def _remove_cgroup(cgroup: Path) -> None:
     """Kill all processes of a cgroup subtree and remove it."""
     if not cgroup.exists():
         return

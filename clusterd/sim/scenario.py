@@ -40,7 +40,7 @@ from clusterd.sim.promotable_clone import (
     with_promoted,
 )
 from clusterd.sim.rng import SeededRandom
-from clusterd.state.formats import FORMAT, FORMAT_2
+from clusterd.state.formats import FORMAT, FORMAT_1, FORMAT_2
 
 
 class Theme(Enum):
@@ -267,7 +267,7 @@ def _draw_full_members(seed: int, nodes: int, theme: Theme | None) -> Scenario:
     names = tuple(NodeName(f"n{number}") for number in range(1, nodes + 1))
     has_switch = SeededRandom(seed, "fencing").chance(0.4)
     has_watchdog = theme is not Theme.LOG and SeededRandom(seed, "watchdog").chance(0.4)
-    log_format = FORMAT - 1 if SeededRandom(seed, "format").chance(0.15) else FORMAT
+    log_format = _draw_format(SeededRandom(seed, "format"))
     votes = SeededRandom(seed, "witness")
     has_witness = nodes >= MIN_NODES_FOR_WITNESS and votes.chance(0.2)
     return Scenario(
@@ -298,6 +298,13 @@ def _draw_full_members(seed: int, nodes: int, theme: Theme | None) -> Scenario:
         witness=votes.pick(names[1:]) if has_witness else None,
         faster=faster if log_format >= FORMAT_2 else None,
     )
+
+
+def _draw_format(rng: SeededRandom) -> int:
+    """Return the log format at the start; an older one stands for an upgrade."""
+    if rng.chance(0.15):
+        return FORMAT_1
+    return FORMAT_2 if rng.chance(0.1) else FORMAT
 
 
 def _with_drift(timing: Timing) -> Timing:

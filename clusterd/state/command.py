@@ -45,6 +45,8 @@ class Finalize:
     version: str
     author: str = ""
     wall: float = 0.0
+    excludes_format_2: bool = False
+    """See `Replicated`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

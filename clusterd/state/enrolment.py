@@ -11,7 +11,7 @@ from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName
 from clusterd.state.attributes import set_attributes
 from clusterd.state.command import AddMember, IssueToken, RevokeToken, SetAttributes
-from clusterd.state.formats import FORMAT_2, LAST_FORMAT_1_VERSION
+from clusterd.state.formats import FORMAT_2, can_read
 from clusterd.state.history import accept, entry
 from clusterd.state.join_claims import check_declared_kind, check_remote_claims
 from clusterd.state.replicated import JoinToken, Replicated
@@ -155,7 +155,7 @@ def _check_new_member(
 ) -> Refused | None:
     if state.format < FORMAT_2:
         return None
-    if command.version == LAST_FORMAT_1_VERSION:
+    if not can_read(command.version, state.format):
         return not_safe(
             f"{command.node} runs clusterd {command.version}, which cannot read this"
             " cluster's Raft log",

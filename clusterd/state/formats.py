@@ -20,14 +20,29 @@ FORMAT_1 = 1
 `AttributeKind.NEED` and `Clone.copies`."""
 FORMAT_2 = 2
 """Adds everything that the format 1 schema fixture does not list."""
-LAST_FORMAT_1_VERSION = "0.1.0"
-FORMAT = FORMAT_2
+FORMAT_3 = 3
+"""Adds everything that the format 2 schema fixture does not list, and keeps the start
+of a running resource through probes and cleanups."""
+FORMAT = FORMAT_3
 """The newest format that this version reads and writes."""
+_NEWEST_FORMAT = {"0.1.0": FORMAT_1, "0.2.0": FORMAT_2}
+"""The newest format of each earlier release."""
+
+
+def can_read(version: str, number: int) -> bool:
+    """Tell whether clusterd `version` can read a log of format `number`."""
+    return number <= _NEWEST_FORMAT.get(version, number)
+
+
+def with_format(state: Replicated, number: int) -> Replicated:
+    """Return the state with its log format raised to `number`."""
+    number = max(state.format, number)
+    return replace(state, format=number, excludes_format_2=number >= FORMAT_3)
 
 
 def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
     """Raise the log format; older versions can no longer read the log."""
-    changed = replace(state, format=max(state.format, command.format))
+    changed = with_format(state, command.format)
     text = f"upgrade to {command.version} finalized"
     event = entry("finalized", text, command.wall, author=command.author)
     return accept(changed, event)

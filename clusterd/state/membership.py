@@ -19,7 +19,7 @@ from clusterd.state.command import (
     SetVote,
     TakeOver,
 )
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, with_format
 from clusterd.state.held_resources import held_resources
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.join_claims import check_remote_address
@@ -52,11 +52,10 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
         since_wall=command.wall,
     )
     created = replace(
-        state,
+        with_format(state, command.format),
         cluster=command.cluster,
         members=(member,),
         next_raft_id=command.raft_id + 1,
-        format=command.format,
     )
     event = entry(
         "founded",

@@ -95,6 +95,9 @@ class Replicated:
     """The load balancers of the Octavia API, oldest first (format 2)."""
     files: tuple[ManagedFile, ...] = ()
     """The managed agents and configuration files, sorted by name (format 2)."""
+    excludes_format_2: bool = False
+    """Set from format 3 on. Version 0.2.0 does not check `format`, but stops at this
+    field instead of applying the log by its own rules."""
 
     @property
     def awaits_confirmation(self) -> bool:

@@ -287,7 +287,11 @@ async def finalize_upgrade(context: RequestContext) -> Json:
     if context.state().format >= FORMAT:
         return {"changed": False, "version": own}
     author, wall = context.request.author, context.backend.now_wall()
-    await context.commit(Finalize(format=FORMAT, version=own, author=author, wall=wall))
+    await context.commit(
+        Finalize(
+            format=FORMAT, version=own, author=author, wall=wall, excludes_format_2=True
+        )
+    )
     await reload_agent_metadata(context)
     return {"changed": True, "version": own}
 

@@ -169,7 +169,7 @@ def test_unreadable_file_is_refused(site, change, text):
     ("old", "new", "text"),
     [
         (b'{"fingerprint"', b'{"a_later_field":1,"fingerprint"', "at least as new"),
-        (b'"format":2', b'"format":99', "log format 99"),
+        (b'"format":3', b'"format":99', "log format 99"),
         (b'"ipmi"', b'"a/b"', "invalid secret name"),
     ],
 )

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from itertools import count
 
+from clusterd import __version__
 from clusterd.daemon.codec import WireCodec
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.executor.inputs import AgentExited, RunnerAttached
@@ -290,7 +291,7 @@ class World:
             address=f"{host}:7447",
             is_witness=is_witness,
             wall=WALL,
-            version="0.2.0" if is_remote else "",
+            version=__version__ if is_remote else "",
             key_digest=sha256(name.encode()).hexdigest() if is_remote else "",
         )
         reply = self.request(through, add)

@@ -10,12 +10,14 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
+from clusterd.api.authorization import may_see_parameters
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.preview import simulate_commands
 from clusterd.config.diagnostic import Diagnostic, Severity
 from clusterd.config.load_balancers.locate import locate_problems
 from clusterd.config.loader import Loaded
+from clusterd.config.redaction import hide_private_fields
 from clusterd.model.constraint import Location
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.membership import MemberState
@@ -52,9 +54,14 @@ async def check_proxies(
 ) -> Loaded:
     """Add HAProxy's findings to `loaded`; an error removes its configuration."""
     state, new = context.backend.state(), loaded.configuration
-    old = {each.name: each for each in state.configuration.load_balancers}
-    changed = [e for e in new.load_balancers if old.get(e.name) != e] if new else []
-    if new is None or not changed or not state.cluster:
+    if new is None or not state.cluster:
+        return loaded
+    pair = [state.configuration, new]
+    if not may_see_parameters(context.caller):  # The warning must not confirm a guess.
+        pair = [hide_private_fields(each) for each in pair]
+    old = {each.name: each for each in pair[0].load_balancers}
+    changed = [each for each in pair[1].load_balancers if old.get(each.name) != each]
+    if not changed:
         return loaded
     if context.caller.role.includes(Role.ADMIN):
         command = Configure(text="", configuration=new, adopted=adopted)

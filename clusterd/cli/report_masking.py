@@ -1,13 +1,14 @@
 """Remove secrets from every file of a diagnostic archive."""
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from clusterd.api.protocol import Json
-from clusterd.config.redaction import PARAMETER_KEYS, ConfigurationText
+from clusterd.config.redaction import PARAMETER_KEYS, PRIVATE_FIELD, ConfigurationText
 from clusterd.host.masking import mask_secrets
 from clusterd.model.agent import AgentName
+from clusterd.model.private_fields import Keys, is_private_attribute, is_private_stored
 from clusterd.model.secrets import (
     HIDDEN,
     SecretMasker,
@@ -15,6 +16,9 @@ from clusterd.model.secrets import (
     is_secret_name,
     secret_values,
 )
+
+_PRIVATE_LENGTH_MIN = 8
+"""Shorter private fields, such as `/api`, are not searched for in free text."""
 
 
 class ReportMasker:
@@ -28,6 +32,10 @@ class ReportMasker:
         found = [
             each for response in responses.values() for each in _parameters(response)
         ]
+        in_balancers: list[str] = []
+        for response in responses.values():
+            _hide_private_fields(response, (), in_balancers.append)
+        found += [("", PRIVATE_FIELD, each) for each in in_balancers]
         private = _private_parameters(agents)
         self._private: set[str] = set()
         for agent, name, _ in found:
@@ -40,6 +48,7 @@ class ReportMasker:
         values = {
             secret
             for _, name, value in found
+            if name != PRIVATE_FIELD or len(value) >= _PRIVATE_LENGTH_MIN
             for secret in secret_values({name: value}, self._private)
         }
         # Each node has already masked its journal up to the first blank of a value.
@@ -53,7 +62,8 @@ class ReportMasker:
 
     def mask_answer(self, response: Json) -> str:
         """Return an API response as JSON text without secrets."""
-        return json.dumps(self._mask(response), indent=1, ensure_ascii=False) + "\n"
+        hidden = _hide_private_fields(response, (), lambda _: None)
+        return json.dumps(self._mask(hidden), indent=1, ensure_ascii=False) + "\n"
 
     def _mask(self, data: Json) -> Json:
         if isinstance(data, str):
@@ -80,6 +90,25 @@ class ReportMasker:
 
     def _is_hidden(self, name: str, value: str) -> bool:
         return is_secret(name, value, self._private)
+
+
+def _hide_private_fields(data: Json, keys: Keys, seen: Callable[[str], None]) -> Json:
+    """Mask the private fields of stored load balancers, and pass each to `seen`."""
+    if isinstance(data, list):
+        return [_hide_private_fields(each, keys, seen) for each in data]
+    if isinstance(data, dict) and keys[-2:] == ("api_balancers", "objects"):
+        attributes = json.loads(str(data.get("attributes", "{}")))
+        for name, value in attributes.items():
+            if is_private_attribute(str(data["kind"]), name):
+                seen(value)
+                attributes[name] = HIDDEN
+        return {**data, "attributes": json.dumps(attributes, ensure_ascii=False)}
+    if isinstance(data, dict):
+        return {k: _hide_private_fields(v, (*keys, k), seen) for k, v in data.items()}
+    if isinstance(data, str) and "load_balancers" in keys and is_private_stored(keys):
+        seen(data)
+        return HIDDEN
+    return data
 
 
 def _is_version(data: Mapping[str, Json]) -> bool:

@@ -1,7 +1,7 @@
 """Hide agent parameter values in parsed configurations and in configuration text.
 
-The raw HAProxy lines of a load balancer and the header and cookie values of its routes
-count as parameters, because they can hold credentials too.
+The private fields of a load balancer (`model.private_fields`) count as secret
+parameters.
 """
 
 import re
@@ -12,26 +12,18 @@ from typing import Any, TypeAlias, cast
 import yaml
 
 from clusterd.config.agent_defaults import CHECK_LEVEL
-from clusterd.config.schema_load_balancers import RAW_LINES
 from clusterd.config.schema_load_balancers import SECTION as LOAD_BALANCERS
 from clusterd.model.configuration import Configuration
-from clusterd.model.load_balancer import (
-    Listener,
-    LoadBalancer,
-    Pool,
-    RawLines,
-    RouteMatch,
-)
+from clusterd.model.load_balancer import Listener, LoadBalancer, Pool
+from clusterd.model.private_fields import Keys, is_private_stored, is_private_written
 from clusterd.model.resource import Bundle, Clone, Group, OperationSpec, Primitive
 from clusterd.model.secrets import HIDDEN
 
 PARAMETER_KEYS = ("params", "container")
 """Fields and YAML keys whose values are passed to an agent or a container engine."""
 CHANGED = f"{HIDDEN} (changed)"
-
-_CREDENTIAL = re.compile("auth|passw|secret|token|credential|cookie|key", re.IGNORECASE)
-_SECRET_PROXY_TEXT = "load balancer credentials"  # noqa: S105  # A parameter name.
-_ROUTE_VALUES = (("routes", "header"), ("routes", "cookie"))
+PRIVATE_FIELD = "load balancer credentials"
+"""The parameter name of every private field; `is_secret_name` is true for it."""
 
 Location: TypeAlias = tuple[object, ...]
 """A resource name, the operation or rule within it if any, and the parameter name."""
@@ -50,24 +42,19 @@ def map_parameters(configuration: Configuration, rewrite: Rewrite) -> Configurat
     return cast("Configuration", _mapped(configuration, (), rewrite))
 
 
-def _proxy_text_name(*words: str) -> str:
-    """Return a parameter name that `is_secret` takes if the words suggest a secret."""
-    return _SECRET_PROXY_TEXT if _CREDENTIAL.search(" ".join(words)) else "haproxy"
+def hide_private_fields(configuration: Configuration) -> Configuration:
+    """Return the configuration with `***` in its load balancers' private fields."""
+    hidden = map_parameters(
+        Configuration(load_balancers=configuration.load_balancers),
+        lambda _at, _: HIDDEN,
+    )
+    return replace(configuration, load_balancers=hidden.load_balancers)
 
 
 def _mapped(value: object, at: Location, rewrite: Rewrite) -> object:
-    if isinstance(value, RawLines):
-        lines = {
-            each.name: tuple(
-                rewrite((*at, each.name, n, _proxy_text_name(line)), line)
-                for n, line in enumerate(getattr(value, each.name))
-            )
-            for each in fields(value)
-        }
-        return RawLines(**lines)
-    if isinstance(value, RouteMatch) and value.name:
-        name = _proxy_text_name(value.field.value, value.name)
-        return replace(value, value=rewrite((*at, name), value.value))
+    if isinstance(value, str) and value and at[0] == "load_balancers":
+        is_private = is_private_stored([each for each in at if isinstance(each, str)])
+        return rewrite((*at, PRIVATE_FIELD), value) if is_private else value
     if isinstance(value, tuple):
         return tuple(_mapped(v, (*at, i), rewrite) for i, v in enumerate(value))
     if not is_dataclass(value) or isinstance(value, type):
@@ -121,7 +108,7 @@ class ConfigurationText:
         """Yield agent, name and value; the agent is empty for a group or clone."""
         for agent, name, node in _parameter_nodes(self._root, "", set()):
             yield agent, name, node.value
-            if name == _SECRET_PROXY_TEXT:  # `NAME: VALUE` is stored in two parts.
+            if name == PRIVATE_FIELD:  # `NAME: VALUE` is stored in two parts.
                 yield agent, name, re.split("[:=]", node.value, maxsplit=1)[-1].strip()
 
     def redact(self, is_hidden: Callable[[str, str], bool]) -> str:
@@ -158,29 +145,22 @@ def _parameter_nodes(
                 if isinstance(text, yaml.ScalarNode):
                     yield agent, str(name.value), text
         if key.value == LOAD_BALANCERS and len(parents) == 1:
-            yield from _proxy_text_nodes(value, (), parents)
+            yield from _private_nodes(value, (), parents)
         yield from _parameter_nodes(value, agent, parents)
 
 
-def _proxy_text_nodes(
-    node: yaml.Node, keys: tuple[str, ...], parents: set[int]
+def _private_nodes(
+    node: yaml.Node, keys: Keys, parents: set[int]
 ) -> Iterator[tuple[str, str, yaml.ScalarNode]]:
-    """Yield raw lines and route values. `keys` lead to `node`, without list indexes."""
+    """Yield the private fields of load balancers; `keys` lead to `node`."""
     if id(node) in parents:
         return
     if isinstance(node, yaml.SequenceNode):
         for item in node.value:
-            yield from _proxy_text_nodes(item, keys, parents | {id(node)})
+            yield from _private_nodes(item, keys, parents | {id(node)})
     elif isinstance(node, yaml.MappingNode):
-        entries = {str(key.value): value for key, value in node.value}
-        if keys[-2:] in _ROUTE_VALUES and {"name", "value"} <= entries.keys():
-            name, value = str(entries["name"].value), entries["value"]
-            if isinstance(value, yaml.ScalarNode):
-                yield "", _proxy_text_name(keys[-1], name), value
-        for key, value in entries.items():
-            yield from _proxy_text_nodes(value, (*keys, key), parents | {id(node)})
-    elif isinstance(node, yaml.ScalarNode):
-        if keys[-2:] in _ROUTE_VALUES:
-            yield "", _proxy_text_name(keys[-1], node.value), node
-        elif keys[-2:-1] == ("haproxy",) and keys[-1] in RAW_LINES.allowed:
-            yield "", _proxy_text_name(node.value), node
+        for key, value in node.value:
+            inside = keys if key.value == "<<" else (*keys, str(key.value))
+            yield from _private_nodes(value, inside, parents | {id(node)})
+    elif isinstance(node, yaml.ScalarNode) and is_private_written(keys):
+        yield "", PRIVATE_FIELD, node

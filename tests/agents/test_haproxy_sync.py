@@ -24,9 +24,13 @@ from clusterd.model.load_balancer import (
     HealthCheck,
     Listener,
     ListenerProtocol,
+    MatchField,
+    MatchTest,
     Persistence,
     Pool,
     RawLines,
+    Route,
+    RouteMatch,
 )
 from clusterd.model.names import NodeName
 from clusterd.model.proxy import ProxySpec, ServerMode, SyncResult
@@ -501,6 +505,23 @@ def test_reload_that_fails_after_the_check_keeps_the_old_worker(
     assert "absent" not in proxy.file("haproxy.cfg").read_text()
     assert proxy.sync(spec_of(proxy, {a: READY})) == SyncResult()
     assert proxy.resource.run("monitor", level=10).code == 0
+
+
+def test_error_that_quotes_a_route_goes_to_a_private_file(
+    proxy: Proxy, a: Member
+) -> None:
+    spec = spec_of(proxy, {a: READY})
+    proxy.run("start", spec)
+    match = RouteMatch(field=MatchField.PATH, test=MatchTest.REGEX, value="/s3cret(")
+    routes = (Route(matches=(match,), reject=403),)
+    listeners = (replace(spec.balancer.listeners[0], routes=routes),)
+    balancer = replace(spec.balancer, listeners=listeners)
+
+    refused = proxy.sync(replace(spec, balancer=balancer))
+
+    assert "HAProxy reported an error; see " in refused.error
+    assert "s3cret" not in refused.error
+    assert "s3cret" in proxy.file("error").read_text()
 
 
 @pytest.mark.long

@@ -30,7 +30,13 @@ from clusterd.api.registry import MethodGroup, Web
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
 from clusterd.config.loader import Loaded
-from clusterd.config.redaction import Location, hide_values, map_parameters, parameters
+from clusterd.config.redaction import (
+    Location,
+    hide_private_fields,
+    hide_values,
+    map_parameters,
+    parameters,
+)
 from clusterd.config.report import split_lines
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import ResourceName
@@ -357,7 +363,9 @@ async def _preview(
         if (each["resource"], each["release"], each["wait"]) not in same
     ]
     if context.arguments.flag("with_configuration"):
-        whole = merge(new, split(state.configuration, kept)[1]) if kept else new
+        owned = split(state.configuration, kept)[1]
+        owned = owned if is_trusted else hide_private_fields(owned)
+        whole = merge(new, owned) if kept else new
         response["configuration"] = to_data(whole, Configuration)
     return response
 

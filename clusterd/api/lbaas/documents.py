@@ -9,6 +9,7 @@ from clusterd.api.lbaas.consistency import pool_ids
 from clusterd.api.lbaas.fields import Attributes
 from clusterd.api.lbaas.kinds import Kind
 from clusterd.api.lbaas.objects import Item, ObjectTree
+from clusterd.model.private_fields import is_private_attribute
 from clusterd.model.secrets import HIDDEN
 
 _COMPUTED = (
@@ -43,7 +44,8 @@ class TreeView:
         found = {"id": item.id}
         for name, field in item.kind.fields.items():
             value = item.attributes.get(name, field.default)
-            is_hidden = field.is_private and value and not self.shows_private
+            is_private = is_private_attribute(item.kind.name, name)
+            is_hidden = is_private and value and not self.shows_private
             found[name] = HIDDEN if is_hidden else value
         return {
             **found,

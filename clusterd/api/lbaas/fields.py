@@ -32,8 +32,6 @@ class Field:
     default: Any = None
     is_required: bool = False
     is_immutable: bool = False
-    is_private: bool = False
-    """It may hold a credential, so role `read` does not see it."""
 
 
 def unsupported_error(text: str) -> RequestRefusedError:

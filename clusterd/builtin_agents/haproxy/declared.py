@@ -36,6 +36,7 @@ from clusterd.builtin_agents.haproxy.versions import (
 )
 from clusterd.builtin_agents.haproxy.workers import Workers
 from clusterd.model.load_balancer import ListenerProtocol
+from clusterd.model.private_fields import private_values
 from clusterd.model.proxy import ProxyProblem, ProxySpec, SyncResult
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed, NotInstalled
@@ -235,11 +236,12 @@ class DeclaredProxy:
     def _public_reason(self, version: Version, error: Exception) -> str:
         """Return HAProxy's error as role `read` may see it.
 
-        Any of its messages may quote a raw line, so with raw lines only the YAML paths
-        are returned, and the text goes to a private file.
+        If it quotes a private field, only the YAML paths are returned, and the text
+        goes to a private file. Any message may quote a part of a raw line.
         """
         balancer = version.spec.balancer
-        if not balancer.has_raw_lines:
+        is_quoted = any(each in str(error) for each in private_values(balancer))
+        if not is_quoted and not balancer.has_raw_lines:
             return str(error)
         file = self._call.file("error")
         replace_file(file, f"{error}\n", mode=0o600)

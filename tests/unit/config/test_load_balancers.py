@@ -229,7 +229,7 @@ def test_credentials_in_raw_lines_and_routes_are_hidden():
     text = ConfigurationText(CREDENTIALS).redact(lambda n, v: is_secret(n, v, ()))
 
     assert len(shown) == 2
-    assert "retries 5" in text
+    assert "name: id" in text
     for secret in ("swordfish", "marlin", "herring"):
         assert secret not in text + str(shown)
 

@@ -3,11 +3,11 @@
 import asyncio
 import contextlib
 import itertools
+import os
 import pickle
 import socket
-import subprocess
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 
 from clusterd.config.loader import Loaded
@@ -20,45 +20,64 @@ from clusterd.host.planner_frames import (
     frame,
     layout_trailer,
 )
-from clusterd.host.realtime import demote_child
+from clusterd.host.supervisor import Supervisor
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.cluster import ClusterState
+from clusterd.model.note import Note
 from clusterd.model.transition import Transition
+from clusterd.safety.supervision import DEFAULT_LIMITS, Hang, HangLimits
 
 RESTART_AFTER = 0.5
 """Seconds before a dead planner is restarted."""
+_CHANNEL = 3
+"""The planner's descriptor for its end of the socket pair."""
 _LAYOUT = layout_trailer(Transition, Loaded)
 
 
 class PlannerError(Exception):
-    """The planner failed on a request or exited."""
+    """The planner failed on a request, exited, hung or could not be started."""
 
 
 class PlannerClient:
-    """Runs one planner process, which handles requests in order."""
+    """Runs one planner process, which handles requests in order.
 
-    def __init__(self, directory: Path | None = None) -> None:
+    Every request ends: a process that exceeds `limits` on one is killed, and all open
+    requests fail.
+    """
+
+    def __init__(
+        self,
+        directory: Path | None = None,
+        log: Callable[[Note], None] = lambda _: None,
+        limits: HangLimits = DEFAULT_LIMITS,
+    ) -> None:
         """`directory`, unless None, is where transition inputs are saved."""
         self._directory = directory
         self._numbers = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[object]] = {}
-        self._process: subprocess.Popen[bytes] | None = None
+        self._unsent: list[bytes] = []
+        """Requests that were made between two processes."""
+        self.process = Supervisor(
+            "planner", "the scheduler process", self._on_hang, log, limits
+        )
         self._writer: asyncio.StreamWriter | None = None
-        self._supervisor: asyncio.Task[None] | None = None
-        self._ready = asyncio.Event()
+        self._task: asyncio.Task[None] | None = None
+        self._was_tried = asyncio.Event()
 
     async def start(self) -> None:
         """Start the process and keep it alive until `stop`."""
-        self._supervisor = asyncio.create_task(self._supervise())
-        await self._ready.wait()
+        self._task = asyncio.create_task(self._keep_running())
+        await self._was_tried.wait()
 
     async def stop(self) -> None:
         """Kill the process."""
-        if self._supervisor is not None:
-            self._supervisor.cancel()
+        task, self._task = self._task, None
+        if task is not None:
+            task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
-                await self._supervisor
-        self._kill()
+                await task
+        self._end("the scheduler process exited")
+        await self.process.wait_for_killed()
 
     async def plan(self, state: ClusterState, transition: str = "") -> Transition:
         """Compute the transition for `state`. Raises PlannerError.
@@ -98,47 +117,54 @@ class PlannerClient:
         return result
 
     async def _request(self, request: Request) -> object:
-        await self._ready.wait()
-        assert self._writer is not None
+        if self._task is None:
+            raise PlannerError("the scheduler process is not running")
         response: asyncio.Future[object]
         response = asyncio.get_running_loop().create_future()
         self._waiting[request.number] = response
-        self._writer.write(frame(request, _LAYOUT))
+        self._unsent.append(frame(request, _LAYOUT))
+        self._flush()
         return await response
 
-    async def _supervise(self) -> None:
+    def _flush(self) -> None:
+        if self._writer is not None and self._unsent:
+            self._writer.writelines(self._unsent)
+            self._unsent = []
+            self.process.expect()
+
+    async def _keep_running(self) -> None:
         while True:
             try:
-                with contextlib.suppress(OSError):  # Out of PIDs or memory: retry.
-                    await self._run_once()
-            finally:
-                self._kill()
+                await self._run_once()
+            except OSError as error:  # Out of PIDs or memory: retry.
+                self._end(f"cannot start the scheduler process: {error}")
+            self._was_tried.set()
             await asyncio.sleep(RESTART_AFTER)
 
     async def _run_once(self) -> None:
         ours, theirs = socket.socketpair()
-        with theirs:
-            arguments = [str(theirs.fileno())]
+        with ours, theirs:
+            argv = [sys.executable, "-m", "clusterd.planner", str(_CHANNEL)]
             if self._directory is not None:
-                arguments.append(str(self._directory))
-            # Our own program.
-            self._process = subprocess.Popen(  # noqa: ASYNC220, S603
-                [sys.executable, "-m", "clusterd.planner", *arguments],
-                pass_fds=(theirs.fileno(),),
-                stdin=subprocess.DEVNULL,
-            )
-        demote_child(self._process.pid)
-        ours.setblocking(False)  # noqa: FBT003
-        reader, self._writer = await asyncio.open_connection(sock=ours)
-        self._ready.set()
-        with contextlib.suppress(asyncio.IncompleteReadError):
+                argv.append(str(self._directory))
+            self.process.spawn(argv, [(os.POSIX_SPAWN_DUP2, theirs.fileno(), _CHANNEL)])
+            channel = ours.dup()
+        reader, self._writer = await asyncio.open_connection(sock=channel)
+        self._was_tried.set()
+        self._flush()
+        with contextlib.suppress(asyncio.IncompleteReadError, OSError):
             while True:
                 (size,) = LENGTH.unpack(await reader.readexactly(LENGTH.size))
                 response = pickle.loads(await reader.readexactly(size))  # noqa: S301  # Own child.
                 self._resolve(response)
+        if self._writer is not None:  # Otherwise `_on_hang` has ended it.
+            self._end("the scheduler process exited")
 
     def _resolve(self, response: PlanAnswer) -> None:
         waiting = self._waiting.pop(response.number, None)
+        self.process.answered()
+        if self._waiting and self._writer is not None:
+            self.process.expect()
         if waiting is None or waiting.done():
             return
         if response.result is None:
@@ -146,16 +172,17 @@ class PlannerClient:
         else:
             waiting.set_result(response.result)
 
-    def _kill(self) -> None:
-        self._ready.clear()
+    def _on_hang(self, hang: Hang) -> None:
+        self._end(f"the scheduler process {hang} and was killed")
+
+    def _end(self, reason: str) -> None:
+        """Kill the process and fail the open requests."""
         for waiting in self._waiting.values():
             if not waiting.done():
-                waiting.set_exception(PlannerError("the scheduler process exited"))
+                waiting.set_exception(PlannerError(reason))
         self._waiting.clear()
+        self._unsent.clear()
         if self._writer is not None:
-            self._writer.close()
+            self._writer.transport.abort()
             self._writer = None
-        if self._process is not None:
-            self._process.kill()
-            self._process.wait()
-            self._process = None
+        self.process.kill()

@@ -4,8 +4,16 @@
 """
 
 import os
+from typing import NamedTuple
 
 _CHUNK = 32_768
+
+
+class Activity(NamedTuple):
+    """A process's state letter, and a counter that rises when it runs."""
+
+    state: str
+    work: int
 
 
 def pids() -> list[int]:
@@ -40,3 +48,14 @@ def read(pid: int, name: str) -> bytes:
     finally:
         os.close(descriptor)
     return content
+
+
+def activity(pid: int) -> Activity | None:
+    """Return what a process is doing; None if it is gone."""
+    # The command name is in parentheses and may contain spaces and parentheses.
+    words = read(pid, "stat").rpartition(b")")[2].split()
+    if not words:
+        return None
+    # Page faults show the progress of a process that mostly waits for a slow disk.
+    faults, ticks = int(words[7]) + int(words[9]), int(words[11]) + int(words[12])
+    return Activity(words[0].decode(), faults + ticks)

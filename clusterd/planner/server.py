@@ -10,7 +10,6 @@ import contextlib
 import gc
 import os
 import socket
-import sys
 import traceback
 from pathlib import Path
 
@@ -22,15 +21,13 @@ from clusterd.host.planner_frames import (
     PlanRequest,
     Request,
 )
-from clusterd.host.transition_store import TransitionStore
 from clusterd.model.transition import ActionKind, Transition
 from clusterd.planner.compatibility import read_request, response_frame
+from clusterd.planner.input_writer import InputWriter
 from clusterd.policy.live.incremental import Planned, plan_incrementally
 from clusterd.policy.plan import plan
 
 NICENESS = 5
-SUMMARY_MAX = 8
-"""Summary lines stored with a saved input, to help users identify it."""
 
 
 def serve(descriptor: int, directory: Path | None = None) -> None:
@@ -44,7 +41,7 @@ def serve(descriptor: int, directory: Path | None = None) -> None:
     with contextlib.suppress(OSError):
         os.nice(NICENESS)
     gc.freeze()
-    store = TransitionStore(directory) if directory is not None else None
+    writer = InputWriter(directory) if directory is not None else None
     planned: Planned | None = None
     with socket.socket(fileno=descriptor) as channel, channel.makefile("rb") as stream:
         while header := stream.read(LENGTH.size):
@@ -52,8 +49,8 @@ def serve(descriptor: int, directory: Path | None = None) -> None:
             request, layout = read_request(stream.read(size))
             response, planned = _handle_request(request, planned)
             channel.sendall(response_frame(request, response, layout))
-            if store is not None and isinstance(response.result, Transition):
-                _save(store, request, response.result)
+            if writer is not None and isinstance(response.result, Transition):
+                _save(writer, request, response.result)
             # Scheduling leaves reference cycles; collect them while idle.
             gc.collect()
 
@@ -89,8 +86,8 @@ def _load(request: LoadRequest) -> Loaded:
     )
 
 
-def _save(store: TransitionStore, request: Request, transition: Transition) -> None:
-    """Save the input of a transition that has actions; only log a failure."""
+def _save(writer: InputWriter, request: Request, transition: Transition) -> None:
+    """Save the input of a transition that has actions."""
     assert isinstance(request, PlanRequest), "only plans yield a transition"
     if not request.transition or not transition.actions:
         return
@@ -98,13 +95,4 @@ def _save(store: TransitionStore, request: Request, transition: Transition) -> N
     disruptive = (ActionKind.STOP, ActionKind.FENCE)
     if _is_batch(request) and all(e.kind not in disruptive for e in transition.actions):
         return
-    summary = tuple(
-        f"{each.verb.value} {each.subject}" for each in transition.summary[:SUMMARY_MAX]
-    )
-    try:
-        store.save(request.transition, request.state, transition, summary)
-    except (OSError, ValueError) as error:
-        name = request.transition
-        sys.stderr.write(
-            f"cannot save the scheduler input of transition {name}: {error}\n"
-        )
+    writer.save(request.transition, request.state, transition)

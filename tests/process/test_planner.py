@@ -26,6 +26,7 @@ from clusterd.model.status import Status
 from clusterd.model.transition import ActionKind, Transition
 from clusterd.planner.server import NICENESS
 from clusterd.policy.plan import plan
+from clusterd.safety.supervision import DEFAULT_LIMITS, HangLimits
 
 pytestmark = [pytest.mark.process, pytest.mark.smoke]
 
@@ -50,16 +51,24 @@ STATE = ClusterState(
     now_wall=1_700_000_000.0,
 )
 INVALID_STATE = replace(STATE, configuration=cast("Configuration", None))
-LIMIT = 20.0
+LARGE_STATE = replace(
+    STATE,
+    configuration=Configuration(
+        resources=tuple(replace(VIP, name=ResourceName(f"r{n}")) for n in range(500))
+    ),
+)
+LIMIT = 120.0
 
 
 def _with_planner(
-    work: Callable[[PlannerClient], Awaitable[T]], directory: Path | None = None
+    work: Callable[[PlannerClient], Awaitable[T]],
+    directory: Path | None = None,
+    limits: HangLimits = DEFAULT_LIMITS,
 ) -> T:
     """Run `work` with a planner, and always stop the planner afterwards."""
 
     async def run() -> T:
-        client = PlannerClient(directory)
+        client = PlannerClient(directory, limits=limits)
         async with asyncio.timeout(LIMIT):
             await client.start()
             try:
@@ -71,9 +80,8 @@ def _with_planner(
 
 
 def _pid(client: PlannerClient) -> int:
-    process = client._process
-    assert process is not None
-    return process.pid
+    assert client.process.pid
+    return client.process.pid
 
 
 def test_planner_result_equals_an_in_process_plan() -> None:
@@ -159,6 +167,76 @@ def test_killed_planner_fails_open_requests_and_is_restarted() -> None:
     assert error == "the scheduler process exited"
     assert after != before
     assert index == STATE.index
+
+
+def test_frozen_planner_is_killed_and_replaced() -> None:
+
+    async def work(client: PlannerClient) -> tuple[int, str, int, int]:
+        before = _pid(client)
+        os.kill(before, signal.SIGSTOP)
+        with pytest.raises(PlannerError) as caught:
+            await client.plan(STATE)
+        transition = await client.plan(STATE)
+        return before, str(caught.value), _pid(client), transition.index
+
+    before, error, after, index = _with_planner(work, limits=HangLimits(idle=1.0))
+
+    assert error.startswith("the scheduler process has not responded for ")
+    assert not Path(f"/proc/{before}").exists()
+    assert after != before
+    assert index == STATE.index
+
+
+def test_plan_that_exceeds_the_busy_limit_finishes_in_a_later_process() -> None:
+
+    async def work(client: PlannerClient) -> list[str]:
+        errors = []
+        while True:
+            try:
+                await client.plan(LARGE_STATE)
+            except PlannerError as error:
+                errors.append(str(error))
+            else:
+                return errors
+
+    errors = _with_planner(work, limits=HangLimits(idle=1.0, busy=0.25, growth=8))
+
+    assert errors
+    assert all("has been busy" in each for each in errors)
+
+
+def test_hanging_write_of_an_input_does_not_stop_planning(tmp_path: Path) -> None:
+    # The planner's first access to the directory blocks on a FIFO without a reader.
+    hook = tmp_path / "sitecustomize.py"
+    os.mkfifo(tmp_path / "disk")
+    hook.write_text(
+        "import os, sys\n"
+        "def block(event, arguments):\n"
+        "    if event == 'os.mkdir' and str(arguments[0]).endswith('transitions'):\n"
+        f"        os.open({str(tmp_path / 'disk')!r}, os.O_WRONLY)\n"
+        "sys.addaudithook(block)\n"
+    )
+
+    async def work(client: PlannerClient) -> set[int]:
+        pids = set()
+        for number in range(10):
+            await client.plan(STATE, f"3-{number}")
+            pids.add(_pid(client))
+        return pids
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+        pids = _with_planner(work, tmp_path / "transitions")
+
+    assert len(pids) == 1
+    assert not (tmp_path / "transitions").exists()
+
+
+def test_requests_fail_while_the_planner_cannot_be_started(monkeypatch) -> None:
+    monkeypatch.setattr(sys, "executable", "/nonexistent/python")
+
+    with pytest.raises(PlannerError, match="cannot start the scheduler process"):
+        _with_planner(lambda client: client.plan(STATE))
 
 
 def test_stop_kills_the_process_and_fails_open_requests() -> None:

@@ -1,0 +1,130 @@
+"""Start a helper process (planner, runner or guard), and notice when it hangs.
+
+`safety.supervision` makes the decision; this module observes the process for it.
+"""
+
+import asyncio
+import contextlib
+import errno
+import os
+import signal
+from collections.abc import Callable, Sequence
+from typing import TypeAlias
+
+from clusterd.host import procfs
+from clusterd.host.realtime import demote_child
+from clusterd.model.note import Level, Note
+from clusterd.safety.supervision import (
+    DEFAULT_LIMITS,
+    POLL_INTERVAL,
+    Hang,
+    HangDetector,
+    HangLimits,
+)
+
+FileAction: TypeAlias = tuple[int, int, str, int, int] | tuple[int, int, int]
+
+UNDEAD_MAX = 3
+"""Killed processes that may still be blocked in the kernel when another is started."""
+_EXIT_TIMEOUT = 2.0
+_EXIT_POLL_INTERVAL = 0.01
+
+
+class Supervisor:
+    """Supervises one helper at a time. Nothing here blocks.
+
+    The client calls `expect` with each request and `answered` with each response.
+    `on_hang` must drop the connection and call `kill`. `name` is the prefix of log
+    notes, and `description` the subject of their text.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        description: str,
+        on_hang: Callable[[Hang], None],
+        log: Callable[[Note], None],
+        limits: HangLimits = DEFAULT_LIMITS,
+    ) -> None:
+        self._name, self._description = name, description
+        self._on_hang = on_hang
+        self._log = log
+        self.detector = HangDetector(limits)
+        self.pid = 0
+        """The supervised process; 0 if there is none."""
+        self._killed: list[int] = []
+        self._work = 0
+        self._timer: asyncio.TimerHandle | None = None
+
+    def spawn(self, argv: Sequence[str], actions: Sequence[FileAction] = ()) -> None:
+        """Start the process. Raises OSError.
+
+        The daemon has gRPC threads and must never fork, hence posix_spawn.
+        """
+        if len(self._reap_killed()) >= UNDEAD_MAX:
+            text = (
+                f"{UNDEAD_MAX} earlier ones were killed but are blocked in the kernel"
+            )
+            raise OSError(errno.EAGAIN, text)
+        self.pid = os.posix_spawn(
+            argv[0],
+            argv,
+            os.environ,
+            file_actions=[*actions, (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0)],
+            setsigmask=(),
+            setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),
+        )
+        demote_child(self.pid)
+
+    def expect(self) -> None:
+        """Record that the process owes an answer."""
+        self.detector.expect()
+        if self._timer is None:
+            loop = asyncio.get_running_loop()
+            self._timer = loop.call_later(POLL_INTERVAL, self._poll)
+
+    def answered(self) -> None:
+        """Record that the process has answered."""
+        self.detector.reset()
+
+    def kill(self) -> None:
+        """Send SIGKILL. The process runs no more code, even if it cannot exit yet."""
+        self.detector.reset()
+        if self.pid:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self.pid, signal.SIGKILL)
+            self._killed.append(self.pid)
+            self.pid = 0
+
+    async def wait_for_killed(self) -> None:
+        """Wait briefly until the killed processes have exited."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_EXIT_TIMEOUT):
+                while self._reap_killed():  # noqa: ASYNC110
+                    await asyncio.sleep(_EXIT_POLL_INTERVAL)
+
+    def _reap_killed(self) -> list[int]:
+        self._killed = [each for each in self._killed if not _has_exited(each)]
+        return self._killed
+
+    def _poll(self) -> None:
+        self._timer = None
+        self._reap_killed()
+        if not self.detector.is_waiting:
+            return
+        state, work = procfs.activity(self.pid) or ("", 0)
+        has_run, self._work = state == "R" or work != self._work, work
+        hang = self.detector.poll(has_run=has_run)
+        if hang is None:
+            self.expect()
+            return
+        text = f"{self._description} (pid {self.pid}) {hang}; replacing it"
+        self._log(Note(name=f"{self._name}-hung", level=Level.ERROR, text=text))
+        self._on_hang(hang)
+
+
+def _has_exited(child: int) -> bool:
+    try:
+        return bool(os.waitpid(child, os.WNOHANG)[0])
+    except ChildProcessError:
+        return True

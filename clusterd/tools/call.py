@@ -39,6 +39,10 @@ class Call:
         """The caller is in a container and may not name host files or programs."""
         self.cib_file = environment.get("CIB_file", "")
         """A file to use instead of the live cluster, or empty."""
+        if self.cib_file:
+            from clusterd.tools.cib_file import CibFile  # noqa: PLC0415  # Rarely used.
+
+            self.api = CibFile(self.cib_file)
         self.lines: list[str] = []
 
     def read_options(self, options: "Options") -> "dict[str, str]":

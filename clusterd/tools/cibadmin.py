@@ -7,6 +7,7 @@ with the live one. The difference must be a single location constraint.
 from clusterd.tools import cib_edit
 from clusterd.tools.call import Call, parse_duration
 from clusterd.tools.cib_edit import NOT_FOUND
+from clusterd.tools.cib_file import status_element
 from clusterd.tools.crm_node import Member, Partition, partition
 from clusterd.tools.exit_codes import (
     CANNOT_CREATE,
@@ -77,6 +78,9 @@ def _print_parts(call: Call, document: Element, options: "dict[str, str]") -> No
         raise ToolError(MISSING, NOT_FOUND)
     if "no_children" in options:
         found = [Element(each.tag, **each.attributes) for each in found]
+    if document in found and not call.cib_file:
+        # Only a whole CIB can serve as CIB_file, so other queries save this request.
+        document.children[-1].add(status_element(call.api.request("status")))
     if len(found) > 1:
         several = Element("xpath-query")
         several.children = found
@@ -237,6 +241,8 @@ def _cib(
             _of(own, "permanent"),
             member.name,
         )
+        if capacity := _of(own, "utilization"):
+            _add_set(node, "utilization", f"{name}-utilization", capacity, member.name)
         status.add(_state(member, _of(own, "transient")))
     return root
 

@@ -13,8 +13,7 @@ from clusterd.tools.crm_node import Member, Partition, partition
 from clusterd.tools.exit_codes import ERROR, UNIMPLEMENTED, USAGE, ToolError
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import Instance, instances, rows
-from clusterd.tools.xml import Element, boolean, escaped, read_xml
-from clusterd.tools.xpath import select
+from clusterd.tools.xml import Element, boolean, escaped
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
@@ -45,6 +44,8 @@ def crm_mon(call: Call) -> None:
     if call.is_from_container and (uses_host or options.get("file", "-") != "-"):
         message = "in a container, crm_mon can only print to standard output"
         raise ToolError(UNIMPLEMENTED, message)
+    if "daemon" in options and call.cib_file:
+        raise ToolError(UNIMPLEMENTED, "--daemonize cannot be used with CIB_file")
     if "daemon" in options:
         _run_daemon(call, options)
     elif options.get("file", "-") != "-":
@@ -70,10 +71,7 @@ def write_status_file(call: Call, options: "dict[str, str]") -> None:
 
 def print_status(call: Call, options: "dict[str, str]") -> None:
     """Print the status in the requested format."""
-    if call.cib_file:
-        status, cluster = _read_cib_file(call.cib_file)
-    else:
-        status, cluster = call.api.request("status"), partition(call)
+    status, cluster = call.api.request("status"), partition(call)
     _filter(status, cluster, options)
     if options.get("as") == "xml" or "xml" in options:
         is_old = options.get("as") != "xml"
@@ -87,27 +85,6 @@ def print_status(call: Call, options: "dict[str, str]") -> None:
         head = f"<title>{title}</title><meta http-equiv=refresh content={every}>"
         body = "\n".join(escaped(line) for line in call.lines)
         call.lines[:] = [f"<!DOCTYPE html>{head}", f"<pre>{body}</pre>"]
-
-
-def _read_cib_file(path: str) -> "tuple[dict[str, Json], Partition]":
-    """Return the node states in a CIB file, and no resources.
-
-    The CIB that `cibadmin` prints has no operation history to derive them from.
-    """
-    root = read_xml(path)
-    members: list[Json] = []
-    coordinator = ""
-    for each in select(root, "/cib/status/node_state[@uname]"):
-        found = each.attributes
-        state = "lost" if found.get("expected") == "member" else "offline"
-        state = "online" if found.get("crmd") == "online" else state
-        members.append({"name": found["uname"], "number": each.id, "state": state})
-        if each.id == root.attributes.get("dc-uuid"):
-            coordinator = found["uname"]
-    has_quorum = root.attributes.get("have-quorum") in ("1", "true")
-    cluster: dict[str, Json] = {"node": "", "coordinator": coordinator}
-    cluster |= {"has_quorum": has_quorum, "members": members}
-    return {"nodes": [], "resources": []}, Partition(cluster)
 
 
 def _filter(
@@ -151,8 +128,7 @@ def _document(
     for each in rows(status["resources"]):
         resources.add(_resource(each, cluster))
     attributes = root.add(Element("node_attributes"))
-    if not call.cib_file:
-        _add_attributes(call, attributes, cluster)
+    _add_attributes(call, attributes, cluster)
     if not is_old:
         root.add(Element("status", code="0", message="OK"))
     return root

@@ -30,8 +30,8 @@ TOOLS = {
     "clusterd_alerts": "alerts",
 }
 """The module of each tool; only that module is imported."""
-_OFFLINE_TOOLS = ("cibadmin", "crm_diff", "crm_mon", "pacemakerd")
-"""The tools that support `CIB_file`; others would act on the live cluster instead."""
+_LIVE_TOOLS = ("attrd_updater", "crm_ticket", "crmadmin", "clusterd_alerts")
+"""The tools that refuse `CIB_file`, because a CIB lacks what they report."""
 
 
 def main(path: str = DEFAULT_SOCKET) -> int:
@@ -61,7 +61,7 @@ def run(
         return USAGE, "", f"unknown tool; available tools: {known}"
     if environment.get("CIB_shadow"):
         return UNIMPLEMENTED, "", "CIB_shadow is not supported"
-    if environment.get("CIB_file") and tool not in _OFFLINE_TOOLS:
+    if environment.get("CIB_file") and tool in _LIVE_TOOLS:
         return UNIMPLEMENTED, "", "CIB_file is not supported by this command"
     module = __import__(f"clusterd.tools.{TOOLS[tool]}", fromlist=[tool])
     call = Call(tool, words, environment, environment.get("CLUSTERD_SOCKET") or path)

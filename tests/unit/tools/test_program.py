@@ -322,12 +322,6 @@ def test_option_that_cannot_work_is_refused(
     assert backend.replicated is before
 
 
-def test_cib_file_never_falls_back_on_the_live_cluster(tmp_path: Path) -> None:
-    ended = run("crm_standby", ["-v", "on"], {"CIB_file": "x"}, str(tmp_path / "none"))
-
-    assert ended[0] == 3
-
-
 def test_ticket_attribute_is_set_in_any_spelling(tmp_path: Path) -> None:
     lines = ("crm_ticket -t web --set-attr=term -v3", "crm_ticket -t web -G term")
 

@@ -21,6 +21,7 @@ from typing import cast
 import pytest
 
 from clusterd.model.names import NodeName
+from clusterd.ocf.parent import NAME as PARENT_NAME
 from clusterd.state.documents import ResourceDocument, StatusDocument
 from scripts.lab.waiting import wait_until
 from tests.loopback import reserve_address
@@ -30,6 +31,7 @@ TIMEOUT = 30.0
 """Seconds to wait for a condition before the test fails."""
 PERIOD = 0.1
 PORT = 17600
+_LOG_TAIL = 6000
 UNREACHABLE = 8
 """The exit status of `clusterctl` when the daemon is unreachable."""
 
@@ -88,6 +90,17 @@ class LocalDaemon:
         status = self._process.wait(TIMEOUT)
         self._process = None
         return status
+
+    @contextlib.contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Suspend the daemon, so that its files are as a crash would leave them."""
+        assert self._process is not None, "it was started"
+        self._process.send_signal(signal.SIGSTOP)
+        try:
+            os.waitpid(self._process.pid, os.WUNTRACED)
+            yield
+        finally:
+            self._process.send_signal(signal.SIGCONT)
 
     def reload(self) -> None:
         """Have the daemon replace itself, as `systemctl reload` does."""
@@ -193,15 +206,32 @@ def machines(
         for each in built:
             each.start()
         yield built
+    except Exception as error:
+        for log in sorted(root.glob("*/log")):
+            error.add_note(f"--- {log}\n{log.read_text()[-_LOG_TAIL:]}")
+        raise
     finally:
         for each in built:
             each.end()
+        _kill_resources(root)
         shutil.rmtree(root, ignore_errors=True)
 
 
 CLUSTERCTL = (
     "import sys; from clusterd.cli.main import main; sys.argv[0] = 'clusterctl'; main()"
 )
+
+
+def _kill_resources(root: Path) -> None:
+    """Kill what agents started; a later daemon would take it for its own resource."""
+    for directory in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if f"PATH={root}/".encode() in (directory / "environ").read_bytes():
+                stat = (directory / "stat").read_text()
+                parent = int(stat.rpartition(")")[2].split()[1])
+                os.kill(int(directory.name), signal.SIGKILL)
+                if Path(f"/proc/{parent}/comm").read_text().strip() == PARENT_NAME:
+                    os.kill(parent, signal.SIGKILL)
 
 
 def _command_lines() -> Iterator[tuple[int, bytes]]:

@@ -156,12 +156,18 @@ def test_cluster_runs_with_the_lowest_declared_versions(
     check_cluster(new_venv(tmp_path / "venv", f"{built['wheel']}[web]", *pins))
 
 
+def can_run(python: str) -> bool:
+    """Tell a usable Python from the shim that pyenv has for an inactive version."""
+    probe = [python, "-c", "import ensurepip"]
+    return subprocess.run(probe, capture_output=True, check=False).returncode == 0
+
+
 def test_cluster_runs_on_the_newest_python_in_path(
     built: dict[str, Path], tmp_path: Path
 ) -> None:
     newer = (f"python3.{minor}" for minor in range(30, sys.version_info.minor, -1))
-    python = next(filter(None, map(shutil.which, newer)), None)
+    python = next(filter(can_run, filter(None, map(shutil.which, newer))), None)
     if python is None:
-        pytest.skip("no newer python3.N is in PATH")
+        pytest.skip("no newer python3.N in PATH can run")
 
     check_cluster(new_venv(tmp_path / "venv", f"{built['wheel']}[web]", python=python))

@@ -241,7 +241,9 @@ def _add_non_voter(voter, node):
     voter.bootstrap()
     _join(node, voter.token())
     _wait_online(voter, node)
-    voter.must("quorum", "vote", node.name, "off")
+    index = _ask(voter, "vote", node=node.name, on=False)["index"]
+    # Raft follows with two entries, which enter and leave its joint configuration.
+    voter.wait("Raft's new voters", lambda: _ask(node, "status")["index"] >= index + 2)
 
 
 @pytest.mark.long
@@ -288,10 +290,8 @@ def test_converted_non_voter_keeps_its_clone_and_loses_log_key_and_secrets():
 def test_conversion_that_broke_off_is_finished_with_a_token(tmp_path):
     with machines("n1", "n2") as (voter, node):
         _add_non_voter(voter, node)
-        node.stop()
-        shutil.copytree(node.data, tmp_path / "before")
-        node.start()
-        _wait_online(voter, node)
+        with node.frozen():
+            shutil.copytree(node.data, tmp_path / "before")
         voter.must("node", "convert", "n2", "--yes")
         # As after a crash before the node had stored anything; its keys are stale too.
         node.stop()

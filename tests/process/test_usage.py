@@ -19,12 +19,14 @@ from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
-CONFIGURATION = """\
-cluster: {name: demo}
+JOB = f"job{os.getpid()}"
+"""Unique, because the daemon attributes any process of this machine by that name."""
+CONFIGURATION = f"""\
+cluster: {{name: demo}}
 resources:
-  job:
+  {JOB}:
     agent: clusterd:Process
-    params: {command: sleep 1000}
+    params: {{command: sleep 1000}}
 """
 
 
@@ -62,20 +64,21 @@ def _shell(text: str, **environment: str) -> Iterator[subprocess.Popen[bytes]]:
             os.killpg(process.pid, signal.SIGKILL)
 
 
-@pytest.mark.long
 def test_any_node_reports_usage_from_all_nodes() -> None:
     """Both nodes share a machine, so both see the process."""
     with machines("n1", "n2") as (first, second):
         first.bootstrap()
         assert second.join(first.token()).returncode == 0
+        # A later probe on n2 would find n1's process, and the job would be restarted.
+        first.must("wait", "n2", "--for=online")
         _run_job(first)
 
         usages = [_usage(each) for each in (first, second)]
 
         for usage in usages:
             assert {(each["instance"], each["node"]) for each in usage} == {
-                ("job", "n1"),
-                ("job", "n2"),
+                (JOB, "n1"),
+                (JOB, "n2"),
             }
             (pid,) = usage[0]["pids"]
             assert Path(f"/proc/{pid}/cmdline").read_bytes() == b"sleep\x001000\x00"
@@ -96,22 +99,22 @@ def test_metrics_include_usage_after_daemon_restart() -> None:
             with urlopen(f"http://{address}/metrics") as page:
                 return str(page.read().decode())
 
-        wanted = 'clusterd_resource_processes{resource="job"} 1.0\n'
+        wanted = f'clusterd_resource_processes{{resource="{JOB}"}} 1.0\n'
         machine.wait("the usage metrics", lambda: wanted in scrape())
-        assert 'clusterd_resource_cpu_seconds_total{resource="job"}' in scrape()
+        assert f'clusterd_resource_cpu_seconds_total{{resource="{JOB}"}}' in scrape()
         _end_job(machine)
 
 
 def _run_job(machine: LocalDaemon) -> None:
     machine.apply(CONFIGURATION)
-    machine.wait("it runs", lambda: machine.resource("job")["state"] == "started")
+    machine.wait("it runs", lambda: machine.resource(JOB)["state"] == "started")
 
 
 def _end_job(machine: LocalDaemon) -> None:
-    machine.must("resource", "stop", "job")
-    machine.wait("it stops", lambda: not machine.resource("job")["nodes"])
+    machine.must("resource", "stop", JOB)
+    machine.wait("it stops", lambda: not machine.resource(JOB)["nodes"])
 
 
 def _usage(machine: LocalDaemon) -> list[UsageDocument]:
-    result = machine.must("resource", "show", "job", "-o", "json")
+    result = machine.must("resource", "show", JOB, "-o", "json")
     return cast("list[UsageDocument]", json.loads(result.stdout)["items"][0]["usage"])

@@ -1,10 +1,12 @@
 """Prepare this checkout to run, using only the standard library.
 
-`python scripts/prepare.py run|dev` creates the virtual environment `.venv`, installs
-this project into it (`dev`: with the test tools), and installs the Debian packages that
-the lab needs. Steps that are already done are skipped.
+`python scripts/prepare.py run|dev|all` creates the virtual environment `.venv`,
+installs this project into it, and installs the Debian packages that the lab needs.
+`dev` adds the test tools and services; `all` also adds a browser and the OpenStack
+clients, for the lab tier. Steps that are already done are skipped.
 """
 
+import contextlib
 import fcntl
 import hashlib
 import os
@@ -41,24 +43,32 @@ SERVICES = {
     "/usr/bin/busybox": "busybox-static",
     "/usr/lib/drbd/crm-fence-peer.9.sh": "drbd-utils",
     "/usr/bin/pg_ctlcluster": "postgresql",
+    "/usr/bin/xmllint": "libxml2-utils",
+    "/lib/systemd/systemd": "systemd",
+    "/usr/bin/dbus-daemon": "dbus",
+    "/usr/sbin/mkfs.ext4": "e2fsprogs",
+    "/usr/bin/openssl": "openssl",
+    "/usr/bin/git": "git",
+    "/usr/share/doc/python3-venv": "python3-venv",  # For scripts/deb.
 }
-"""Services that tests run in their own namespaces, and their Debian packages."""
+"""Services and tools that tests use, and their Debian packages.
+
+Not Pacemaker or Corosync: tests install those only inside their own hosts.
+"""
+BROWSER = {"/usr/bin/chromium": "chromium"}
+OPENSTACK_CLIENTS = ("python-openstackclient", "python-octaviaclient", "openstacksdk")
+SERVICE_POLICY = Path("/usr/sbin/policy-rc.d")
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 SOURCES = ("clusterd", "resource_agents", "packaging/systemd", "examples", "docs/man")
 QUIET_PIP = {"PIP_ROOT_USER_ACTION": "ignore", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
 
 
 def main() -> None:
-    """Prepare for `run` or `dev`."""
-    if sys.argv[1:] == ["browser"]:
-        _install_browser()
-        return
-    if sys.argv[1:] == ["openstack"]:
-        _install_openstack_clients()
-        return
-    if sys.argv[1:] not in (["run"], ["dev"]):
-        _fail("usage: scripts/prepare run|dev|browser|openstack", status=64)
-    extras = "[dev]" if sys.argv[1] == "dev" else ""
+    """Prepare for `run`, `dev` or `all`."""
+    if sys.argv[1:] not in (["run"], ["dev"], ["all"]):
+        _fail("usage: scripts/prepare run|dev|all", status=64)
+    extras = "" if sys.argv[1] == "run" else "[dev]"
+    is_complete = sys.argv[1] == "all"
     directory = os.open(ROOT / "scripts", os.O_RDONLY)
     try:
         # Serialize concurrent runs, which share one environment.
@@ -66,22 +76,26 @@ def main() -> None:
         if not extras:
             _install_debian_packages({})
         elif _may_install():  # Otherwise the tests that need them are skipped.
-            _install_debian_packages(SERVICES)
+            _install_debian_packages(SERVICES | BROWSER if is_complete else SERVICES)
         _create_venv()
         _install(extras)
+        if is_complete:
+            _install_playwright()
+            _install_openstack_clients()
     finally:
         os.close(directory)
 
 
 def _install_openstack_clients() -> None:
     """Install the clients for the Octavia tests, apart from clusterd's dependencies."""
-    _create_venv()
     own = VENV / "openstack"
+    if (stamp := own / "prepared").exists():
+        return
+    _log("installing the OpenStack clients into .venv/openstack")
     _call([sys.executable, "-m", "venv", str(own)])
-    packages = ("python-openstackclient", "python-octaviaclient", "openstacksdk")
-    _call(
-        [str(own / "bin/python"), "-m", "pip", "install", "-qq", *packages], QUIET_PIP
-    )
+    pip = [str(own / "bin/python"), "-m", "pip", "install", "-qq"]
+    _call([*pip, *OPENSTACK_CLIENTS], QUIET_PIP)
+    stamp.touch()
 
 
 def _install_debian_packages(files: dict[str, str]) -> None:
@@ -90,7 +104,7 @@ def _install_debian_packages(files: dict[str, str]) -> None:
         {
             package
             for program, package in (*PROGRAMS.items(), *files.items())
-            if shutil.which(program, path=SYSTEM_PATH) is None
+            if not any(Path(each, program).exists() for each in SYSTEM_PATH.split(":"))
         }
     )
     if not missing:
@@ -111,17 +125,31 @@ def _may_install() -> bool:
 
 
 def _apt(*words: str) -> None:
-    # As if in single-user mode: no service starts because it was installed.
-    quiet = {"DEBIAN_FRONTEND": "noninteractive", "RUNLEVEL": "1"}
-    _call(["apt-get", "--quiet", "--quiet", *words], quiet)
+    options = ("--quiet", "--quiet", "-o", "DPkg::Lock::Timeout=300")
+    with _services_held():
+        _call(["apt-get", *options, *words], {"DEBIAN_FRONTEND": "noninteractive"})
 
 
-def _install_browser() -> None:
-    """Install Debian's Chromium and Playwright, for the dashboard's long tests."""
-    _install_debian_packages({"/usr/bin/chromium": "chromium"})
-    _create_venv()
+@contextlib.contextmanager
+def _services_held() -> Iterator[None]:
+    """Keep packages from starting their services, unless the machine has a policy."""
+    if os.path.lexists(SERVICE_POLICY):
+        yield
+        return
+    # 101 means "forbidden" to invoke-rc.d and deb-systemd-invoke.
+    SERVICE_POLICY.write_text("#!/bin/sh\n# Written by scripts/prepare.\nexit 101\n")
+    try:
+        SERVICE_POLICY.chmod(0o755)
+        yield
+    finally:
+        SERVICE_POLICY.unlink()
+
+
+def _install_playwright() -> None:
     python = str(VENV / "bin/python")
-    _call([python, "-m", "pip", "install", "-qq", "playwright"], QUIET_PIP)
+    if not _succeeds(python, "-c", "import playwright"):
+        _log("installing Playwright into .venv")
+        _call([python, "-m", "pip", "install", "-qq", "playwright"], QUIET_PIP)
 
 
 def _create_venv() -> None:

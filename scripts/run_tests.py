@@ -1,11 +1,15 @@
 """Run the test tiers and summarize what failed or was skipped.
 
-usage: scripts/test [--lab | --all] [--long] [PYTEST ARGUMENTS]
+usage: scripts/test [--lab | --all] [--long [--restart]] [PYTEST ARGUMENTS]
 
   (default)  the fast tier on all cores, then the smoke tier
   --lab      the remaining process, agent and lab tests, serially
   --all      all three tiers; the fast one runs meanwhile, on idle CPU time only
   --long     include tests marked long; implies --all unless --lab is given
+  --restart  discard the results that --long has recorded for these sources
+
+With --long, results are recorded in .test-results. A run on the same commit with the
+same uncommitted changes continues where the last one stopped, and summarizes both.
 
 Other arguments go to pytest. If they select tests (a path, -k, -m, --lf), a single
 pytest process runs that selection, whatever its tiers.
@@ -13,8 +17,10 @@ pytest process runs that selection, whatever its tiers.
 
 import compileall
 import contextlib
+import hashlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -22,10 +28,9 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
-from typing import Any
 
 SELECTION = "selection"
 SELECTING_OPTIONS = (
@@ -39,33 +44,60 @@ SELECTING_OPTIONS = (
 )
 TESTS_FAILED = 1
 """Exit status of pytest. A higher one means that the run itself broke off."""
+NO_TESTS = 5
+"""Exit status of pytest if it ran nothing, as when an earlier run did everything."""
+RESULTS = Path(".test-results")
+OWN_OPTIONS = ("--lab", "--all", "--restart")
+
+Results = dict[str, tuple[str, str]]
+"""The outcome of each test, and the reason if it was skipped."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class StageResult:
-    """The result of one pytest process; `skipped` maps test IDs to reasons."""
+    """The result of one pytest process, including the results that it resumed."""
 
     name: str
     status: int
     seconds: float
-    passed: int = 0
-    failed: list[str] = field(default_factory=list)
-    skipped: dict[str, str] = field(default_factory=dict)
+    results: Results
+    resumed: int
+
+    def tests(self, outcome: str) -> dict[str, str]:
+        """Return the tests with this outcome, each with its reason."""
+        return {t: why for t, (found, why) in self.results.items() if found == outcome}
+
+
+def read_journal(file: Path) -> Results:
+    """Return the last result of each test in a journal of `tests/journal.py`."""
+    results: Results = {}
+    for line in file.read_text().splitlines() if file.exists() else ():
+        with contextlib.suppress(ValueError):  # An empty or partial line.
+            test, outcome, reason = json.loads(line)
+            results[test] = (outcome, reason)
+    return results
 
 
 class Stage:
     """A running pytest process. In the background, its output is held until `wait`."""
 
     def __init__(
-        self, name: str, arguments: Sequence[str], *, is_background: bool = False
+        self,
+        name: str,
+        arguments: Sequence[str],
+        journals: Path | None,
+        *,
+        is_background: bool = False,
     ) -> None:
         self._name = name
         self._is_background = is_background
         self._directory = tempfile.TemporaryDirectory()
-        self._outcomes = Path(self._directory.name) / "outcomes.json"
+        self._journal = (journals or Path(self._directory.name)) / f"{name}.jsonl"
+        earlier = read_journal(self._journal).values()
+        self._resumed = sum(outcome != "skipped" for outcome, _ in earlier)
         self._output = Path(self._directory.name) / "output"
         command = [sys.executable, "-m", "pytest", "-rfE"]
-        command += [f"--outcomes={self._outcomes}", *_pytest_options(name, arguments)]
+        command += [f"--journal={self._journal}", *_pytest_options(name, arguments)]
         self._began = time.monotonic()
         if not is_background:
             _print(f"== {name}")
@@ -89,13 +121,21 @@ class Stage:
     def wait(self) -> StageResult:
         """Wait until pytest exits, and return what it reported."""
         status = self._process.wait()
-        outcomes: dict[str, Any] = {"seconds": time.monotonic() - self._began}
+        seconds = time.monotonic() - self._began
         with self._directory:
             if self._is_background:
                 _print(f"== {self._name}\n{self._output.read_text().rstrip()}")
-            if self._outcomes.exists():
-                outcomes = json.loads(self._outcomes.read_text())
-        return StageResult(name=self._name, status=status, **outcomes)
+            results = read_journal(self._journal)
+        if self._resumed and status in (0, NO_TESTS):
+            has_failed = any(outcome == "failed" for outcome, _ in results.values())
+            status = TESTS_FAILED if has_failed else 0
+        return StageResult(
+            name=self._name,
+            status=status,
+            seconds=seconds,
+            results=results,
+            resumed=self._resumed,
+        )
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -105,26 +145,60 @@ def main(arguments: Sequence[str]) -> int:
         return subprocess.call([sys.executable, "-m", "pytest", "--help"])
     # Under PYTHONDONTWRITEBYTECODE, each daemon and command would compile it again.
     compileall.compile_dir("clusterd", quiet=2)
-    forwarded = [each for each in arguments if each not in ("--lab", "--all")]
+    forwarded = [each for each in arguments if each not in OWN_OPTIONS]
     stops_early = bool({"-x", "--exitfirst"} & set(arguments))
     stages = _stages(arguments)
+    journals = _journal_directory(arguments, stages)
     # Tests with real processes mostly wait, which leaves enough time for the fast tier.
     overlaps = "fast" in stages and "lab" in stages and not stops_early
-    background = Stage("fast", forwarded, is_background=True) if overlaps else None
+    background = (
+        Stage("fast", forwarded, journals, is_background=True) if overlaps else None
+    )
     # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
     signal.signal(
         signal.SIGINT, lambda *_: background.interrupt() if background else None
     )
     results = []
     for stage in stages[1:] if overlaps else stages:
-        result = Stage(stage, forwarded).wait()
+        result = Stage(stage, forwarded, journals).wait()
         results.append(result)
         if result.status not in (0, TESTS_FAILED) or (result.status and stops_early):
             break
     if background is not None:
         results.insert(0, background.wait())
     _summarize(stages, results)
+    if journals is not None:
+        _print(f"recorded in {journals}; run again to continue, or add --restart")
     return next((each.status for each in results if each.status), 0)
+
+
+def _journal_directory(arguments: Sequence[str], stages: Sequence[str]) -> Path | None:
+    """Return where a resumable run records its results; None for any other run."""
+    if "--long" not in arguments or SELECTION in stages:
+        return None
+    try:
+        directory = RESULTS / _source_version()
+    except (OSError, subprocess.CalledProcessError):
+        _print("this is not a Git checkout, so the run cannot be resumed")
+        return None
+    if "--restart" in arguments:
+        shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(parents=True, exist_ok=True)
+    return directory
+
+
+def _source_version() -> str:
+    """Return the commit, with a digest of any uncommitted changes."""
+
+    def git(*words: str) -> bytes:
+        return subprocess.check_output(["git", *words])  # noqa: S603, S607
+
+    commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
+    changes = git("diff", "--binary", "HEAD")
+    for name in git("ls-files", "-z", "--others", "--exclude-standard").split(b"\0"):
+        if (file := Path(os.fsdecode(name))).is_file():
+            changes += name + file.read_bytes()
+    return f"{commit}-{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
 
 def _stages(arguments: Sequence[str]) -> list[str]:
@@ -172,20 +246,20 @@ def _summarize(stages: Sequence[str], results: Sequence[StageResult]) -> None:
     _print("\n== summary")
     for each in results:
         status = f", pytest exit status {each.status}" if each.status else ""
-        _print(
-            f"{each.name}: {each.passed} passed, {len(each.failed)} failed, "
-            f"{len(each.skipped)} skipped in {each.seconds:.0f} s{status}"
-        )
+        outcomes = ("passed", "failed", "skipped")
+        counts = ", ".join(f"{len(each.tests(word))} {word}" for word in outcomes)
+        resumed = f" ({each.resumed} from an earlier run)" if each.resumed else ""
+        _print(f"{each.name}: {counts} in {each.seconds:.0f} s{resumed}{status}")
     for stage in stages[len(results) :]:
         _print(f"{stage}: not run, because the previous stage stopped early")
     if stages == ["fast", "smoke"]:
         _print("lab: not run; use scripts/test --lab")
     # A module that is skipped as a whole appears in every stage; count it once.
-    skipped = {test: why for each in results for test, why in each.skipped.items()}
+    skipped = {t: why for each in results for t, why in each.tests("skipped").items()}
     for reason, count in Counter(skipped.values()).most_common():
         _print(f"skipped {count}: {reason}")
     for each in results:
-        for test in each.failed:
+        for test in each.tests("failed"):
             _print(f"FAILED {test}")
 
 

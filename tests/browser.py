@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 TIMEOUT_MS = 60_000
-_HINT = "run scripts/prepare browser"
+_HINT = "run scripts/prepare all"
 
 
 @contextmanager

@@ -4,29 +4,19 @@
 """
 
 import functools
-import json
 import os
 import shutil
 import subprocess
-import time
-from pathlib import Path
 
 import pytest
 
 TIERS = ("fast", "smoke", "lab")
 LAB_PROGRAMS = ("bridge", "haproxy", "ip", "nft", "nsenter", "pgrep", "unshare")
-_BEGAN = time.monotonic()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=TIERS, help="run only the tests of this tier")
     parser.addoption("--long", action="store_true", help="also run tests marked long")
-    parser.addoption(
-        "--outcomes",
-        type=Path,
-        metavar="FILE",
-        help="write the passed, failed and skipped tests to FILE as JSON",
-    )
 
 
 def tier_of(item: pytest.Item) -> str:
@@ -54,26 +44,6 @@ def pytest_collection_modifyitems(
             item.add_marker(pytest.mark.skip(reason="marked long; add --long"))
         elif item.get_closest_marker("lab") and (reason := _why_no_lab()):
             item.add_marker(pytest.mark.skip(reason=reason))
-
-
-def pytest_terminal_summary(
-    terminalreporter: pytest.TerminalReporter, config: pytest.Config
-) -> None:
-    file = config.getoption("--outcomes")
-    if file is None or hasattr(config, "workerinput"):
-        return
-    stats = terminalreporter.stats
-    failures = [*stats.get("failed", ()), *stats.get("error", ())]
-    outcomes = {
-        "seconds": time.monotonic() - _BEGAN,
-        "passed": len(stats.get("passed", ())),
-        "failed": sorted({report.nodeid for report in failures}),
-        "skipped": {
-            report.nodeid: report.longrepr[2].removeprefix("Skipped: ")
-            for report in stats.get("skipped", ())
-        },
-    }
-    file.write_text(json.dumps(outcomes))
 
 
 @functools.cache

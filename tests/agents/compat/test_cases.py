@@ -49,9 +49,17 @@ def folder(request: pytest.FixtureRequest) -> Path:
     return found.absolute()
 
 
-def test_no_case_fails(folder: Path, request: pytest.FixtureRequest) -> None:
-    """Cases whose service is not installed are skipped by the player, by name."""
-    assert play(folder, request.config.getoption("--compat-case")) == 0
+def test_no_case_fails(
+    folder: Path, request: pytest.FixtureRequest, tmp_path: Path
+) -> None:
+    """The player skips a case whose service is missing; a named case must run."""
+    names, report = request.config.getoption("--compat-case"), tmp_path / "report.json"
+
+    assert play(folder, [f"--json={report}", *names]) == 0
+
+    skipped = [e for e in json.loads(report.read_text()) if e["result"] == "skip"]
+    if names and skipped:
+        pytest.skip("; ".join(f"{e['name']} needs {e['why']}" for e in skipped))
 
 
 def test_environments_are_those_of_a_real_cluster(folder: Path) -> None:

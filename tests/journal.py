@@ -1,0 +1,78 @@
+"""Pytest plugin for `--journal FILE`: record each result at once, and resume from it.
+
+Each line of the file is a JSON list: test ID, outcome, and the reason for a skip.
+A test that the file shows as passed or failed is not run again.
+"""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from scripts.run_tests import read_journal
+from tests.skips import skip_reason
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--journal",
+        type=Path,
+        metavar="FILE",
+        help="append each result to FILE; leave out tests that passed or failed there",
+    )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if (file := config.getoption("--journal")) is None:
+        return
+    if hasattr(config, "workerinput"):
+        # Not from the file, which grows: all workers must collect the same tests.
+        config.pluginmanager.register(_Resumer(config.workerinput["finished"]))
+        return
+    recorded = read_journal(file)
+    finished = [test for test, (outcome, _) in recorded.items() if outcome != "skipped"]
+    config.pluginmanager.register(_Resumer(finished))
+    config.pluginmanager.register(_Recorder(file))
+
+
+class _Resumer:
+    """Deselects the tests that an earlier run finished."""
+
+    def __init__(self, finished: list[str]) -> None:
+        self._finished = finished
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_configure_node(self, node) -> None:
+        node.workerinput["finished"] = self._finished
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_collection_modifyitems(
+        self, config: pytest.Config, items: list[pytest.Item]
+    ) -> None:
+        finished = set(self._finished)
+        config.hook.pytest_deselected(items=[e for e in items if e.nodeid in finished])
+        items[:] = [each for each in items if each.nodeid not in finished]
+
+
+class _Recorder:
+    """Appends results. A test has passed only when its teardown has succeeded too."""
+
+    def __init__(self, file: Path) -> None:
+        self._file = file
+        self._passed_calls: set[str] = set()
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if not report.passed:
+            self._append(report)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.passed and report.when == "call":
+            self._passed_calls.add(report.nodeid)
+        elif not report.passed or report.nodeid in self._passed_calls:
+            self._append(report)
+
+    def _append(self, report: pytest.TestReport | pytest.CollectReport) -> None:
+        reason = skip_reason(report) if report.skipped else ""
+        with self._file.open("a") as file:
+            # The line break comes first, to end a line that a power cut left partial.
+            file.write(f"\n{json.dumps([report.nodeid, report.outcome, reason])}")

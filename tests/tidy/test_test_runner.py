@@ -1,0 +1,112 @@
+"""`scripts/test --long` resumes, and `--no-skips` fails a test that lacks a tool."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
+SETTINGS = "[pytest]\nmarkers =\n lab\n long\n process\n"
+ENVIRONMENT = {
+    "PYTHONPATH": str(ROOT),
+    "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # Loading Hypothesis takes seconds.
+    "PYTEST_PLUGINS": "xdist.plugin",
+}
+INTERRUPTED = """\
+import pathlib, pytest
+
+pytestmark = [pytest.mark.process, pytest.mark.long]
+
+@pytest.fixture(autouse=True)
+def count(request):
+    with open("calls", "a") as file:
+        print(request.node.name, file=file)
+
+@pytest.fixture
+def broken_teardown():
+    yield
+    raise OSError
+
+def test_a(): pass
+def test_b(broken_teardown): pass
+def test_c():
+    if pathlib.Path("interrupt").exists():
+        raise KeyboardInterrupt
+def test_d(): pytest.skip("no tool")
+"""
+SKIPPING = """\
+import pytest
+
+@pytest.mark.skipif(True, reason="no tool")
+def test_marked(): pass
+def test_called(): pytest.skip("no tool")
+def test_allowed(): pytest.skip("no --corpus given")
+@pytest.mark.long
+def test_long(): pass
+"""
+
+
+def run(project: Path, *words: str) -> tuple[int, str]:
+    """Run `scripts/test` without its preparation; return its status and summary."""
+    done = subprocess.run(
+        [sys.executable, ROOT / "scripts/run_tests.py", *words],
+        cwd=project,
+        env={**os.environ, **ENVIRONMENT},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    return done.returncode, done.stdout.partition("== summary")[2]
+
+
+def take_calls(project: Path) -> list[str]:
+    calls = (project / "calls").read_text().split()
+    (project / "calls").write_text("")
+    return calls
+
+
+@pytest.fixture
+def project(tmp_path: Path) -> Path:
+    (tmp_path / "conftest.py").write_text(PLUGINS)
+    (tmp_path / "pytest.ini").write_text(SETTINGS)
+    (tmp_path / ".gitignore").write_text("calls\ninterrupt\n.*\n__pycache__\n")
+    author = ("-c", "user.name=test", "-c", "user.email=test@localhost")
+    for words in (("init",), (*author, "commit", "--allow-empty", "--message=x")):
+        subprocess.run(["git", *words], cwd=tmp_path, check=True, capture_output=True)
+    return tmp_path
+
+
+def test_long_run_resumes_until_the_sources_change(project: Path) -> None:
+    (project / "test_x.py").write_text(INTERRUPTED)
+    (project / "interrupt").touch()
+    assert run(project, "--lab", "--long")[0] == pytest.ExitCode.INTERRUPTED
+    assert take_calls(project) == ["test_a", "test_b", "test_c"]
+    (project / "interrupt").unlink()
+
+    status, summary = run(project, "--lab", "--long")
+
+    assert take_calls(project) == ["test_c", "test_d"]
+    assert status == pytest.ExitCode.TESTS_FAILED
+    assert "lab: 2 passed, 1 failed, 1 skipped" in summary
+    assert "FAILED test_x.py::test_b" in summary
+
+    (project / "test_x.py").write_text(INTERRUPTED.replace("raise OSError", "pass"))
+    assert run(project, "--lab", "--long")[0] == 0
+    assert len(take_calls(project)) == 4
+
+
+def test_no_skips_fails_every_skip_that_is_not_allowed(project: Path) -> None:
+    (project / "test_x.py").write_text(SKIPPING)
+    (project / "test_y.py").write_text("import pytest\npytest.importorskip('absent')")
+
+    status, summary = run(
+        project, "-k", "test", "--no-skips", "--continue-on-collection-errors"
+    )
+
+    assert status == pytest.ExitCode.TESTS_FAILED
+    assert "0 passed, 3 failed, 2 skipped" in summary
+    for test in ("test_x.py::test_marked", "test_x.py::test_called", "test_y.py"):
+        assert f"FAILED {test}\n" in summary

@@ -1,13 +1,13 @@
 """Maintain one outbound gRPC stream: connect, send, detect timeouts and reconnect."""
 
 import asyncio
+import contextlib
+import secrets
 from collections.abc import Callable
 from functools import partial
 from typing import TypeAlias
 
 import grpc
-from tenacity import AsyncRetrying, retry_if_exception_type
-from tenacity.wait import wait_random
 
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
@@ -46,6 +46,7 @@ from clusterd.wire.frame import (
 BACK_OFF = (0.2, 1.0)
 """Range of seconds between attempts; random, so that nodes do not synchronise."""
 
+_JITTER = secrets.SystemRandom()
 _HANDSHAKE_GRACE = 0.3
 """Seconds within which a healthy peer answers Hello."""
 
@@ -143,14 +144,11 @@ class Dialer:
 
     async def run(self) -> None:
         """Connect and reconnect until cancelled."""
-        retrying = AsyncRetrying(
-            retry=retry_if_exception_type(StreamLostError),
-            wait=wait_random(*BACK_OFF),
-            sleep=self._pause,
-        )
-        async for attempt in retrying:
-            with attempt:
+        while True:
+            # The error is not kept: its traceback would keep the connection open.
+            with contextlib.suppress(StreamLostError):
                 await self._attempt()
+            await self._pause(_JITTER.uniform(*BACK_OFF))
 
     async def _pause(self, seconds: float) -> None:
         try:

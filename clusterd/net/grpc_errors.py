@@ -29,6 +29,8 @@ _CAUSES = (
 )
 # A gRPC server that rejects a certificate closes without a TLS alert.
 _CLOSED_FRAGMENTS = ("Socket closed", "Connection reset", "handshaker shutdown", "EOF")
+# gRPC's text for a write to a call that has ended. It replaces the call's real status.
+_FAILED_WRITE = "Internal error from Core"
 
 _REFUSALS = (
     grpc.StatusCode.ALREADY_EXISTS,
@@ -60,6 +62,8 @@ def describe_rpc_error(
     for fragment, message in _CAUSES:
         if fragment in details:
             return f"{address}: {message}"
+    if error.code() is grpc.StatusCode.INTERNAL and _FAILED_WRITE in details:
+        return f"{address}: the connection was closed while this node was sending"
     connecting = "failed to connect" in details
     if connecting and any(each in details for each in _CLOSED_FRAGMENTS):
         return f"{address}: {_explain_closed_handshake(local)}"

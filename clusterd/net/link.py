@@ -148,6 +148,7 @@ class Link:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
+        self._tasks.clear()  # Their tracebacks keep the connections open.
         await self._bulk.stop()
         await asyncio.gather(*self._closing, return_exceptions=True)
         if self._request_channel is not None:

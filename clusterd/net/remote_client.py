@@ -110,7 +110,6 @@ class _VoterLink:
         self._failures = 0
         self.calls: StreamCalls | None = None
         """None while there is no stream."""
-        self.task = asyncio.create_task(self._run())
 
     def send(self, frame: FromRemote) -> None:
         """Queue a frame, a heartbeat before all others; drop it without a stream."""
@@ -137,7 +136,8 @@ class _VoterLink:
             last_error=self._last_error,
         )
 
-    async def _run(self) -> None:
+    async def run(self) -> None:
+        """Connect and reconnect until cancelled."""
         while True:
             await self._attempt()
             self._failures += 1
@@ -267,6 +267,8 @@ class RemoteClient:
         self._local = local
         self._handlers = handlers
         self._links: dict[NodeName, _VoterLink] = {}
+        self._running: dict[NodeName, asyncio.Task[None]] = {}
+        """Not kept in the links: that cycle would keep a closed connection open."""
         self._tasks: set[asyncio.Task[None]] = set()
 
     @property
@@ -281,15 +283,17 @@ class RemoteClient:
         """Set the voters and their addresses; unchanged ones keep their streams."""
         for name, link in list(self._links.items()):
             if voters.get(name) != link.address:
-                self._links.pop(name).task.cancel()
+                del self._links[name]
+                self._running.pop(name).cancel()
         for name, address in voters.items():
             if name not in self._links and name != self._local.node:
                 link = _VoterLink(
                     self._local, name, address, self._handlers, self._has_majority
                 )
                 self._links[name] = link
-                self._tasks.add(link.task)
-                link.task.add_done_callback(self._tasks.discard)
+                task = self._running[name] = asyncio.create_task(link.run())
+                self._tasks.add(task)
+                task.add_done_callback(self._tasks.discard)
 
     def send(self, to: NodeName, message: Renew | ToVoter) -> None:
         """Send a message to a voter, or drop it."""

@@ -164,14 +164,27 @@ async def first_of(*coroutines: Coroutine[object, object, object]) -> None:
     """Run coroutines until one ends, cancel the rest, and propagate its error.
 
     If several fail at once, the error of the earliest argument is raised.
+
+    gRPC closes a connection only when its last call object is freed. The tracebacks of
+    the tasks refer to the call, so they must not end up in a reference cycle: a quiet
+    daemon rarely collects those.
     """
     tasks = [asyncio.create_task(each) for each in coroutines]
+    done: list[asyncio.Task[object]] = []
     try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        try:
+            await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            done = [each for each in tasks if each.done()]
+        finally:
+            await _cancel_all(tasks)
+        while done:
+            done.pop(0).result()
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        tasks.clear()
+        done.clear()
+
+
+async def _cancel_all(tasks: list[asyncio.Task[object]]) -> None:
     for task in tasks:
-        if task in done:
-            task.result()
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)

@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from clusterd.api.errors import forbidden
 from clusterd.api.protocol import Done, Fault, Request
 from clusterd.model.note import Level, Note
-from clusterd.model.user import Role, UserToken
+from clusterd.model.user import Role, TokenScope, UserToken
 
 PARAMETER_ROLE = Role.OPERATE
 """The lowest role that may see agent parameters, which can contain passwords."""
 
 _AUDITED_ARGUMENTS = (
-    *("node", "nodes", "resource", "name", "balancer", "server", "state"),
+    *("node", "nodes", "resource", "name", "balancer", "server", "state", "id"),
     *("if_version", "dry_run", "message", "request_id"),
 )
 """The arguments that are logged; others may be long or secret."""
@@ -29,6 +29,11 @@ class Caller:
     token: UserToken | None = None
     """The token that identified the caller, on the socket of the web process."""
 
+    @property
+    def is_limited(self) -> bool:
+        """Whether the caller's token is only for load balancers."""
+        return self.token is not None and self.token.scope is TokenScope.LOAD_BALANCERS
+
 
 def token_digest(secret: str) -> str:
     """Return the digest under which a user token is stored."""
@@ -40,12 +45,16 @@ def may_see_parameters(caller: Caller) -> bool:
     return caller.role.includes(PARAMETER_ROLE)
 
 
-def require_role(caller: Caller, verb: str, needed: Role) -> None:
-    """Raise RequestRefusedError unless the caller has the role `needed`."""
+def require_role(caller: Caller, verb: str, needed: Role, *, when: str = "") -> None:
+    """Raise RequestRefusedError unless the caller has the role `needed`.
+
+    `when` is the condition under which the method needs that role, if any.
+    """
     if caller.role.includes(needed):
         return
     raise forbidden(
-        f"permission denied: `{verb}` requires role `{needed.value}`;"
+        f"permission denied: `{verb}` requires role `{needed.value}`"
+        f"{when and f' when {when}'};"
         f" user {caller.name} has role `{caller.role.value}`",
         "to change the role, run on a cluster node: clusterctl user create"
         f" {caller.name} --role {needed.value}",
@@ -60,10 +69,12 @@ def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note
         if request.args.get(key)
     ]
     author = request.author or "unknown user"
+    # Agents set attributes on every monitor, which would flood the journal. They use
+    # the local socket, so a user with a name cannot hide a request this way.
+    is_agent = not caller.name and request.args.get("agent")
     return Note(
         name="audit",
-        # Agents set attributes on every monitor, which would flood the journal.
-        level=Level.DEBUG if request.args.get("agent") else Level.NOTICE,
+        level=Level.DEBUG if is_agent else Level.NOTICE,
         text=" ".join(
             [f"{author} requested: {request.verb[:_AUDITED_LENGTH]}", *arguments]
         ),

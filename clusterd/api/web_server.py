@@ -34,7 +34,7 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.transition import Transition
-from clusterd.model.user import Role, TokenKind, TokenScope
+from clusterd.model.user import Role, TokenKind
 from clusterd.net.listener import wait_readable
 from clusterd.state.balancers import ProxyStatistics
 from clusterd.state.command import Command
@@ -162,15 +162,14 @@ class WebServer(ApiServer):
                 " over HTTP",
                 "use clusterctl",
             )
-        is_limited = caller.token and caller.token.scope is TokenScope.LOAD_BALANCERS
-        if is_limited and method.web is not Web.LOAD_BALANCERS:
+        if caller.is_limited and method.web is not Web.LOAD_BALANCERS:
             raise forbidden(
                 f"permission denied: this token is only for load balancers, not for"
                 f" `{method.name}`"
             )
         declared = {each.rstrip("?") for each in method.args.split()}
         declared -= _WITHHELD_ARGUMENTS.get(method.name, set())
-        if method.build is not None and not is_limited:
+        if method.build is not None and not caller.is_limited:
             declared.add("with_state")
         if unknown := sorted(request.args.keys() - declared):
             raise usage_error(

@@ -467,6 +467,8 @@ class Audit:
     node: NodeName
     author: str = ""
     wall: float = 0.0
+    resource: str = ""
+    """The resource in whose history the entry belongs, if any (format 3)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -46,7 +46,14 @@ def destroy(state: Replicated, command: Destroy) -> tuple[Replicated, Reply]:
 def audit(state: Replicated, command: Audit) -> tuple[Replicated, Reply]:
     """Record in the history an operation whose data stays out of the log."""
     text = f"{command.action} requested by {requester(command.author, command.node)}"
-    event = entry("audit", text, command.wall, node=command.node, author=command.author)
+    event = entry(
+        "audit",
+        text,
+        command.wall,
+        node=command.node,
+        resource=command.resource,
+        author=command.author,
+    )
     return accept(state, event)
 
 

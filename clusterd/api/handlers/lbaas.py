@@ -18,6 +18,7 @@ from clusterd.api.context import RequestContext
 from clusterd.api.drain_targets import known_balancer
 from clusterd.api.errors import (
     RequestRefusedError,
+    forbidden,
     not_finalized,
     request_error,
     usage_error,
@@ -242,13 +243,23 @@ async def set_members(context: RequestContext) -> Json:
     "lbaas-failover", Role.OPERATE, args="id", result="index", web=Web.LOAD_BALANCERS
 )
 async def fail_over(context: RequestContext) -> Json:
-    """Move the address of the Octavia load balancer `id` to another node."""
+    """Move the address of the Octavia load balancer `id` to another node.
+
+    A token for load balancers only cannot move an address that is a resource of its
+    own, because other services move with it.
+    """
     state = _current_state(context)
     tree, _ = find(state, kinds.LOAD_BALANCER, context.arguments.text("id"))
     found = find_balancer(state, tree.name)
     top = found and state.configuration.top_of(found[0].addresses[0].resource)
     if top is None:
         raise conflict(f"load balancer {tree.root.id} is being deleted")
+    if context.caller.is_limited and top.name != tree.name:
+        raise forbidden(
+            "permission denied: this token is only for load balancers, and the address"
+            f" of {tree.name} belongs to resource {top.name}",
+            f"clusterctl move {top.name}",
+        )
     args = {"resource": top.name, "message": "failover requested through the API"}
     await run_change(
         replace(context, request=replace(context.request, args=args)), move

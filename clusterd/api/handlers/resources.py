@@ -1,10 +1,13 @@
 """API methods for resources: move, ban, pin, restart, cleanup and agents."""
 
+import asyncio
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import cast
 
 from clusterd.api.arguments import Arguments, known_member, known_node, known_resource
-from clusterd.api.authorization import PARAMETER_ROLE
+from clusterd.api.authorization import PARAMETER_ROLE, require_role
+from clusterd.api.cancellation import failure_may_fence
 from clusterd.api.change import Change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
@@ -26,6 +29,7 @@ from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import Role
 from clusterd.state.activity import is_active
 from clusterd.state.command import (
+    Audit,
     CleanUp,
     ClearHold,
     Record,
@@ -33,7 +37,7 @@ from clusterd.state.command import (
     SetHold,
     StartMove,
 )
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
@@ -447,7 +451,11 @@ def _active_nodes(resource: ResourceName, state: Replicated) -> list[NodeName]:
     "operation-cancel", Role.OPERATE, args="resource node?", result="cancelled"
 )
 async def cancel_operations(context: RequestContext) -> Json:
-    """Kill the running agents of a resource and wait until the results are recorded."""
+    """Kill the running agents of a resource and wait until the results are recorded.
+
+    A cancelled operation counts as failed. If that may get the node fenced, role
+    `admin` is required.
+    """
     wanted = _pending_operations(context, context.state())
     if not wanted:
         name = context.arguments.text("resource")
@@ -463,6 +471,12 @@ async def cancel_operations(context: RequestContext) -> Json:
                 f" waits for {waits_for}"
             )
             raise request_error("E-NOT-RUNNING", text, "clusterctl operation list")
+    names = [f"{each.operation} {each.instance} on {each.node}" for each in wanted]
+    for each, name in zip(wanted, names, strict=True):
+        if failure_may_fence(context.state().configuration, each):
+            when = f"the failure of {name} may get the node fenced"
+            require_role(context.caller, context.request.verb, Role.ADMIN, when=when)
+    await _record_cancellation(context, wanted)
     ids = {each.operation_id for each in wanted}
 
     def left(state: Replicated) -> list[Operation]:
@@ -477,7 +491,32 @@ async def cancel_operations(context: RequestContext) -> Json:
         lambda state: not left(state),
         "the agents of the cancelled operations did not exit",
     )
-    return {"cancelled": [f"{e.operation} {e.instance} on {e.node}" for e in wanted]}
+    return {"cancelled": [*names]}
+
+
+async def _record_cancellation(
+    context: RequestContext, wanted: list[Operation]
+) -> None:
+    """Name the user in the history, if the log accepts entries at present.
+
+    Cancelling also works without quorum; only the journal has the user then.
+    """
+    state, live = context.state(), context.backend.live()
+    if state.format < FORMAT_2 or not live.has_majority:
+        return
+    with suppress(RequestRefusedError, TimeoutError):
+        async with asyncio.timeout(context.request.timeout / 2):
+            for resource in dict.fromkeys(history_name(e.instance) for e in wanted):
+                own = [e for e in wanted if history_name(e.instance) == resource]
+                what = ", ".join(f"{e.operation} {e.instance} on {e.node}" for e in own)
+                command = Audit(
+                    action=f"cancellation of {what}",
+                    node=live.node,
+                    author=context.request.author,
+                    wall=context.backend.now_wall(),
+                    resource=resource if state.format >= FORMAT_3 else "",
+                )
+                await context.backend.propose(command)
 
 
 def _pending_operations(context: RequestContext, state: Replicated) -> list[Operation]:

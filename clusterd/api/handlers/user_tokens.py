@@ -124,6 +124,7 @@ async def log_in(context: RequestContext) -> Json:
     code = find_token(state, token_digest(context.arguments.text("code")), now)
     if code is None or code.kind is not TokenKind.LOGIN:  # Write nothing to the log.
         raise unauthenticated("the login link is unknown, used or expired")
+    _refuse_request_id(context)
     expires = now + SESSION_SECONDS
     user = _find_user(state, code.user)
     # A local administrator may share the name of an expired user.
@@ -164,8 +165,7 @@ async def _issue(
     context.refuse_on_witness("create a user token")
     if context.state().format < FORMAT_2:
         raise not_finalized()
-    if context.arguments.name("request_id"):
-        raise usage_error("a token is shown only once, so `request_id` cannot be used")
+    _refuse_request_id(context)
     now, secret = context.backend.now_wall(), _new_secret()
     expires = now + seconds if user is None else min(now + seconds, user.expires_wall)
     if expires <= now:
@@ -184,6 +184,12 @@ async def _issue(
     fingerprint = "" if user is None else user.fingerprint
     await context.commit(AddUserToken(token=token, fingerprint=fingerprint))
     return _issued(context, secret)
+
+
+def _refuse_request_id(context: RequestContext) -> None:
+    """All users share request IDs, so role `read` could also use up another's."""
+    if context.arguments.name("request_id"):
+        raise usage_error("a token is shown only once, so `request_id` cannot be used")
 
 
 def _issued(context: RequestContext, secret: str) -> Json:

@@ -169,7 +169,8 @@ def cancel(session: Session, resource: str, node: str | None) -> None:
     """Cancel running operations of RESOURCE: kill the agent and record a failure.
 
     Normal failure handling follows: after a cancelled start, another node is tried;
-    after a cancelled stop, the resource's processes are killed.
+    after a cancelled stop, the resource's processes are killed. If the failure may
+    get the node fenced, a remote user needs role admin.
 
     Examples:
       clusterctl operation cancel db

@@ -46,6 +46,10 @@ ApiError = AnswerFault
 """The preferred name; the class keeps the name under which it was released."""
 
 
+class NoDaemonError(AnswerFault):
+    """No daemon listens, as opposed to one that is slow or silent."""
+
+
 class Client(ABC):
     """Base class of API clients; opens one connection per request.
 
@@ -128,7 +132,9 @@ class LocalClient(Client):
             connection.connect(self.place)
         except OSError as error:
             connection.close()
-            raise ApiError(self._connect_error(error)) from None
+            is_silent = isinstance(error, TimeoutError | BlockingIOError)  # Backlog.
+            kind = ApiError if is_silent else NoDaemonError
+            raise kind(self._connect_error(error)) from None
         return connection
 
     def _connect_error(self, error: OSError) -> Fault:

@@ -3,7 +3,6 @@
 Each check takes the result of the loader and adds diagnostics to it. No I/O.
 """
 
-import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -13,8 +12,9 @@ from clusterd.api.member_names import (
     remaining_mentions,
     rename_nodes,
 )
-from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
+from clusterd.config.diagnostic import Code, Diagnostic, Severity
 from clusterd.config.ignored_settings import ignored_settings
+from clusterd.config.late_diagnostics import locate_diagnostic
 from clusterd.config.live_bundles import unsupported_reason
 from clusterd.config.live_clones import anonymous_reason, expand_clones
 from clusterd.config.loader import Loaded
@@ -38,8 +38,6 @@ from clusterd.state.activity import may_be_active
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
-
-_QUOTED = re.compile(r"`([^`]+)`")
 
 COUPLED_REMOTES_MAX = 32
 """Remote members in the main plan above which `config apply` warns."""
@@ -459,23 +457,3 @@ def warn_non_members(
             )
         )
     return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
-
-
-def locate_diagnostic(message: str, text: str, file: str) -> Diagnostic:
-    """Return a diagnostic that points at the last `quoted` word of `message`.
-
-    The quoted words are searched for in `text` in order, each after the previous one.
-    """
-    place, width = 0, 1
-    for word in _QUOTED.findall(message):
-        whole = re.compile(rf"(?<![\w.-]){re.escape(word)}(?![\w.-])")
-        if found := whole.search(text, place):
-            place, width = found.start(), len(word)
-    start = text.rfind("\n", 0, place) + 1
-    return Diagnostic(
-        code=Code.FENCING,
-        message=message,
-        file=file,
-        span=Span(text.count("\n", 0, place) + 1, place - start + 1, width),
-        excerpt=text[start:].partition("\n")[0],
-    )

@@ -10,6 +10,7 @@ from clusterd.api.client import (
     GRACE,
     ApiError,
     Client,
+    NoDaemonError,
     describe_os_error,
     unreachable_error,
 )
@@ -38,6 +39,7 @@ class RemoteClient(Client):
             [],
             "check the daemon by running on a cluster node: clusterctl status",
         )
+        kind: type[ApiError] = NoDaemonError
         for node, address in self._endpoints:
             try:
                 return self._dial(node, address, timeout)
@@ -53,9 +55,10 @@ class RemoteClient(Client):
                 hint = f"to get new credentials, run on a cluster node: {command}"
             except OSError as error:
                 cause = describe_os_error(error)
+                kind = ApiError if isinstance(error, TimeoutError) else kind
             causes.append(f"{node} {address}: {cause}")
         fault = unreachable_error(self.place, "; ".join(causes), hint)
-        raise ApiError(self._diagnose(fault))
+        raise kind(self._diagnose(fault))
 
     def _diagnose(self, fault: Fault) -> Fault:
         """Report expired credentials, which a node rejects without giving a reason."""

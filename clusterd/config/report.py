@@ -124,7 +124,7 @@ class Report:
         """Return the diagnostics in file order, then a count of any omitted."""
         ordered = sorted(self._found, key=lambda each: (each.span, each.code.number))
         if self._dropped:
-            more = f"{len(self._dropped)} more diagnostics are not shown"
+            more = omitted_text(len(self._dropped))
             severity = Severity.ERROR if self.has_errors else Severity.WARNING
             ordered.append(
                 self._diagnostic(severity, Code.TOO_MANY, more, ordered[-1].span)
@@ -166,6 +166,11 @@ class Report:
             excerpt=excerpt,
             hint=hint,
         )
+
+
+def omitted_text(count: int) -> str:
+    """Return the message of `Code.TOO_MANY`, which begins with the count."""
+    return f"{count} more diagnostics are not shown"
 
 
 def suggestion(name: str, known: Collection[str]) -> str | None:

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from clusterd import __version__
-from clusterd.api.config_checks import locate_diagnostic
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
+from clusterd.config.late_diagnostics import locate_diagnostic
 from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths

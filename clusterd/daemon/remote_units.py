@@ -7,8 +7,8 @@ packages. Unlike an OCF agent, a unit has no parameters to check.
 from dataclasses import replace
 
 from clusterd.agents import lsb
-from clusterd.api.config_checks import locate_diagnostic
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
+from clusterd.config.late_diagnostics import locate_diagnostic
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.configuration import Configuration
 from clusterd.model.remote_placement import RemotePlacement

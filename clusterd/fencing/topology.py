@@ -1,12 +1,12 @@
 """Fencing topology: which devices fence a node, and in which order."""
 
-import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from clusterd.fencing.device import Device
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.patterns import compile_pattern
 
 LEVEL_MIN, LEVEL_MAX = 1, 9
 
@@ -74,8 +74,8 @@ def _by_pattern(level: Level, target: NodeName) -> bool:
     if level.pattern is None:
         return False
     try:
-        return re.search(level.pattern, target) is not None
-    except re.error:  # Validated earlier; an invalid pattern never matches.
+        return compile_pattern(level.pattern).search(target) is not None
+    except ValueError:  # An invalid pattern never matches.
         return False
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from clusterd.model.cib import Expression
 from clusterd.model.integers import clamped_int, leading_int
+from clusterd.model.patterns import NamePattern, compile_pattern
 
 ORDERINGS: dict[str, Callable[[Any, Any], bool]] = {
     "lt": lt,
@@ -93,24 +94,27 @@ def _version(text: str) -> tuple[int, ...]:
     return tuple(parts)
 
 
+def resource_pattern(pattern: str) -> NamePattern:
+    """Compile a location's pattern, which may have POSIX classes, without its "!".
+
+    Raises ValueError for an invalid regular expression.
+    """
+    text = pattern.removeprefix("!")
+    for posix_class, members in _CLASSES.items():
+        text = text.replace(posix_class, members)
+    try:
+        return compile_pattern(text)
+    except ValueError as error:
+        raise ValueError(f"`{pattern}` is not a regular expression: {error}") from error
+
+
 def pattern_matcher(pattern: str) -> Callable[[str], tuple[str, ...] | None]:
     """Return a function that gives a name's submatches, or None if it does not match.
 
     A leading "!" inverts the match. Raises ValueError for an invalid regular
     expression.
     """
-    inverted, text = pattern.startswith("!"), pattern.removeprefix("!")
-    for posix_class, members in _CLASSES.items():
-        text = text.replace(posix_class, members)
-    try:
-        expression = re.compile(text)
-    except re.error as error:
-        raise ValueError(f"`{pattern}` is not a regular expression: {error}") from error
-
-    def submatches(name: str) -> tuple[str, ...] | None:
-        match = expression.search(name)
-        if inverted:
-            return () if match is None else None
-        return match and (match[0], *(part or "" for part in match.groups()))
-
-    return submatches
+    search = resource_pattern(pattern).search
+    if pattern.startswith("!"):
+        return lambda name: () if search(name) is None else None
+    return search

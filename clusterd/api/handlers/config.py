@@ -23,12 +23,14 @@ from clusterd.api.config_checks import (
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.api.member_names import match_members
+from clusterd.api.pattern_checks import check_patterns
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.proxy_checks import check_proxies
 from clusterd.api.registry import MethodGroup, Web
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
+from clusterd.config.late_diagnostics import limit_diagnostics
 from clusterd.config.loader import Loaded
 from clusterd.config.redaction import (
     Location,
@@ -305,7 +307,8 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     if loaded.configuration and (renames := match_members(loaded.configuration, nodes)):
         # This visits the whole configuration, which must not delay heartbeats.
         loaded = await asyncio.to_thread(with_member_names, loaded, text, file, renames)
-    checked = check_fencing(loaded, text, file, backend.fence_traits(), nodes)
+    checked = check_patterns(loaded, text, file, nodes)
+    checked = check_fencing(checked, text, file, backend.fence_traits(), nodes)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = check_agent_names(checked, text, file, backend.state().format)
     if backend.state().cluster:  # A new cluster begins with the current log format.
@@ -421,7 +424,8 @@ def _comparison(
 
 
 def _diagnostics(loaded: Loaded) -> dict[str, Json]:
-    return {"diagnostics": [_diagnostic_document(each) for each in loaded.diagnostics]}
+    shown = limit_diagnostics(loaded.diagnostics)
+    return {"diagnostics": [_diagnostic_document(each) for each in shown]}
 
 
 def _diagnostic_document(diagnostic: Diagnostic) -> Json:

@@ -6,8 +6,8 @@ from typing import TypedDict, Unpack, cast
 
 import click
 
-from clusterd.api.client import ApiError
-from clusterd.api.protocol import TIMEOUT, Exit, Json
+from clusterd.api.client import ApiError, NoDaemonError
+from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import (
     ConfigurationAnswer,
     ConfigVersionDocument,
@@ -141,11 +141,14 @@ def _validate_offline(session: Session, file: ConfigFile) -> ValidationAnswer:
 
 
 def _validate_online(session: Session, file: ConfigFile) -> ValidationAnswer | None:
-    """Return the daemon's result, or None if it is unreachable or denies access."""
+    """Return the daemon's result, or None if no daemon listens or it denies access.
+
+    A daemon that accepts the connection and then stays silent is an error.
+    """
     try:
-        response = session.send_configuration("config-validate", file.request, TIMEOUT)
+        response = session.send_configuration("config-validate", file.request)
     except ApiError as error:
-        if error.fault.exit in (Exit.UNREACHABLE, Exit.FORBIDDEN):
+        if error.fault.exit is Exit.FORBIDDEN or isinstance(error, NoDaemonError):
             return None
         raise
     return cast("ValidationAnswer", response)

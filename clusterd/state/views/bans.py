@@ -4,7 +4,6 @@ This is an approximation for the status; the scheduler makes the real decision. 
 that need more than equality of node attributes match no node here.
 """
 
-import re
 from collections.abc import Mapping
 from functools import cached_property
 
@@ -13,6 +12,7 @@ from clusterd.model.constraint import Location, RuledLocation
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.remote_placement import labels_of
 from clusterd.model.resource import Resource, Role, names_within
+from clusterd.model.rule_matching import pattern_matcher
 from clusterd.model.score import INFINITY
 from clusterd.model.status import HoldKind
 from clusterd.state.attributes import attributes_of
@@ -92,9 +92,11 @@ def _applies_to(
     location: RuledLocation, names: frozenset[ResourceName], state: Replicated
 ) -> bool:
     if location.pattern is not None:
-        pattern = location.pattern.removeprefix("!")
-        is_inverted = pattern != location.pattern
-        return any(bool(re.search(pattern, each)) != is_inverted for each in names)
+        try:
+            match = pattern_matcher(location.pattern)
+        except ValueError:
+            return False  # The scheduler ignores the constraint too.
+        return any(match(each) is not None for each in names)
     named = {location.resource, *(m for each in location.sets for m in each.members)}
     tags = state.configuration.tags
     tagged = {member for tag in tags if tag.name in named for member in tag.members}

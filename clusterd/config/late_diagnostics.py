@@ -1,0 +1,78 @@
+"""Place the diagnostics of checks that run after loading, and limit their number."""
+
+import re
+from bisect import bisect_left
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import lru_cache
+
+from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
+from clusterd.config.report import SHOWN_MAX, START, Report, omitted_text, split_lines
+from clusterd.config.yaml_tree import MappingNode, Node, Scalar, read
+
+_QUOTED = re.compile(r"`([^`]+)`")
+
+
+def locate_diagnostic(message: str, text: str, file: str) -> Diagnostic:
+    """Return a diagnostic that points at the last `quoted` word of `message`.
+
+    Each word is looked up among the keys and values of `text`, after the previous one.
+    """
+    lines, places = _index(text)
+    at = START
+    for word in _QUOTED.findall(message):
+        spans = places.get(word, ())
+        if (found := bisect_left(spans, at)) < len(spans):
+            at = spans[found]
+    excerpt = lines[at.line - 1]
+    return Diagnostic(
+        code=Code.FENCING, message=message, file=file, span=at, excerpt=excerpt
+    )
+
+
+def limit_diagnostics(diagnostics: Sequence[Diagnostic]) -> tuple[Diagnostic, ...]:
+    """Keep `SHOWN_MAX` diagnostics, errors before warnings, and count the others."""
+    found = [each for each in diagnostics if each.code is not Code.TOO_MANY]
+    if len(found) <= SHOWN_MAX:
+        return tuple(diagnostics)
+    counts = (each for each in diagnostics if each.code is Code.TOO_MANY)
+    omitted = len(found) - SHOWN_MAX + sum(int(e.message.split()[0]) for e in counts)
+    ranked = sorted(
+        range(len(found)), key=lambda n: found[n].severity is Severity.WARNING
+    )
+    shown = [found[n] for n in sorted(ranked[:SHOWN_MAX])]
+    count = replace(
+        shown[-1],
+        code=Code.TOO_MANY,
+        message=omitted_text(omitted),
+        severity=found[ranked[0]].severity,
+        hint=None,
+    )
+    return (*shown, count)
+
+
+@lru_cache(maxsize=1)
+def _index(text: str) -> tuple[Sequence[str], Mapping[str, Sequence[Span]]]:
+    """Return the lines, and the ascending positions of each key and value.
+
+    The text is parsed again, because `Loaded` is pickled and carries no such spans.
+    """
+    text = text.removeprefix("\ufeff")
+    lines = split_lines(text)
+    root = read(text, Report("", lines))
+    places: dict[str, list[Span]] = {}
+    for each in _scalars(root) if root is not None else ():
+        places.setdefault(each.text, []).append(each.span)
+    return lines, {word: sorted(spans) for word, spans in places.items()}
+
+
+def _scalars(node: Node) -> Iterator[Scalar]:
+    if isinstance(node, Scalar):
+        yield node
+    elif isinstance(node, MappingNode):
+        for key, value in node.entries:
+            yield key
+            yield from _scalars(value)
+    else:
+        for item in node.items:
+            yield from _scalars(item)

@@ -1,0 +1,76 @@
+"""`config validate` with costly patterns, many warnings, and a silent daemon."""
+
+import socket
+
+import pytest
+
+from clusterd.config.report import SHOWN_MAX
+from tests.fakes.backend import FakeBackend
+from tests.fakes.console import console
+from tests.unit.api.test_server import Served
+
+NAME = "openstack-cinder-volume-backend-ceph-primary-1"
+
+
+def with_pattern(pattern, name=NAME):
+    return f"""\
+nodes: {{n1: {{}}}}
+resources: {{{name}: {{agent: clusterd:Dummy}}}}
+constraints:
+  location: [{{pattern: '{pattern}', prefers: n1}}]
+"""
+
+
+def with_warnings(count):
+    entry = "  r{}: {{agent: clusterd:Dummy, meta: {{requires: quorum}}}}\n"
+    return "# r0 requires\nresources:\n" + "".join(map(entry.format, range(count)))
+
+
+def ask(served, verb, **args):
+    return served.run(served.ask(verb, 120, **args))
+
+
+@pytest.fixture
+def served(tmp_path):
+    return Served(FakeBackend.with_nodes("n1", text=""), tmp_path)
+
+
+def test_pattern_with_nested_repeats_is_applied_and_shown(served):
+    applied = ask(served, "config-apply", text=with_pattern("^([a-z]+-?)+$"))
+
+    assert applied["changed"]
+    assert [each["name"] for each in ask(served, "status")["resources"]] == [NAME]
+
+
+def test_pattern_beyond_the_step_limit_is_refused_at_its_position(served):
+    text = with_pattern(r"(a*)(a*)(a*)(a*)\1\2\3\4b", "a" * 100)
+
+    result = ask(served, "config-apply", text=text)
+
+    (found,) = result["diagnostics"]
+    assert (result["ok"], found["code"], found["line"]) == (False, "C106", 4)
+    assert "steps for the name aaa" in found["message"]
+
+
+def test_warnings_are_limited_and_point_at_values_not_comments(served):
+    result = ask(served, "config-validate", text=with_warnings(250))
+
+    *shown, count = result["diagnostics"]
+    assert result["ok"]
+    assert [each["line"] for each in shown] == [*range(3, 3 + SHOWN_MAX)]
+    assert count["message"] == "150 more diagnostics are not shown"
+
+
+def test_silent_daemon_is_an_error_and_an_absent_one_is_not(tmp_path):
+    file, path = tmp_path / "site.yaml", str(tmp_path / "s")
+    file.write_text(with_pattern("a"))
+    command = f"config validate {file} --timeout 0.1"
+    with socket.socket(socket.AF_UNIX) as silent:
+        silent.bind(path)
+        silent.listen()
+        (unanswered,) = console(path, tmp_path, command)
+    (absent,) = console(path, tmp_path, command)
+
+    assert (unanswered.code, unanswered.stdout) == (8, "")
+    assert "did not answer" in unanswered.stderr
+    assert (absent.code, absent.stdout) == (0, f"{file}: valid\n")

@@ -1,4 +1,4 @@
-"""Decide when the leader evicts a silent node, allows failover, and readmits the node.
+"""Decide when the leader evicts a silent or stalled node, releases and readmits it.
 
 These are pure functions of the current state and time. The coordinator evaluates them
 at every heartbeat and proposes the commands that they return. For remote members it
@@ -78,7 +78,8 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
 
     Silence towards the coordinator alone indicates a broken link, not a failed node. A
     member whose lease ended asks to be evicted, because it needs a new session before
-    it can run anything again.
+    it can run anything again. One that gets no log is evicted too: every transition
+    would wait for it.
     """
     if _forfeited_session(context, member) >= member.session:
         return Evict(
@@ -87,8 +88,10 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
             reason="its lease ended",
             wall=context.wall,
         )
-    if member.name == context.node or not _is_silent_for_majority(context, member):
+    if member.name == context.node:
         return None
+    if not _is_silent_for_majority(context, member):
+        return _check_stall(context, member)
     age = context.membership.silence(member.name, context.now)[context.node]
     loss = context.timing_of(member).loss
     reason = f"no heartbeat for {age:.1f} s"
@@ -97,6 +100,68 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
     return Evict(
         node=member.name, session=member.session, reason=reason, wall=context.wall
     )
+
+
+def _check_stall(context: Context, member: Member) -> Evict | None:
+    timeout = context.timing_of(member).stall_timeout
+    if _stall(context, member) <= timeout:
+        return None
+    what = "no current view" if member.is_remote else "no Raft log replication"
+    reason = f"{what} for {timeout:.0f} s, although it sends heartbeats"
+    return Evict(
+        node=member.name, session=member.session, reason=reason, wall=context.wall
+    )
+
+
+def _stall(context: Context, member: Member) -> float:
+    """Return for how many seconds this leader has seen `member` get no log or view."""
+    progress = context.membership.log_progress
+    if not member.is_remote:
+        return 0.0 if member.name == context.node else progress.stall(member.raft_id)
+    # Without a leader, no remote member has a relay.
+    stale_for = context.membership.peers.get(member.name).stale_for
+    return min(stale_for, progress.watched_for)
+
+
+def _follows_log(context: Context, member: Member) -> bool:
+    """Tell whether another member knows of its last eviction, and keeps up."""
+    if member.is_remote:
+        return context.membership.peers.get(member.name).stale_since is None
+    since = context.now - context.timing.loss
+    progress = context.membership.log_progress
+    return progress.has_reached(member.raft_id, member.evicted_at, since)
+
+
+def stalled_members(context: Context) -> tuple[NodeName, ...]:
+    """Return the full members with heartbeats but no log for half the stall timeout."""
+    limit, peers = context.timing.stall_timeout / 2, context.membership.peers
+    return tuple(
+        each.name
+        for each in context.state.full_members
+        if _stall(context, each) > limit
+        and is_reachable(context, each)
+        and context.now - peers.get(each.name).heard_since > limit
+    )
+
+
+def better_leaders(context: Context) -> list[Member]:
+    """Return the members that should lead instead, to spare a stalled one its eviction.
+
+    That is the case if this leader has a broken link to an online member, and they have
+    none. Attempts end at the stall timeout, because a transfer blocks all proposals.
+    """
+    timeout = context.timing.stall_timeout
+    online = [e for e in context.state.full_members if e.state is MemberState.ONLINE]
+    if not timeout / 2 < max((_stall(context, e) for e in online), default=0) < timeout:
+        return []
+    names = {each.name for each in online}
+    broken: set[NodeName] = set()
+    for subject in names:
+        silence = context.membership.silence(subject, context.now)
+        for observer in (names - {subject}) & silence.keys():
+            if silence[observer] > context.timing.loss:
+                broken |= {subject, observer}
+    return [e for e in online if e.name not in broken] if context.node in broken else []
 
 
 def _is_silent_for_majority(context: Context, member: Member) -> bool:
@@ -139,7 +204,7 @@ def check_release(context: Context, member: Member) -> Release | Clear | Admit |
             if each in held
         }
     elif (
-        ends is not None and ReleaseClass.STOP in ends and is_reachable(context, member)
+        ends is not None and ReleaseClass.STOP in ends and _will_report(context, member)
     ):
         # The node is up and has not finished its stops: waiting proves nothing.
         ends[ReleaseClass.STOP] = None
@@ -156,6 +221,18 @@ def check_release(context: Context, member: Member) -> Release | Clear | Admit |
                 wall=context.wall,
             )
     return None
+
+
+def _will_report(context: Context, member: Member) -> bool:
+    """Tell whether a lost member is up, and will report the end of its stops.
+
+    It does so when its lease ends or it applies its eviction. A stalled member that had
+    no lease in this session sees neither.
+    """
+    return is_reachable(context, member) and (
+        _forfeited_session(context, member) >= member.session
+        or _stall(context, member) <= context.timing_of(member).stall_timeout
+    )
 
 
 def is_reachable(context: Context, member: Member) -> bool:
@@ -233,6 +310,7 @@ def check_admission(context: Context, member: Member) -> Admit | None:
     member must itself report its last session as released: the log may have accepted
     weaker proof (lease expiry, manual confirmation), and a new session would hide any
     leftover resources. A member that is being fenced waits for that, and for unfencing.
+    One that gets no log is not admitted, because it could not answer its probes.
     """
     if (
         context.state.fencing_of(member.name) is not None
@@ -254,7 +332,7 @@ def check_admission(context: Context, member: Member) -> Admit | None:
         return None
     if _is_silent_for_majority(context, member):
         return None  # The other voters cannot reach it yet, and would evict it.
-    return _admit(context, member, peer.boot)
+    return _admit(context, member, peer.boot) if _follows_log(context, member) else None
 
 
 def check_runner_restart(context: Context, member: Member) -> Admit | None:

@@ -100,6 +100,7 @@ def _is_suspect(context: Context, member: Member) -> bool:
     return (
         is_silent
         or peer.forfeited >= member.session
+        or peer.stale_since is not None
         or peer.boot != member.boot
         or (bool(peer.watchdog) and not member.watchdog)
     )

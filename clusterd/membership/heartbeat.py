@@ -91,6 +91,10 @@ class Renew:
 
     A voter sends such a report about once a second, and it replaces the previous one.
     """
+    stalled: tuple[NodeName, ...] = ()
+    """From the leader, for status: the full members that it hears, but get no log."""
+    has_stale_view: bool = False
+    """From a remote member: no relay has confirmed its view for a loss timeout."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -16,6 +16,7 @@ from clusterd.membership.heartbeat import (
     RenewAck,
     Saved,
 )
+from clusterd.membership.log_progress import LogProgress
 from clusterd.membership.peers import Peers, RemoteReport
 from clusterd.membership.remotes import REPORT_LIFETIME, RemoteSilence, is_well_formed
 from clusterd.membership.renewals import Identity, Renewals
@@ -59,6 +60,7 @@ class MembershipMachine(Renewals):
         self._saved_to = float("inf")
         self.peers = Peers(now, loss)
         self.remote_silence = RemoteSilence(self.peers, now)
+        self.log_progress = LogProgress(now)
         self.rollback_reports: dict[NodeName, Saved | None] = {}
         """Per peer that has responded: the position it saw if we were rolled back."""
         self.newest_id = 0
@@ -196,6 +198,18 @@ class MembershipMachine(Renewals):
             if observer != subject and seen is not None:
                 found[observer] = seen
         return found
+
+    def stalled_members(self, now: float) -> frozenset[NodeName]:
+        """Return the members that are known to send heartbeats but get no log."""
+        found = set(self.stalled)
+        for member in self._members.values():
+            peer = self.peers.get(member.name)
+            loss = REMOTE.loss if member.is_remote else self.peers.gap
+            if now - peer.heard_at <= loss:
+                found.update(peer.stalled)
+                if peer.stale_for >= loss:
+                    found.add(member.name)
+        return frozenset(found)
 
     def last_acks(self, subject: Member, now: float) -> dict[NodeName, float]:
         """Return when each voter that refuses `subject` can last have acknowledged it.

@@ -43,6 +43,14 @@ class Peer:
     raft_id: int = 0
     """The Raft ID it reports."""
     remote_report: RemoteReport | None = None
+    stalled: tuple[NodeName, ...] = ()
+    stale_since: float | None = None
+    """Since when every renewal of a remote member has reported a stale view."""
+
+    @property
+    def stale_for(self) -> float:
+        """The seconds from the first to the last of those renewals."""
+        return 0.0 if self.stale_since is None else self.heard_at - self.stale_since
 
     def check_rollback(self, saved: Saved | None) -> Saved | None:
         """Record a reported position; return the previous one if this is a rollback."""
@@ -74,6 +82,7 @@ class Peers:
         peer = self.record_own_status(renew, now, self.gap)
         peer.heard = renew.heard
         peer.refusals = renew.refusals
+        peer.stalled = renew.stalled
         if renew.covers_remotes:
             refusals = {each.node: each for each in renew.refusals}
             report = RemoteReport(at=now, heard=renew.heard, refusals=refusals)
@@ -84,7 +93,11 @@ class Peers:
         """Record only what the sender says about itself; `gap` is its loss timeout."""
         peer = self.get(renew.sender)
         if not peer.ever_heard or now - peer.heard_at > gap:
-            peer.heard_since = now
+            peer.heard_since, peer.stale_since = now, None
+        if not renew.has_stale_view:
+            peer.stale_since = None
+        elif peer.stale_since is None:
+            peer.stale_since = now
         peer.heard_at = now
         peer.ever_heard = True
         peer.boot = renew.boot

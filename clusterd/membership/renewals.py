@@ -45,6 +45,8 @@ class Renewals:
         self.has_filter = False
         self.watchdog = 0.0
         self.saved: Saved | None = None
+        self.stalled: tuple[NodeName, ...] = ()
+        self.has_stale_view = False
 
     @property
     def version(self) -> str:
@@ -122,6 +124,8 @@ class Renewals:
             saved=self.saved,
             raft_id=self._identity.raft_id,
             covers_remotes=covers_remotes,
+            stalled=self.stalled,
+            has_stale_view=self.has_stale_view,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

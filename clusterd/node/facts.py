@@ -33,6 +33,8 @@ class Facts:
     has_filter: bool
     heard_ages: dict[NodeName, float]
     term: int
+    stalled: frozenset[NodeName]
+    """The members, this node included, that send heartbeats but get no log."""
 
 
 def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:
@@ -50,4 +52,5 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         transition="recovering" if is_recovering else "",
         timing=settings.timing.name,
         reachable_within=settings.timing.loss,
+        stalled=facts.stalled,
     )

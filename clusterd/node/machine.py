@@ -10,7 +10,7 @@ from typing import assert_never
 
 from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.machine import CoordinatorMachine
-from clusterd.coordinator.membership import Context
+from clusterd.coordinator.membership import Context, better_leaders, stalled_members
 from clusterd.coordinator.remote_sessions import RemoteSweep
 from clusterd.executor.inputs import (
     AgentExited,
@@ -19,6 +19,7 @@ from clusterd.executor.inputs import (
     RunnerLost,
 )
 from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck, Saved
+from clusterd.membership.log_progress import LogProgress
 from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
@@ -97,7 +98,7 @@ from clusterd.node.timing import LocalTiming, TimingFollower
 from clusterd.node.two_node import TwoNodeTakeover
 from clusterd.raft.follower import LEADER_MESSAGE_RULES
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
-from clusterd.raft.message import Message
+from clusterd.raft.message import Message, MessageKind
 from clusterd.safety.lease import lease_base
 from clusterd.state.command import (
     ChangeSessions,
@@ -117,6 +118,7 @@ MAX_INFLIGHT_APPENDS = 16
 Later entries are combined into one message, and the limit bounds what must be resent
 after a loss.
 """
+_FOLLOWER_RESPONSES = (MessageKind.HEARTBEAT_RESP, MessageKind.APP_RESP)
 
 
 class NodeMachine:
@@ -254,6 +256,7 @@ class NodeMachine:
             has_filter=self._membership.has_filter,
             heard_ages=self._membership.peers.ages(others, now),
             term=self._driver.term,
+            stalled=self._membership.stalled_members(now),
         )
 
     @property
@@ -335,7 +338,21 @@ class NodeMachine:
             and message.sender == self._driver.leader
         ):
             self._leader_at = self._now
+        elif message.kind in _FOLLOWER_RESPONSES and self._driver.is_leader:
+            match = self._driver.match_of(message.sender)
+            progress = self._membership.log_progress
+            progress.record(message.sender, match, self.state.index, self._now)
         return effects
+
+    def _watch_replication(self) -> None:
+        """As leader, name the stalled followers; hand over if that would help them."""
+        progress = self._membership.log_progress
+        progress.note_leading(self._now, self.settings.timing.loss)
+        progress.snapshot_time = self._driver.snapshot_time
+        context = self._context()
+        self._membership.stalled = stalled_members(context)
+        if successors := better_leaders(context):
+            self._driver.transfer_leadership(self.state.index - 1, successors)
 
     def _dispatch(self, event: Input) -> list[Effect]:
         match event:
@@ -483,6 +500,8 @@ class NodeMachine:
         self._membership.saved = self._driver.saved
         if self._has_vote and self._live_leader(self._now) is not None:
             self._membership.remote_silence.note_listening(self._now)
+        if self._driver.is_leader:
+            self._watch_replication()
         renewals = self._membership.tick(self._now)
         if renewals and self._driver.is_leader:
             self._driver.send_heartbeats()
@@ -686,6 +705,8 @@ class NodeMachine:
         self._retime_ticker()
         self._proposer.drop_coordinator_commands()
         self._remote_sweep = RemoteSweep()
+        self._membership.log_progress = LogProgress(self._now)
+        self._membership.stalled = ()
         if not term:
             self._coordinator.follow()
             self._fencing.step_down()

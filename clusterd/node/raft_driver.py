@@ -9,11 +9,12 @@ are encoded and decoded in steps, between which the node handles its other input
 
 import math
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from clusterd.membership.heartbeat import Saved
+from clusterd.model.membership import Member
 from clusterd.node.address_book import AddressBook
 from clusterd.node.effects import Effect, Persist, SendRaft
 from clusterd.node.recovery import TERM_GAP
@@ -260,13 +261,24 @@ class RaftDriver:
         """The correlation ID of the latest write that needs an acknowledgement."""
         return self._last_write_id
 
-    def transfer_leadership(self, beyond: float = -1.0) -> bool:
+    @property
+    def snapshot_time(self) -> float:
+        """The seconds that the transfer and decoding of the snapshot may take."""
+        return self._snapshot_bytes / SNAPSHOT_BYTES_PER_SECOND
+
+    def match_of(self, follower: int) -> int:
+        """Return the last index that a follower has acknowledged to this leader."""
+        return self._raft.match_of(follower)
+
+    def transfer_leadership(
+        self, beyond: float = -1.0, among: Iterable[Member] | None = None
+    ) -> bool:
         """Start a transfer to the best host; return whether one was found.
 
         The transferee must have replicated past index `beyond`. Witnesses are skipped
         because they would transfer leadership straight back.
         """
-        members = self._state_machine.state.full_members
+        members = self._state_machine.state.full_members if among is None else among
         hosts = {each.raft_id for each in members if not each.is_witness}
         transferee = self._raft.status().best_transferee(hosts, beyond)
         if transferee is not None:
@@ -518,8 +530,7 @@ class RaftDriver:
         forever.
         """
         waiting = self._raft.awaiting_snapshot
-        timeout = max(SNAPSHOT_TIMEOUT, 2 * self._loss)
-        timeout += self._snapshot_bytes / SNAPSHOT_BYTES_PER_SECOND
+        timeout = max(SNAPSHOT_TIMEOUT, 2 * self._loss) + self.snapshot_time
         for peer in waiting:
             since = self._snapshots.setdefault(peer, now)
             if now - since > timeout:

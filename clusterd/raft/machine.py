@@ -291,6 +291,11 @@ class RaftMachine:
             and progress.state is ProgressState.SNAPSHOT
         ]
 
+    def match_of(self, node: int) -> int:
+        """Return the last index that a follower has acknowledged to this leader."""
+        progress = self._replica.peers.get(node)
+        return 0 if progress is None else progress.match
+
     def status(self) -> Status:
         """Return a copy of the node's state; too slow for hot paths."""
         return status_of(self._replica)

@@ -53,6 +53,15 @@ class Timing:
         return 5.0 + 3 * self.loss
 
     @property
+    def stall_timeout(self) -> float:
+        """The time after which a member that gets no log is lost despite heartbeats.
+
+        It has a floor, because a busy disk or a new connection takes as long in every
+        profile.
+        """
+        return max(10.0, 3 * self.loss)
+
+    @property
     def watchdog(self) -> int:
         """The watchdog timeout: two leases, and time enough to replace the guard."""
         return max(2, math.ceil(2 * self.lease))

@@ -1,16 +1,19 @@
 """Check that no reachable node is declared lost and no healthy node is fenced.
 
 Each renewal acknowledgement shows that its sender has heard a node. The checker records
-these and checks each eviction when it is first appended.
+these, and the Raft responses that reach a leader, and checks each eviction when it is
+first appended.
 """
 
 from collections.abc import Callable, Container
 from dataclasses import dataclass
 
-from clusterd.membership.heartbeat import LinkMessage, RenewAck
+from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.model.names import NodeName
+from clusterd.node.inputs import Input, RaftReceived, RemoteReceived
+from clusterd.raft.message import MessageKind
 from clusterd.safety.lease import majority
-from clusterd.safety.timing import REMOTE, Timing
+from clusterd.safety.timing import FAST, REMOTE, Timing
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.event_loop import EventLoop
 from clusterd.state.command import Evict, Proposal, Record, single_commands
@@ -21,6 +24,9 @@ REPORT_DELAY = 4.0
 
 Reports of silence arrive late.
 """
+SHORTEST_STALL = FAST.stall_timeout / 2
+"""Seconds without replication that justify an eviction; responses can be stale."""
+_RESPONSES = (MessageKind.APP_RESP, MessageKind.HEARTBEAT_RESP)
 
 
 @dataclass(slots=True)
@@ -32,7 +38,7 @@ class _Contact:
 
 
 class EvictionChecker:
-    """An eviction for silence needs a majority that has not heard the node."""
+    """An eviction needs a majority that has not heard the node, or a stalled log."""
 
     def __init__(
         self, loop: EventLoop, timing: Timing, remotes: Container[NodeName] = ()
@@ -47,6 +53,9 @@ class EvictionChecker:
         self._contacts: dict[tuple[NodeName, NodeName], _Contact] = {}
         self._forfeited: dict[int, int] = {}
         """The newest forfeited session of each member, by Raft ID."""
+        self._kept_up: dict[tuple[NodeName, NodeName], float] = {}
+        """When a voter last got proof that a member follows the log."""
+        self._matches: dict[tuple[NodeName, NodeName], int] = {}
         self._checked: set[str] = set()
         self._stuck: set[tuple[NodeName, int]] = set()
         """The sessions with a failed stop."""
@@ -66,6 +75,23 @@ class EvictionChecker:
         if now - contact.heard_at > self._shortest_silence(to):
             contact.silent_until = now
         contact.heard_at = now
+
+    def delivered(self, to: NodeName, event: Input, *, is_level: bool) -> None:
+        """Record a message; `is_level`: its sender has applied all that `to` has."""
+        match event:
+            case RemoteReceived(message=Renew(has_stale_view=False)):
+                self._kept_up[to, event.sender] = self._loop.now
+            case RaftReceived(message=message) if message.kind in _RESPONSES:
+                link = (to, event.sender)
+                is_ahead = not message.reject and (
+                    message.index > self._matches.get(link, 0)
+                )
+                if is_ahead:
+                    self._matches[link] = message.index
+                if is_ahead or is_level:
+                    self._kept_up[link] = self._loop.now
+            case _:
+                pass
 
     def proposed(
         self,
@@ -101,6 +127,9 @@ class EvictionChecker:
                 return  # Fenced on request or for a failed stop, not for silence.
             text = f"{node} fences {target}, which is online: {fencing.reason}"
             raise InvariantError("needless-fencing", text)
+        stalled_for = self._loop.now - self._kept_up.get((node, target), 0.0)
+        if stalled_for > max(SHORTEST_STALL, self._shortest_silence(target)):
+            return
         names = [each.name for each in state.members if each.raft_id in voters]
         silent = [each for each in names if self._may_be_silent(each, target)]
         hearing = [each for each in names if each not in silent and each != target]

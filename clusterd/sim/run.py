@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from clusterd.model.names import NodeName
-from clusterd.node.inputs import Input, LinkReceived, RaftReceived
+from clusterd.node.inputs import Input, LinkReceived, RaftReceived, RemoteReceived
 from clusterd.node.machine import NodeMachine
 from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
@@ -114,6 +114,7 @@ class Run:
         self._truth = GroundTruth()
         self._codec = SharedCodec()
         evictions = EvictionChecker(self._loop, scenario.timing, scenario.remotes)
+        self._evictions = evictions
         self._checkers = CheckerSet(
             self._truth,
             scenario.exclusive,
@@ -346,8 +347,13 @@ class Run:
         computer = self._computers.get(to)
         if isinstance(event, (LinkReceived, RaftReceived)):
             self._status.delivered(event.sender, to)
-        if computer is not None:
-            computer.feed(event)
+        if computer is None:
+            return
+        if isinstance(event, (RaftReceived, RemoteReceived)):
+            own, other = computer.machine, self._computers[event.sender].machine
+            is_level = bool(own and other and other.state.index >= own.state.index)
+            self._evictions.delivered(to, event, is_level=is_level)
+        computer.feed(event)
 
     def _log(self, text: str) -> None:
         self._trace.add(self._loop.now, "", text)

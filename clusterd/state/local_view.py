@@ -132,6 +132,8 @@ class LocalView:
     """The remote members, which send their heartbeats less often."""
     certificates: CertificateEnds | None = None
     waiting: Obstacle | None = None
+    stalled: frozenset[NodeName] = frozenset()
+    """The members, this node included, that send heartbeats but get no log or view."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""
@@ -150,3 +152,8 @@ class LocalView:
         if self.is_remote:  # The voters that it reaches may not reach each other.
             return self.has_quorum
         return self.has_quorum or 2 * len(self.reachable_voters()) > len(self.voters)
+
+    @property
+    def is_last_known(self) -> bool:
+        """Tell whether the cluster may have changed without this node's knowledge."""
+        return not self.has_majority or self.node in self.stalled

@@ -27,6 +27,8 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         saved=_saved_to_wire(renew.saved),
         raft_id=renew.raft_id,
         covers_remotes=renew.covers_remotes,
+        stalled=renew.stalled,
+        has_stale_view=renew.has_stale_view,
     )
 
 
@@ -49,6 +51,8 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         saved=_saved_from_wire(wire.saved) if wire.HasField("saved") else None,
         raft_id=wire.raft_id,
         covers_remotes=wire.covers_remotes,
+        stalled=tuple(map(NodeName, wire.stalled)),
+        has_stale_view=wire.has_stale_view,
     )
 
 

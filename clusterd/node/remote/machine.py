@@ -130,6 +130,7 @@ class RemoteMachine:
             has_filter=self._links.has_filter,
             heard_ages=self._links.ages(now),
             term=self._state.term,
+            stalled=frozenset([self.settings.name] * self._links.is_stalled(now)),
         )
 
     def start(self, now: float, wall: float) -> list[Effect]:
@@ -225,6 +226,7 @@ class RemoteMachine:
         if ack.sender != self._relay:
             return [SendVoter(to=ack.sender, message=Unsubscribe())] if ack.view else []
         if ack.view and ack.view == self._state.index:
+            self._links.confirm_view(self._now)
             return []
         return [SendVoter(to=ack.sender, message=Subscribe())]
 
@@ -253,6 +255,7 @@ class RemoteMachine:
         if (after.term, after.index) < (before.term, before.index):
             return []
         self._state = after
+        self._links.confirm_view(self._now)
         self._host.operations.on_view(before, after)
         return [StoreView(state=after, secrets=view.secrets), *self._on_state_changed()]
 

@@ -14,6 +14,7 @@ from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.membership.renewals import Identity, Renewals
 from clusterd.model.names import NodeName
 from clusterd.safety.lease import Voters, lease_base
+from clusterd.safety.timing import REMOTE
 
 MIN_RENEWAL_GAP = 0.1
 """Seconds between two renewals when one is sent early."""
@@ -54,6 +55,10 @@ class VoterLinks(Renewals):
         self.voters: Voters = ()
         """The configuration in which `acked` gives the longest lease."""
         self.relay: NodeName | None = None
+        self._view_at = -math.inf
+        """When the view was last known to be current."""
+        self._led_since = math.inf
+        """Since when some voter has named a leader in every round."""
 
     def set_view(
         self, voters: Mapping[NodeName, int], session: int, now: float
@@ -70,6 +75,16 @@ class VoterLinks(Renewals):
             self._grants, self.voters = {}, ()
             self.renew_soon(now)
 
+    def confirm_view(self, now: float) -> None:
+        """Record that a view has arrived, or that the relay has no newer one."""
+        self._view_at = now
+        if self.has_stale_view:
+            self.renew_soon(now)  # An admission may be waiting for this.
+
+    def is_stalled(self, now: float) -> bool:
+        """Tell whether the cluster has a leader, but this node gets no view."""
+        return now - max(self._view_at, self._led_since) > REMOTE.loss
+
     def renew_soon(self, now: float) -> None:
         """Send the next renewal early, because there is news or a new connection."""
         soon = max(now, self._sent_at + MIN_RENEWAL_GAP)
@@ -80,8 +95,11 @@ class VoterLinks(Renewals):
         if not self._begin_round(now):
             return None
         self._sent_at = now
-        applied = (each.ack.applied for each in self._answering(now).values())
-        self._applied = (self._applied[1], max(applied, default=0))
+        acks = [each.ack for each in self._answering(now).values()]
+        self._applied = (self._applied[1], max((e.applied for e in acks), default=0))
+        has_leader = any(each.leader for each in acks)
+        self._led_since = min(self._led_since, now) if has_leader else math.inf
+        self.has_stale_view = now - self._view_at > REMOTE.loss
         self._choose_relay(now)
         return self._renewal(now, {}, ())
 

@@ -38,7 +38,9 @@ def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocume
     """Yield the problems of all members."""
     away = [each for each in state.members if each.state is not MemberState.ONLINE]
     ended = {(e.target, e.session): e for e in state.fencings if not e.is_pending}
-    found = [_absence(each, state) for each in away]
+    stalled = local.stalled - {local.node} if local.has_quorum else frozenset()
+    found = [_absence(each, state) for each in away if each.name not in stalled]
+    found += [_stalled(each) for each in state.members if each.name in stalled]
     found += [
         _failed_fencing(each, last)
         for each in away
@@ -118,6 +120,27 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
         plural_hint=listing,
         since_wall=member.since_wall,
     )
+
+
+def _stalled(member: Member) -> _NodeProblem:
+    name, is_online = member.name, member.state is MemberState.ONLINE
+    word = "about to be declared lost" if is_online else member.state.value
+    lacks = "no current view" if member.is_remote else "no Raft log"
+    return _NodeProblem(
+        member=member,
+        severity="warning" if is_online else "error",
+        text=f"node {name} is {word}",
+        plural=f"{{}} are {word}",
+        cause=f"its heartbeats arrive, but it gets {lacks}",
+        hint=stall_hint(name),
+        plural_hint=stall_hint("these nodes"),
+        since_wall=None if is_online else member.since_wall,
+    )
+
+
+def stall_hint(where: str) -> str:
+    """Return what to check on a member that gets no log or view."""
+    return f"check the firewall, the MTU and the disk of {where}"
 
 
 def _failed_fencing(member: Member, fencing: Fencing) -> _NodeProblem:

@@ -30,7 +30,7 @@ from clusterd.state.views.failures import (
     restart_loops,
 )
 from clusterd.state.views.load_balancers import balancer_problems
-from clusterd.state.views.nodes import node_problems
+from clusterd.state.views.nodes import node_problems, stall_hint
 from clusterd.state.views.resources import lacks_promoted, presence_by_node
 from clusterd.state.views.rollouts import rollout_problems
 
@@ -77,7 +77,7 @@ def problems(
         for e in failover_obstacles(state, resources, protection)
     ]
     found += balancer_problems(state)
-    if not local.has_majority:  # The suggested commands need quorum.
+    if local.is_last_known:  # The suggested commands need quorum.
         found = [{**e, "text": f"last known: {e['text']}", "next": ""} for e in found]
     found = [*_quorum_problems(state, local), *_unreleased(local), *found]
     return sorted(found, key=lambda each: each["severity"] != "error")
@@ -122,12 +122,15 @@ def _unreleased(local: LocalView) -> Iterator[ProblemDocument]:
 
 def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocument]:
     policy = state.configuration.properties.no_quorum_policy
-    if local.has_quorum:
+    if local.node in local.stalled:
+        yield _stalled(local)
+    elif not local.has_quorum:
+        yield _no_quorum(state, local)
+    else:
         if local.freshness is None or local.freshness > STALE_AFTER:
             text = "this status may be stale: no recent contact with the Raft leader"
             yield _problem("warning", "freshness", text)
         return
-    yield _no_quorum(state, local)
     own = state.member(local.node)
     if local.lease_valid or (own is not None and own.is_witness):
         return
@@ -139,6 +142,13 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
         yield _problem("warning", f"node {local.node}", text)
     else:
         yield _problem("error", f"node {local.node}", _lease_ended(state, local))
+
+
+def _stalled(local: LocalView) -> ProblemDocument:
+    lacks = "no current view" if local.is_remote else "no Raft log"
+    text = f"this node ({local.node}) gets {lacks}, so it cannot stay online"
+    cause = "its heartbeats reach the other nodes, but replication has stalled"
+    return _problem("error", f"node {local.node}", text, cause, stall_hint(local.node))
 
 
 def _lease_ended(state: Replicated, local: LocalView) -> str:

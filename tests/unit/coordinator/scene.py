@@ -43,8 +43,9 @@ class Scene:
         )
 
     def hear(self, sender: NodeName, **more: object) -> None:
-        """Receive a lease renewal from another node."""
-        member = self.log.member(sender)
+        """Receive a lease renewal and a Raft response from another node."""
+        member, index = self.log.member(sender), self.log.state.index
+        self.membership.log_progress.record(member.raft_id, index, index, self.now)
         renew = Renew(
             sender=sender,
             session=member.session,

@@ -9,6 +9,8 @@ from clusterd.model.fencing import FenceAction, Fencing
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, OperationResult
+from clusterd.node.inputs import RaftReceived
+from clusterd.raft.message import Message, MessageKind
 from clusterd.safety.timing import Timing
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.event_loop import EventLoop
@@ -37,8 +39,9 @@ class Bench:
         self.loop = EventLoop()
         self.checker = EvictionChecker(self.loop, TIMING)
 
-    def hear(self, *witnesses: NodeName, seconds: float) -> None:
-        """Let these answer the renewals of n3 for a while."""
+    def hear(self, *witnesses: NodeName, seconds: float, has_log: bool = True) -> None:
+        """Let these answer the renewals of n3 for a while, and get its responses."""
+        response = Message(kind=MessageKind.HEARTBEAT_RESP, to=1)
         for _ in range(round(seconds / 0.1)):
             self.loop.run(self.loop.now + 0.1)
             for each in witnesses:
@@ -46,6 +49,8 @@ class Bench:
                     sender=each, session=1, sequence=1, sent_at=0.0, granted=True
                 )
                 self.checker.sent(each, N3, ack)
+                event = RaftReceived(sender=N3, message=response)
+                self.checker.delivered(each, event, is_level=has_log)
 
     def evict(self, state: Replicated = STATE) -> None:
         """Put the eviction into the log of n1."""
@@ -71,6 +76,17 @@ def test_node_heard_by_one_of_two_peers_may_not_be_evicted() -> None:
         InvariantError, match="n1 evicts n3, whom n2 heard all the time"
     ):
         bench.evict()
+
+
+def test_only_a_long_stall_of_the_log_justifies_an_eviction() -> None:
+    short, long = Bench(), Bench()
+    for bench, seconds in ((short, 2.0), (long, 10.0)):
+        bench.hear(N1, N2, seconds=5.0)
+        bench.hear(N1, N2, seconds=seconds, has_log=False)
+
+    long.evict()
+    with pytest.raises(InvariantError, match="n1 evicts n3"):
+        short.evict()
 
 
 def test_recent_silence_justifies_an_eviction() -> None:

@@ -31,6 +31,20 @@ CODEC_ROOTS = {
     "peer balancer response": "clusterd.state.balancers:Balancer",
     "peer fence request": "clusterd.node.effects:CallFenceAgent",
     "peer fence response": "clusterd.fencing.agent_result:Answer",
+    "peer build report": "clusterd.daemon.builds:BuildReport",
+    "peer file query": "clusterd.state.file_reports:FileQuery",
+    "peer file report": "clusterd.state.file_reports:NodeFiles",
+    "peer proxy check request": "clusterd.daemon.proxy_calls:CheckRequest",
+    "peer proxy check response": "clusterd.state.balancers:ProxyCheck",
+    "peer proxy statistics": "clusterd.state.balancers:ProxyStatistics",
+    "message to a voter": "clusterd.node.remote.messages:ToVoter",
+    "message to a remote member": "clusterd.node.remote.messages:ToRemote",
+    "view of a remote member": "clusterd.node.remote.messages:View",
+    "proxy spec": "clusterd.model.proxy:ProxySpec",
+    "proxy sync result": "clusterd.model.proxy:SyncResult",
+    "proxy problem": "clusterd.model.proxy:ProxyProblem",
+    "address override": "clusterd.daemon.address_overrides:Override",
+    "backup": "clusterd.state.backup:Backup",
 }
 PICKLE_ROOTS = {
     "plan request": "clusterd.host.planner_frames:PlanRequest",
@@ -52,6 +66,18 @@ CONSTANTS = {
     "peer campaign prefix": "clusterd.daemon.peer_commands:CAMPAIGN",
     "peer cancel prefix": "clusterd.daemon.peer_commands:CANCEL",
     "peer command success": "clusterd.daemon.peer_commands:DONE",
+    "peer address prefix": "clusterd.daemon.address_changes:ANNOUNCE",
+    "peer build query": "clusterd.daemon.builds:QUERY",
+    "peer reload prefix": "clusterd.daemon.builds:RELOAD",
+    "peer file report prefix": "clusterd.daemon.file_calls:REPORT",
+    "peer file content prefix": "clusterd.daemon.file_download:CONTENT",
+    "peer conversion prefix": "clusterd.daemon.conversion:CONVERT",
+    "peer conversion success": "clusterd.daemon.conversion:CONFIRM",
+    "peer destroy query": "clusterd.daemon.destroy:APPLIED",
+    "peer signing prefix": "clusterd.daemon.certificates:SIGN",
+    "peer proxy check prefix": "clusterd.daemon.proxy_calls:CHECK",
+    "peer proxy statistics prefix": "clusterd.daemon.proxy_calls:STATISTICS",
+    "gRPC remote service": "clusterd.net.remote_calls:ATTACH_SERVICE",
     "gRPC peer service": "clusterd.net.streams:SERVICE",
     "gRPC enrol service": "clusterd.net.join_server:JOIN_SERVICE",
     "nftables table": "clusterd.netlink.nftables:TABLE",
@@ -112,7 +138,7 @@ def variables_and_event_kinds():
 
 def protobuf_names():
     """List gRPC methods, and the numbers and types of protobuf fields."""
-    for name in ("enrol", "peers", "raft"):
+    for name in ("enrol", "peers", "raft", "remotes"):
         file = importlib.import_module(f"clusterd.wire.v1.{name}_pb2").DESCRIPTOR
         for service in file.services_by_name.values():
             for method in service.methods:

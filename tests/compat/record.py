@@ -15,7 +15,7 @@ from tests.compat.release import FIXTURES, extract
 
 def main(commit):
     """Write `fixtures/COMMIT`."""
-    target = FIXTURES.with_name(commit[:7])
+    target = FIXTURES / commit[:7]
     if target.exists():
         sys.exit(f"{target} exists; the fixtures of a release are never rewritten")
     with tempfile.TemporaryDirectory() as tree:

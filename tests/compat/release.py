@@ -1,4 +1,4 @@
-"""Get the source of a released commit from the git history."""
+"""The released versions: their fixtures, and their source from the git history."""
 
 import compileall
 import fcntl
@@ -8,18 +8,53 @@ import os
 import shutil
 import subprocess
 import tarfile
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASE = "488cafc0f19e787e5eb0aedc41a857c05e56a5d9"
-FIXTURES = Path(__file__).with_name("fixtures") / RELEASE[:7]
+FIXTURES = Path(__file__).with_name("fixtures")
 
 
-def fixture(name):
-    """Return the content of a JSON file that the release wrote."""
-    return json.loads((FIXTURES / f"{name}.json").read_bytes())
+@dataclass(frozen=True)
+class Release:
+    """A released version, and the newest log format that it reads."""
+
+    version: str
+    commit: str
+    format: int
+
+    @property
+    def name(self):
+        """The abbreviated commit, which names the release's directories."""
+        return self.commit[:7]
+
+    @property
+    def fixtures(self):
+        """The directory of the files that the release wrote."""
+        return FIXTURES / self.name
+
+    def fixture(self, name):
+        """Return the content of a JSON file that the release wrote."""
+        return json.loads((self.fixtures / f"{name}.json").read_bytes())
+
+
+FIRST = Release("0.1.0", "488cafc0f19e787e5eb0aedc41a857c05e56a5d9", format=1)
+LATEST = Release("0.2.0", "aaf4d0c9c912ee518d4fa2634acdd70708c78ca9", format=2)
+RELEASES = (FIRST, LATEST)
+
+each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda e: e.version)
+
+
+def each_of_each_release(name, values):
+    """Parametrize `release` and `name`; `values` maps a release to `{id: value}`."""
+    cases = [
+        pytest.param(release, value, id=f"{release.version}-{key}")
+        for release in RELEASES
+        for key, value in values(release).items()
+    ]
+    return pytest.mark.parametrize(("release", name), cases)
 
 
 def differences(old, new, path=""):
@@ -43,29 +78,29 @@ def extract(commit, folder):
         files.extractall(folder)  # noqa: S202
 
 
-def require_history():
+def require_history(release):
     """Skip the calling test unless this clone contains the released commit."""
-    command = ["git", "-C", ROOT, "cat-file", "-e", f"{RELEASE}^{{commit}}"]
+    command = ["git", "-C", ROOT, "cat-file", "-e", f"{release.commit}^{{commit}}"]
     if (
         shutil.which("git") is None
         or subprocess.run(command, capture_output=True, check=False).returncode
     ):
-        pytest.skip(f"commit {RELEASE[:7]} is not in this clone: git fetch --unshallow")
+        pytest.skip(f"{release.name} is not in this clone: git fetch --unshallow")
 
 
-def released_tree():
-    """Return the byte-compiled source of the release, cached across test runs."""
+def released_tree(release=FIRST):
+    """Return the byte-compiled source of a release, cached across test runs."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    folder = cache / f"clusterd-{RELEASE[:7]}-source"
+    folder = cache / f"clusterd-{release.name}-source"
     tree, complete = folder / "tree", folder / "complete"
     if not complete.exists():
-        require_history()
+        require_history(release)
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not complete.exists():
             shutil.rmtree(tree, ignore_errors=True)
-            extract(RELEASE, tree)
+            extract(release.commit, tree)
             compileall.compile_dir(tree / "clusterd", quiet=1)
             complete.touch()
     return tree

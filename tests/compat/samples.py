@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
 
+from clusterd.cli.backup_file import encrypt_backup
 from clusterd.config.loader import load
 from clusterd.daemon.identity import NodeIdentity, save_identity
 from clusterd.guard.state_file import GuardState, StateFile
@@ -21,27 +22,21 @@ from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.planner_frames import LoadRequest, PlanRequest, frame
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.host.transition_store import TransitionStore
-from clusterd.model.attribute import AttributeChange, AttributeKind
-from clusterd.model.fencing import FenceAction, FencingState
-from clusterd.model.membership import Proof
-from clusterd.model.resource import Release
-from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.model.transition import Transition
-from clusterd.model.user import Role, User
 from clusterd.netlink.addresses import Address
+from clusterd.planner.compatibility import LAYOUT_TRAILER
 from clusterd.policy.plan import plan
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
 from clusterd.safety.timing import DEFAULT, Timing
 from clusterd.state import command as commands
-from clusterd.state.formats import FORMAT
+from clusterd.state.backup import Backup, saved_part
 from clusterd.wire import raft
+from clusterd.wire.backup import BACKUPS
 from clusterd.wire.codec import Codec, to_data
 from clusterd.wire.command import command_to_bytes, state_to_bytes
 from tests.compat import guard_session, interfaces, schema
+from tests.compat.history import PASSPHRASE, SITE, record_history
 from tests.compat.release import ROOT
-from tests.fakes.backend import FakeBackend
-
-SITE = Path(__file__).with_name("site.yaml").read_text()
 
 
 def example(hint, turn=0, within=()):
@@ -78,82 +73,6 @@ def _generic_example(hint, turn, within):
     return origin(example(each, turn, within) for each in parts)
 
 
-class RecordingCluster(FakeBackend):
-    """Keeps each log entry with the state that follows it."""
-
-    log: typing.ClassVar = []
-
-    def commit(self, command, request=""):
-        """Apply a command and record it."""
-        reply = super().commit(command, request)
-        request = request or f"r{self.replicated.index}"
-        proposal = commands.Proposal(request=request, command=command)
-        self.log.append((proposal, self.replicated))
-        return reply
-
-
-def _operator_commands(wall):
-    ticket = AttributeChange(
-        node="", name="site", kind=AttributeKind.TICKET, value="granted"
-    )
-    user = User(name="bob", role=Role.READ, fingerprint="ab", expires_wall=wall + 9e6)
-    return (
-        commands.Finalize(format=FORMAT, version="0.1.0", author="alice", wall=wall),
-        commands.SetAttributes(changes=(ticket,), author="alice", wall=wall),
-        commands.SetUser(user=user),
-        commands.SetUser(user=dataclasses.replace(user, name="eve", fingerprint="cd")),
-        commands.RemoveUser(name="eve", wall=wall),
-        commands.SetHold(hold=Hold(kind=HoldKind.BAN, node="n3", resource="office")),
-        commands.SetHold(hold=Hold(kind=HoldKind.STANDBY, node="n4")),
-        commands.ClearHold(kind=HoldKind.STANDBY, node="n4", wall=wall),
-        commands.StartMove(move=Move(resource="office", node="n2", source="n1")),
-        commands.EndMove(resource="office", cause="cancelled", wall=wall),
-        commands.Restart(resource="ticketed", wall=wall),
-        commands.Forget(node="n1", instance="worker", wall=wall),
-        commands.CleanUp(resource="worker", wall=wall),
-        commands.SetAddress(node="n2", address="10.0.1.2:7400", wall=wall),
-        commands.SetVote(node="n4", has_vote=False, wall=wall),
-    )
-
-
-def _history():
-    """Run a cluster through every command; return its log and states to plan."""
-    cluster = RecordingCluster.with_nodes("n1", "n2", "n3", "n4", text=SITE)
-    views = {"configured": next(s for _, s in cluster.log if s.versions)}
-    cluster.rate("db", n1=10, n2=5)
-    for command in _operator_commands(cluster.wall):
-        cluster.commit(command)
-        if not isinstance(command, commands.StartMove):
-            cluster.settle()
-    holder = next(node for node, name in cluster.running if name == "vip")
-    session = cluster.replicated.member(holder).session
-    cluster.lose(holder)
-    lost = {"node": holder, "session": session, "wall": cluster.wall}
-    cluster.commit(commands.Clear(release=Release.KERNEL, **lost))
-    cluster.commit(commands.Release(proof=Proof.LEASE, **lost))
-    views["failover"] = cluster.replicated
-    cluster.come_back(holder)
-    cluster.commit(
-        commands.StartFencing(target="n4", action=FenceAction.OFF, reason="requested")
-    )
-    fencing = cluster.replicated.fencings[-1]
-    cluster.commit(
-        commands.EndFencing(
-            number=fencing.number,
-            target="n4",
-            session=fencing.session,
-            state=FencingState.SUCCEEDED,
-        )
-    )
-    cluster.commit(commands.RemoveMember(node="n4", wall=cluster.wall))
-    used = {type(proposal.command) for proposal, _ in cluster.log}
-    assert used == set(typing.get_args(commands.Command)), "a command is missing"
-    return cluster.log, {
-        name: state.view(has_quorum=True, now_wall=cluster.wall)
-        for name, state in views.items()
-    }
-
-
 def _write_log(folder, log):
     """Store the log behind an empty snapshot, and the final state beside it."""
     empty = state_to_bytes(type(log[0][1])())
@@ -178,24 +97,33 @@ def _write_log(folder, log):
             database.execute("VACUUM")
 
 
+def _write_backup(folder, log):
+    """Back up the state that the log later restores. It contains no key."""
+    saved = next(p.command.saved for p, _ in log if type(p.command) is commands.Restore)
+    backup = Backup(state=saved_part(saved), secrets={"pem": "text"}, timing="fast")
+    data = encrypt_backup(BACKUPS.pack(backup), PASSPHRASE, cost=10)
+    (folder / "cluster.backup").write_bytes(data)
+
+
 def _write_planner(folder, views, scratch):
     plans = {}
     for number, (name, view) in enumerate(views.items(), start=1):
         request = PlanRequest(number=number, state=view, transition=f"1-{number}")
-        (folder / f"planner-{name}.frame").write_bytes(frame(request))
+        (folder / f"planner-{name}.frame").write_bytes(frame(request, LAYOUT_TRAILER))
         plans[name] = to_data(plan(view), Transition)["summary"]
     TransitionStore(folder).save("1-2", views["failover"], plan(views["failover"]))
     (scratch / "clusterd").symlink_to(ROOT / "resource_agents")
     agents = load(SITE, file="site.yaml", metadata=None).agents
     metadata = {str(each): load_agent_metadata(each, [scratch]) for each in agents}
     request = LoadRequest(number=3, text=SITE, file="site.yaml", metadata=metadata)
-    (folder / "planner-load.frame").write_bytes(frame(request))
+    (folder / "planner-load.frame").write_bytes(frame(request, LAYOUT_TRAILER))
     return plans
 
 
 def _codec_samples(roots):
     for name, root in roots.items():
-        count = len(typing.get_args(commands.Command)) if name == "log entry" else 2
+        union = commands.Command if name == "log entry" else root
+        count = max(2, len(typing.get_args(union)))
         for turn in range(count):
             yield [name, Codec(root).encode(example(root, turn)).decode()]
 
@@ -273,7 +201,8 @@ def main(folder, scratch):
     folder.mkdir()
     roots = interfaces.resolve_all(interfaces.CODEC_ROOTS)
     pickled = interfaces.resolve_all(interfaces.PICKLE_ROOTS)
-    log, views = _history()
+    log, views = record_history()
+    _write_backup(folder, log)
     _write_log(folder, log)
     save_identity(
         folder / "node.json", dataclasses.replace(example(NodeIdentity), timing="fast")

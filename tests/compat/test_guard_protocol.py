@@ -11,9 +11,9 @@ import pytest
 from clusterd.guard.state_file import StateFile
 from clusterd.host import guard_protocol
 from tests.compat import guard_session
-from tests.compat.release import ROOT, differences, fixture
+from tests.compat.release import RELEASES, ROOT, differences, each_release
 
-REQUESTS = fixture("guard-requests")
+REQUESTS = [each for release in RELEASES for each in release.fixture("guard-requests")]
 
 
 def _parse(sample):
@@ -25,8 +25,9 @@ def test_released_request_is_parsed_to_the_same_values(sample):
     assert differences(sample["parsed"], dataclasses.asdict(_parse(sample))) == []
 
 
-def test_lease_and_hold_are_encoded_with_the_released_keys():
-    lease, hold = REQUESTS[:2]
+@each_release
+def test_lease_and_hold_are_encoded_with_the_released_keys(release):
+    lease, hold = release.fixture("guard-requests")[:2]
 
     sent = json.loads(guard_protocol.lease_datagram(_parse(lease)))
 
@@ -34,9 +35,10 @@ def test_lease_and_hold_are_encoded_with_the_released_keys():
     assert differences(hold["message"], guard_protocol.hold_object(_parse(hold))) == []
 
 
-def test_state_files_are_read_and_written_with_the_released_keys(tmp_path):
+@each_release
+def test_state_files_are_read_and_written_with_the_released_keys(release, tmp_path):
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
-    held = {**fixture("guard-held"), "boot": boot}
+    held = {**release.fixture("guard-held"), "boot": boot}
     (tmp_path / "old.sock.held").write_text(json.dumps(held))
     (tmp_path / "old.sock.until").write_bytes(struct.pack("=d", 812.5))
 
@@ -55,4 +57,5 @@ def test_state_files_are_read_and_written_with_the_released_keys(tmp_path):
 def test_real_guard_answers_like_the_released_one(tmp_path):
     session = guard_session.run(tmp_path, ROOT)
 
-    assert differences(fixture("guard-session"), session) == []
+    for release in RELEASES:
+        assert differences(release.fixture("guard-session"), session) == []

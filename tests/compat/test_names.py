@@ -13,24 +13,28 @@ import pytest
 import clusterd
 from clusterd.host.tool_directory import write_tool_directory
 from tests.compat import interfaces
-from tests.compat.release import ROOT, fixture
+from tests.compat.release import RELEASES, ROOT, each_release
 
-NAMES = fixture("names")
+NAMES = {
+    kind: {name for release in RELEASES for name in release.fixture("names")[kind]}
+    for kind in RELEASES[0].fixture("names")
+}
 
 
 @pytest.mark.parametrize("kind", interfaces.NAME_LISTS)
 def test_released_names_still_exist(kind):
-    assert set(NAMES[kind]) - set(interfaces.NAME_LISTS[kind]()) == set()
+    assert NAMES[kind] - set(interfaces.NAME_LISTS[kind]()) == set()
 
 
-def test_prefixes_and_service_names_are_unchanged():
-    released = fixture("constants")
+@each_release
+def test_prefixes_and_service_names_are_unchanged(release):
+    released = release.fixture("constants")
 
     assert {name: interfaces.constant(name) for name in released} == released
 
 
 def test_environment_variables_and_event_kinds_are_still_used():
-    assert set(NAMES["literals"]) - interfaces.string_literals() == set()
+    assert NAMES["literals"] - interfaces.string_literals() == set()
 
 
 @pytest.mark.parametrize(
@@ -41,6 +45,7 @@ def test_environment_variables_and_event_kinds_are_still_used():
         "clusterd.runner.__main__",
         "clusterd.planner.__main__",
         "clusterd.runner.unit",
+        "clusterd.runner.teardown",
         "clusterd.host.machine_facts",
     ],
 )
@@ -55,6 +60,8 @@ def test_launchers_keep_their_targets():
     scripts = {
         "clusterd": "clusterd.daemon.main:main",
         "clusterctl": "clusterd.cli.main:main",
+        "clusterd-web": "clusterd.web.main:main",
+        "clusterd-python": "clusterd.tools.python:main",
     }
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 
@@ -78,7 +85,7 @@ def test_released_tool_wrapper_runs_the_current_code(tmp_path):
 def test_tools_for_agents_are_still_installed(tmp_path):
     write_tool_directory(tmp_path, tmp_path / "api.sock")
 
-    assert set(NAMES["tools"]) - {each.name for each in tmp_path.iterdir()} == set()
+    assert NAMES["tools"] - {each.name for each in tmp_path.iterdir()} == set()
 
 
 def test_sdk_modules_keep_their_import_paths():
@@ -99,16 +106,17 @@ def _accepts_released_calls(old, new):
     )
 
 
-def test_client_and_sdk_accept_released_calls():
+@each_release
+def test_client_and_sdk_accept_released_calls(release):
     changed = {
         path: (released, interfaces.parameters(path))
-        for path, released in fixture("python").items()
+        for path, released in release.fixture("python").items()
         if not _accepts_released_calls(released.split(), interfaces.parameters(path))
     }
 
     assert changed == {}
 
 
-def test_version_differs_from_the_release():
+def test_version_differs_from_the_releases():
     """`cluster upgrade finalize` recognizes older members only by their version."""
-    assert clusterd.__version__ != "0.1.0"
+    assert clusterd.__version__ not in {each.version for each in RELEASES}

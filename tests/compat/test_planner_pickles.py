@@ -30,9 +30,14 @@ from clusterd.planner.compatibility import (
 )
 from clusterd.planner.first_release import FIRST_RELEASE_LAYOUT
 from tests.compat import interfaces, schema
-from tests.compat.release import FIXTURES, ROOT, fixture, released_tree
+from tests.compat.release import (
+    FIRST,
+    ROOT,
+    each_of_each_release,
+    each_release,
+    released_tree,
+)
 
-RELEASED = fixture("planner-schema")
 LOAD = LoadRequest(number=1, text="", file="site.yaml")
 PLAN = PlanRequest(number=1, state=None)
 READ_ANSWER = """
@@ -60,11 +65,12 @@ def _ask_planner(tree, request):
         return answers.read(*LENGTH.unpack(answers.read(LENGTH.size)))
 
 
-def _result_in_released_daemon(name):
-    answer = _ask_planner(ROOT, (FIXTURES / f"planner-{name}.frame").read_bytes())
+def _result_in_released_daemon(release, name):
+    request = (release.fixtures / f"planner-{name}.frame").read_bytes()
+    answer = _ask_planner(ROOT, request)
     command = [sys.executable, "-c", READ_ANSWER]
     return json.loads(
-        subprocess.check_output(command, input=answer, cwd=released_tree())
+        subprocess.check_output(command, input=answer, cwd=released_tree(release))
     )
 
 
@@ -72,12 +78,14 @@ def _steps(summary):
     return [(each["verb"], each["subject"], each.get("target")) for each in summary]
 
 
-def test_pickled_classes_keep_their_paths_and_field_order():
+@each_release
+def test_pickled_classes_keep_their_paths_and_field_order(release):
+    released = release.fixture("planner-schema")
     current = schema.dump(interfaces.resolve_all(interfaces.PICKLE_ROOTS))
     now = _names(current)
 
-    for path, names in _names(RELEASED).items():
-        if "members" in RELEASED["types"][path]:
+    for path, names in _names(released).items():
+        if "members" in released["types"][path]:
             assert set(names) <= set(now[path]), path
         else:
             assert now[path][: len(names)] == names, path
@@ -86,43 +94,50 @@ def test_pickled_classes_keep_their_paths_and_field_order():
     assert parse_layout(LAYOUT_TRAILER.removeprefix(LAYOUT_MARKER).decode()) == now
 
 
-def test_built_in_layout_is_that_of_the_release():
-    assert parse_layout(FIRST_RELEASE_LAYOUT) == _names(RELEASED)
+def test_built_in_layout_is_that_of_the_first_release():
+    assert parse_layout(FIRST_RELEASE_LAYOUT) == _names(FIRST.fixture("planner-schema"))
 
 
-def test_released_request_loads_with_defaults_for_new_fields():
-    data = (FIXTURES / "planner-failover.frame").read_bytes()
+@each_release
+def test_released_request_loads_with_defaults_for_new_fields(release):
+    data = (release.fixtures / "planner-failover.frame").read_bytes()
 
     request, _ = read_request(data[LENGTH.size :])
 
-    assert request.state == TransitionStore(FIXTURES).load("1-2").state
+    assert request.state == TransitionStore(release.fixtures).load("1-2").state
     primitives = request.state.configuration.primitives()
     assert {each.declared_release for each in primitives} == {""}
 
 
-@pytest.mark.parametrize("name", fixture("planner-plans"))
-def test_released_daemon_gets_the_same_plan_from_the_current_planner(name):
-    result = _result_in_released_daemon(name)
+@each_of_each_release(
+    "name", lambda e: {name: name for name in e.fixture("planner-plans")}
+)
+def test_released_daemon_gets_the_same_plan_from_the_current_planner(release, name):
+    result = _result_in_released_daemon(release, name)
 
-    assert _steps(result["summary"]) == _steps(fixture("planner-plans")[name])
+    assert _steps(result["summary"]) == _steps(release.fixture("planner-plans")[name])
 
 
-def test_released_daemon_gets_its_configuration_from_the_current_planner():
-    result = _result_in_released_daemon("load")
+@each_release
+def test_released_daemon_gets_its_configuration_from_the_current_planner(release):
+    result = _result_in_released_daemon(release, "load")
 
     names = {each["name"] for each in result["configuration"]["resources"]}
     assert names == {"office", "data", "db-clone", "ticketed"}
 
 
-def test_released_planner_answers_a_current_daemon():
+@each_release
+def test_released_planner_answers_a_current_daemon(release):
     """After going back, a current daemon may restart its planner from old files."""
-    state = TransitionStore(FIXTURES).load("1-2").state
+    state = TransitionStore(release.fixtures).load("1-2").state
     request = frame(PlanRequest(number=1, state=state), LAYOUT_TRAILER)
 
-    answer = pickle.loads(_ask_planner(released_tree(), request))  # noqa: S301
+    data = _ask_planner(released_tree(release), request)
+
+    answer = pickle.loads(data)  # noqa: S301
 
     steps = [(e.verb.value, e.subject, e.target) for e in answer.result.summary]
-    assert steps == _steps(fixture("planner-plans")["failover"])
+    assert steps == _steps(release.fixture("planner-plans")["failover"])
 
 
 def test_released_daemon_gets_no_agent_name_that_it_cannot_parse():

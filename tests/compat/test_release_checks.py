@@ -1,22 +1,22 @@
-"""Run the external checks of the release, found in the `--releases` directory."""
+"""Run the external checks of each release, found in the `--releases` directory."""
 
 import subprocess
 import sys
 
 import pytest
 
-from tests.compat.release import RELEASE, ROOT, require_history
+from tests.compat.release import ROOT, each_release, require_history
 
 # Both checks boot a daemon in its own namespaces.
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, each_release]
 
 
 @pytest.fixture
-def checks(pytestconfig):
+def checks(pytestconfig, release):
     releases = pytestconfig.getoption("--releases")
     if releases is None:
         pytest.skip("needs the checks of earlier releases: --releases=DIR")
-    return releases.resolve() / RELEASE[:7]
+    return releases.resolve() / release.name
 
 
 def _run(script):
@@ -33,8 +33,8 @@ def test_public_interface_of_the_release_is_still_offered(checks):
     assert status == 0, output
 
 
-def test_data_of_the_release_opens_and_stays_readable_for_it(checks):
-    require_history()
+def test_data_of_the_release_opens_and_stays_readable_for_it(checks, release):
+    require_history(release)
 
     status, output = _run(checks / "check_data.py")
 

@@ -5,10 +5,15 @@ import json
 import pytest
 
 from clusterd.host.runner_protocol import decode, encode
-from tests.compat.release import differences, fixture
+from tests.compat.release import RELEASES, differences
 
 each_message = pytest.mark.parametrize(
-    "sample", fixture("runner"), ids=lambda each: json.loads(each["full"])["is"]
+    "sample",
+    [
+        pytest.param(each, id=f"{release.version}-{json.loads(each['full'])['is']}")
+        for release in RELEASES
+        for each in release.fixture("runner")
+    ],
 )
 
 

@@ -8,24 +8,29 @@ import pytest
 from clusterd.wire.codec import Codec
 from tests.compat import schema
 from tests.compat.interfaces import CODEC_ROOTS
-from tests.compat.release import fixture
+from tests.compat.release import FIRST, each_of_each_release
 
-RELEASED = fixture("schema")
+RELEASED = FIRST.fixture("schema")
 EVICT = "clusterd.state.command.Evict"
 PROOF = "clusterd.model.membership.Proof"
 
+each_root = each_of_each_release(
+    "root", lambda release: {each: each for each in release.fixture("schema")["roots"]}
+)
 
-@pytest.mark.parametrize("root", RELEASED["roots"])
-def test_released_schema_has_only_additions(root):
+
+@each_root
+def test_released_schema_has_only_additions(release, root):
     current = schema.dump({root: resolve_name(CODEC_ROOTS[root])})
 
-    assert schema.breaking_changes(RELEASED, current, root) == []
+    assert schema.breaking_changes(release.fixture("schema"), current, root) == []
 
 
-@pytest.mark.parametrize("root", RELEASED["roots"])
-def test_released_samples_encode_to_the_same_bytes(root):
+@each_root
+def test_released_samples_encode_to_the_same_bytes(release, root):
     codec = Codec(resolve_name(CODEC_ROOTS[root]))
-    samples = [text.encode() for name, text in fixture("codec-samples") if name == root]
+    recorded = release.fixture("codec-samples")
+    samples = [text.encode() for name, text in recorded if name == root]
 
     assert samples
     assert [codec.encode(codec.decode(each)) for each in samples] == samples

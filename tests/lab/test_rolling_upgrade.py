@@ -22,8 +22,8 @@ from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import DAEMON
 from scripts.lab.topology import VIP, lab
 from scripts.lab.traffic import Traffic
-from tests.compat.format_1 import entry_violations, snapshot_violations
-from tests.compat.release import ROOT, released_tree
+from tests.compat.log_format import entry_violations, snapshot_violations
+from tests.compat.release import FIRST, ROOT, released_tree
 from tests.lab import beacon
 from tests.lab.installation import MixedCluster
 
@@ -174,9 +174,9 @@ def _format_1_violations(node, directory):
     for (row,) in entries:
         entry = raft.entry_from_bytes(row)
         if entry.kind is EntryKind.NORMAL and entry.data:
-            yield from entry_violations(entry.data)
+            yield from entry_violations(FIRST, entry.data)
     for (row,) in snapshots:
-        yield from snapshot_violations(raft.snapshot_from_bytes(row).data)
+        yield from snapshot_violations(FIRST, raft.snapshot_from_bytes(row).data)
 
 
 def _apply(cluster, node, comment):

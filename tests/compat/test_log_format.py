@@ -1,6 +1,8 @@
-"""Until an upgrade is finalized, nothing is written that the release cannot read."""
+"""Until an upgrade is finalized, the log and the state are those of the release."""
 
 import os
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,11 +15,13 @@ from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.node.machine import NodeMachine
 from clusterd.sim.run import Product, run_scenario
 from clusterd.sim.scenario import Theme, draw
-from clusterd.state.command import Configure, Finalize, Proposal
-from clusterd.state.formats import FORMAT_1, readable
+from clusterd.state.command import Configure, Finalize, Found, Proposal
+from clusterd.state.formats import readable
 from clusterd.wire import command as wire
-from tests.compat.format_1 import entry_violations, snapshot_violations
-from tests.compat.release import ROOT
+from tests.compat import replay
+from tests.compat.log_format import entry_violations, snapshot_violations
+from tests.compat.release import ROOT, differences, each_release, released_tree
+from tests.compat.stored_log import stored_entries
 
 AGENTS = ROOT / "resource_agents"
 CONFIGURATIONS = [
@@ -27,9 +31,11 @@ CONFIGURATIONS = [
 
 
 class CheckingCodec:
-    """Validates all that nodes encode, and keeps the cluster at format 1."""
+    """Validates all that nodes encode, and keeps the cluster at a release's format."""
 
-    def __init__(self):
+    def __init__(self, release):
+        self.release = release
+        self.entries = {}
         self.violations = set()
         self.commands = set()
         self.snapshots = 0
@@ -40,19 +46,20 @@ class CheckingCodec:
 
     def proposal_to_bytes(self, proposal):
         """Encode and validate a log entry."""
-        if isinstance(proposal.command, Finalize):
-            command = replace(proposal.command, format=FORMAT_1)
+        if isinstance(proposal.command, Found | Finalize):
+            command = replace(proposal.command, format=self.release.format)
             proposal = replace(proposal, command=command)
         data = wire.command_to_bytes(proposal)
         self.commands.add(type(proposal.command).__name__)
-        self.violations.update(entry_violations(data))
+        self.violations.update(entry_violations(self.release, data))
+        self.entries[data] = None
         return data
 
     def state_to_bytes(self, state):
         """Encode and validate a snapshot."""
         data = wire.state_to_bytes(state)
         self.snapshots += 1
-        self.violations.update(snapshot_violations(data))
+        self.violations.update(snapshot_violations(self.release, data))
         return data
 
     def state_to_bytes_in_steps(self, state):
@@ -61,7 +68,29 @@ class CheckingCodec:
         return self.state_to_bytes(state)
 
 
+def replay_differences(release, entries, step=1):
+    """Apply entries with both versions; describe the first states that differ."""
+    command = [sys.executable, "-c", Path(replay.__file__).read_text(), str(step)]
+    released = subprocess.check_output(
+        command, input=b"\n".join(entries), cwd=released_tree(release)
+    )
+    current = replay.snapshots(entries, step)
+    steps = zip(entries[step - 1 :: step], released.splitlines(), current, strict=True)
+    for entry, *states in steps:
+        if states[0] != states[1]:
+            old, new = map(replay.without_prose, states)
+            if old != new:
+                return [entry, *differences(old, new), *differences(new, old, "new")]
+    return []
+
+
+@each_release
+def test_each_recorded_entry_gives_the_state_of_a_released_replica(release, tmp_path):
+    assert replay_differences(release, stored_entries(release, tmp_path)) == []
+
+
 @pytest.mark.sim
+@each_release
 @pytest.mark.parametrize(
     ("theme", "is_wanted"),
     [
@@ -71,10 +100,10 @@ class CheckingCodec:
     ],
     ids=["promotion", "fencing", "membership"],
 )
-def test_simulated_cluster_writes_only_format_1(theme, is_wanted):
+def test_simulated_cluster_keeps_to_the_released_format(release, theme, is_wanted):
     drawn = (draw(seed, 3, theme) for seed in range(5000))
-    scenario = next(e for e in drawn if e.format == FORMAT_1 and is_wanted(e))
-    codec = CheckingCodec()
+    scenario = next(e for e in drawn if e.format == release.format and is_wanted(e))
+    codec = CheckingCodec(release)
 
     def build(settings, _, *rest, **named):
         return NodeMachine(settings, codec, *rest, **named)
@@ -84,6 +113,7 @@ def test_simulated_cluster_writes_only_format_1(theme, is_wanted):
     assert codec.violations == set()
     assert codec.snapshots > 0, verdict.violation
     assert codec.commands >= {"Admit", "Configure", "Evict"}, verdict.violation
+    assert replay_differences(release, [*codec.entries], step=10) == []
 
 
 @pytest.fixture(scope="module")
@@ -95,16 +125,17 @@ def shipped_metadata(tmp_path_factory):
     return {str(name): load_agent_metadata(name, [folder]) for name in names}
 
 
+@each_release
 @pytest.mark.parametrize("file", CONFIGURATIONS, ids=lambda file: file.name)
-def test_configuration_with_shipped_agents_fits_format_1(file, shipped_metadata):
+def test_configuration_fits_the_released_format(release, file, shipped_metadata):
     text = file.read_text()
     named = load(text, file=file.name, metadata=None).agents
     foreign = {str(name): AgentMetadata(name=name) for name in named}
     loaded = load(text, file=file.name, metadata=foreign | shipped_metadata)
     assert loaded.configuration is not None, loaded.diagnostics
 
-    configuration = readable(expand_bundles(loaded.configuration), FORMAT_1)
+    configuration = readable(expand_bundles(loaded.configuration), release.format)
 
     command = Configure(text=text, configuration=configuration)
     data = wire.command_to_bytes(Proposal(request="r", command=command))
-    assert entry_violations(data) == []
+    assert entry_violations(release, data) == []

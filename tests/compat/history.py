@@ -1,0 +1,218 @@
+"""Run an in-memory cluster through every log command, for the recorded log."""
+
+import dataclasses
+import typing
+from pathlib import Path
+
+from clusterd import __version__
+from clusterd.config.loader import load
+from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.cib import CibConstraint
+from clusterd.model.fencing import FenceAction, FencingState
+from clusterd.model.managed_file import FileVersion, digest_of
+from clusterd.model.membership import MemberKind, Proof
+from clusterd.model.resource import Release
+from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.model.user import Role, TokenKind, User, UserToken
+from clusterd.safety.timing import DEFAULT, FAST
+from clusterd.state import command as commands
+from clusterd.state.backup import saved_part
+from clusterd.state.formats import FORMAT
+from clusterd.state.reply import Accepted
+from tests.fakes.backend import FakeBackend
+from tests.fakes.lbaas import Lbaas
+
+SITE = Path(__file__).with_name("site.yaml").read_text()
+BALANCED = SITE.replace(
+    "groups:", "  shop: {agent: clusterd:Dummy, params: {state: /run/shop-1}}\ngroups:"
+).replace("clones:", "clones:\n  shops: {resource: shop}") + (
+    """\
+load-balancer-api:
+  address-ranges: {default: 192.0.2.64/29}
+load-balancers:
+  web:
+    address: 192.0.2.10
+    listeners:
+      http: {port: 80, members: [{resource: shops, port: 8080}]}
+"""
+)
+PASSPHRASE = "sample"  # noqa: S105  # Of the recorded backup file.
+
+
+class RecordingCluster(FakeBackend):
+    """Keeps each log entry with the state that follows it."""
+
+    log: typing.ClassVar = []
+
+    def commit(self, command, request=""):
+        """Apply a command and record it."""
+        reply = super().commit(command, request)
+        request = request or f"r{self.replicated.index}"
+        proposal = commands.Proposal(request=request, command=command)
+        self.log.append((proposal, self.replicated))
+        return reply
+
+
+def _operator_commands(wall):
+    ticket = AttributeChange(
+        node="", name="site", kind=AttributeKind.TICKET, value="granted"
+    )
+    user = User(name="bob", role=Role.READ, fingerprint="ab", expires_wall=wall + 9e6)
+    return (
+        commands.Finalize(
+            format=FORMAT, version=__version__, author="alice", wall=wall
+        ),
+        commands.SetAttributes(changes=(ticket,), author="alice", wall=wall),
+        commands.SetUser(user=user),
+        commands.SetUser(user=dataclasses.replace(user, name="eve", fingerprint="cd")),
+        commands.RemoveUser(name="eve", wall=wall),
+        commands.SetHold(hold=Hold(kind=HoldKind.BAN, node="n3", resource="office")),
+        commands.SetHold(hold=Hold(kind=HoldKind.STANDBY, node="n4")),
+        commands.ClearHold(kind=HoldKind.STANDBY, node="n4", wall=wall),
+        commands.StartMove(move=Move(resource="office", node="n2", source="n1")),
+        commands.EndMove(resource="office", cause="cancelled", wall=wall),
+        commands.Restart(resource="ticketed", wall=wall),
+        commands.Forget(node="n1", instance="worker", wall=wall),
+        commands.CleanUp(resource="worker", wall=wall),
+        commands.SetAddress(node="n2", address="10.0.1.2:7400", wall=wall),
+        commands.SetVote(node="n4", has_vote=False, wall=wall),
+    )
+
+
+def _configure(cluster, text):
+    loaded = load(text, file="site.yaml", metadata=None)
+    assert loaded.configuration is not None, loaded.diagnostics
+    cluster.commit(commands.Configure(text=text, configuration=loaded.configuration))
+    cluster.settle()
+
+
+def _use_load_balancers(cluster):
+    """Declare a load balancer, update its members in turn, and create another."""
+    _configure(cluster, BALANCED)
+    _configure(cluster, BALANCED.replace("shop-1", "shop-2"))
+    cluster.commit(commands.SetDrain(balancer="web", target="n2:8080"))
+    Lbaas(cluster).build()
+    cluster.settle()
+
+
+def _use_remote_member(cluster):
+    token = commands.IssueToken(
+        digest="remote",
+        expires_wall=cluster.wall + 60,
+        kind=MemberKind.REMOTE,
+        uses=2,
+        labels=(("rack", "a"),),
+    )
+    cluster.commit(token)
+    join = commands.AddMember(
+        token_digest=token.digest,
+        node="r1",
+        address="10.0.2.1:0",
+        version=__version__,
+        key_digest="ab" * 32,
+    )
+    assert isinstance(reply := cluster.commit(join), Accepted), reply
+    cluster.commit(commands.RevokeToken(digest="remote"))
+    admit = commands.Admit(node="r1", boot="b", version=__version__)
+    cluster.commit(commands.ChangeSessions(admits=(admit,)))
+    cluster.settle()
+    lost = {"node": "r1", "session": cluster.replicated.member("r1").session}
+    evict = commands.Evict(reason="silent", **lost)
+    release = commands.Release(proof=Proof.LEASE, **lost)
+    cluster.commit(commands.ChangeSessions(evicts=(evict,), releases=(release,)))
+
+
+def _recover_from_failures(cluster):
+    node = next(node for node, name in sorted(cluster.running) if name == "worker")
+    cluster.failing.add((node, "worker", "start"))
+    cluster.commit(commands.Restart(resource="worker", wall=cluster.wall))
+    cluster.settle()
+    cluster.failing.clear()
+    for field in ("expired", "retried"):
+        counts = tuple(cluster.replicated.status.fail_counts)
+        cluster.commit(commands.Backoff(**{field: counts}))
+    cluster.settle()
+
+
+def _format_2_commands(cluster):
+    """Yield the remaining commands; each depends on the state at that point."""
+    wall = cluster.wall
+    ban = {"rsc": "data", "node": "n3", "score": "-INFINITY"}
+    constraint = CibConstraint(kind="rsc_location", id="fence", attributes=ban)
+    hold = Hold(kind=HoldKind.CONSTRAINT, resource="data", constraint=constraint)
+    yield commands.SetConstraint(name="fence", hold=hold, base=cluster.replicated.index)
+    for name, content in (("/etc/a", b"1"), ("/etc/a", b"2"), ("/etc/b", b"3")):
+        file = FileVersion(
+            digest=digest_of(content), size=1, mode=0o640, content=content
+        )
+        yield commands.SetFile(name=name, version=file)
+    yield commands.RollBackFile(name="/etc/a", wall=wall)
+    yield commands.RemoveFile(name="/etc/b", wall=wall)
+    code = UserToken(
+        digest="code",
+        kind=TokenKind.LOGIN,
+        user="bob",
+        role=Role.READ,
+        expires_wall=wall + 60,
+    )
+    yield commands.AddUserToken(token=code, fingerprint="ab")
+    yield commands.RedeemLoginCode(
+        code_digest="code", digest="session", wall=wall, expires_wall=wall + 600
+    )
+    yield commands.RevokeUserToken(digest="session", is_logout=True, wall=wall)
+    yield commands.Audit(action="secret set pem", node="n1", author="alice", wall=wall)
+    yield commands.SetTiming(profile=FAST, initial=DEFAULT, wall=wall)
+    changed_at = cluster.replicated.index
+    for member in cluster.replicated.full_members:
+        yield commands.ConfirmTiming(raft_id=member.raft_id, changed_at=changed_at)
+    state = cluster.replicated
+    yield commands.Restore(saved=saved_part(state), fingerprint="", base=state.version)
+    yield commands.ConfirmRestore(author="alice", wall=wall)
+    for member in cluster.replicated.members:
+        yield commands.SetHold(hold=Hold(kind=HoldKind.STANDBY, node=member.name))
+    cluster.settle()
+    yield commands.Destroy(node="n1", author="alice", wall=wall)
+
+
+def record_history():
+    """Run a cluster through every command; return its log and states to plan."""
+    cluster = RecordingCluster.with_nodes("n1", "n2", "n3", "n4", text=SITE)
+    views = {"configured": next(s for _, s in cluster.log if s.versions)}
+    cluster.rate("db", n1=10, n2=5)
+    for command in _operator_commands(cluster.wall):
+        cluster.commit(command)
+        if not isinstance(command, commands.StartMove):
+            cluster.settle()
+    holder = next(node for node, name in cluster.running if name == "vip")
+    session = cluster.replicated.member(holder).session
+    cluster.lose(holder)
+    lost = {"node": holder, "session": session, "wall": cluster.wall}
+    cluster.commit(commands.Clear(release=Release.KERNEL, **lost))
+    cluster.commit(commands.Release(proof=Proof.LEASE, **lost))
+    views["failover"] = cluster.replicated
+    cluster.come_back(holder)
+    cluster.commit(
+        commands.StartFencing(target="n4", action=FenceAction.OFF, reason="requested")
+    )
+    fencing = cluster.replicated.fencings[-1]
+    cluster.commit(
+        commands.EndFencing(
+            number=fencing.number,
+            target="n4",
+            session=fencing.session,
+            state=FencingState.SUCCEEDED,
+        )
+    )
+    cluster.commit(commands.RemoveMember(node="n4", wall=cluster.wall))
+    _use_load_balancers(cluster)
+    _use_remote_member(cluster)
+    _recover_from_failures(cluster)
+    for command in _format_2_commands(cluster):
+        assert isinstance(cluster.commit(command), Accepted), command
+    used = {type(proposal.command) for proposal, _ in cluster.log}
+    missing = set(typing.get_args(commands.Command)) - used
+    assert not missing, missing
+    return cluster.log, {
+        name: state.view(has_quorum=True, now_wall=cluster.wall)
+        for name, state in views.items()
+    }

@@ -96,6 +96,7 @@ class BaseEngine(ABC, Generic[M_co]):
             on_note=log,
             stall_timeout=timing.lease,
             arguments=guard_arguments(paths, timing),
+            logged_watchdog=self._logged_watchdog,
         )
         self.helpers = HelperReloader(
             self._guard, self._runner, self._reload_obstacle, log
@@ -201,6 +202,10 @@ class BaseEngine(ABC, Generic[M_co]):
         """Return this node's member record, or None if the log has none yet."""
         return self.state().member(self.identity.name)
 
+    def _logged_watchdog(self) -> float:
+        member = self.local_member()
+        return 0.0 if member is None else member.watchdog
+
     def unreleased(self) -> tuple[str, ...]:
         """Return the resources the guard failed to stop when the lease expired."""
         return self._guard.unreleased
@@ -302,6 +307,8 @@ class BaseEngine(ABC, Generic[M_co]):
     def _on_runner(self, event: ExecutorInput) -> None:
         if isinstance(event, AgentExited) and self._agent_calls.handle_exit(event):
             return
+        if isinstance(event, RunnerAttached):
+            self._agent_calls.on_attached(event)
         if isinstance(event, AgentExited | Noticed | RunnerAttached | RunnerLost):
             self.runtime.feed(event)
 

@@ -111,7 +111,10 @@ class RunnerAttached:
 
 @dataclass(frozen=True, slots=True)
 class RunnerLost:
-    """The runner died; nothing can be executed until it is attached again."""
+    """The runner died or is silent; nothing is executed until it is attached again."""
+
+    is_connected: bool = False
+    """It is only silent so far."""
 
 
 Input: TypeAlias = (

@@ -33,7 +33,11 @@ are harmless.
 """
 
 RUNNER_GRACE = 10.0
-"""Seconds after an agent's timeout for the runner to report that it killed it."""
+"""Seconds after an agent's timeout for the runner to report that it killed it.
+
+They are counted in two halves. If the daemon was frozen beyond the first, it still has
+the second to read a result that has been waiting.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,12 +93,17 @@ class Job:
 
 @dataclass(frozen=True, slots=True)
 class RunningJob:
-    """A job that was sent to the runner; without a result by `overdue_at` it fails."""
+    """A job that was sent to the runner; its result is due by `overdue_at`."""
 
     job: Job
     overdue_at: float
+    is_last_wait: bool = False
 
     @classmethod
     def started(cls, job: Job, now: float) -> "RunningJob":
         """Return the record of a job that is sent to the runner at `now`."""
-        return cls(job, now + job.operation.timeout + RUNNER_GRACE)
+        return cls(job, now + job.operation.timeout + RUNNER_GRACE / 2)
+
+    def extended(self, now: float) -> "RunningJob":
+        """Return the record for the second half of `RUNNER_GRACE`."""
+        return RunningJob(self.job, now + RUNNER_GRACE / 2, is_last_wait=True)

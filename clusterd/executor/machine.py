@@ -5,7 +5,8 @@ when its result changes. Monitors are cancelled before any change to their resou
 
 Each run has a stable id. The runner executes an id once and repeats its result, so
 after a lost connection the request is simply sent again. Runs are lost only if the
-runner itself restarts.
+runner itself restarts. No run times out while the runner is lost or silent: it might
+still be executed after it was given up.
 """
 
 from dataclasses import replace
@@ -68,6 +69,7 @@ class ExecutorMachine:
         self._run_count = 0
         self._boot: str | None = None
         self._is_attached = False
+        self._lost_at: float | None = None
         self._alive: frozenset[str] = frozenset()
         self._queues: dict[ResourceName, ResourceQueue] = {}
         self._touched: dict[ResourceQueue, None] = {}
@@ -122,14 +124,7 @@ class ExecutorMachine:
             case RunnerAttached():
                 self._attach(what, now)
             case RunnerLost():
-                self._is_attached = False
-                self._touch(*self._queues.values())
-                self._log(
-                    "runner-lost",
-                    Level.WARNING,
-                    "lost the connection to the process that runs resource agents; no"
-                    " agent can run until it is restored",
-                )
+                self._detach(what, now)
             case Wake():
                 pass  # Handled by `_process_queues`.
             case _:
@@ -210,10 +205,24 @@ class ExecutorMachine:
 
     # The runner.
 
+    def _detach(self, runner: RunnerLost, now: float) -> None:
+        if self._is_attached:
+            self._is_attached, self._lost_at = False, now
+        self._touch(*self._queues.values())
+        text = (
+            "the process that runs resource agents does not respond; operations wait"
+            " until it does or is replaced"
+            if runner.is_connected
+            else "lost the connection to the process that runs resource agents; no"
+            " agent can run until it is restored"
+        )
+        self._log("runner-lost", Level.WARNING, text)
+
     def _attach(self, runner: RunnerAttached, now: float) -> None:
         is_new = self._boot not in (None, runner.boot)
         self._boot = runner.boot
-        self._is_attached = True
+        pause = 0.0 if self._lost_at is None else now - self._lost_at
+        self._is_attached, self._lost_at = True, None
         self._alive = frozenset((*runner.running, *runner.finished))
         self._touch(*self._queues.values())
         self._log("runner-attached", Level.INFO, f"boot {runner.boot}")
@@ -222,7 +231,10 @@ class ExecutorMachine:
                 continue
             if is_new:
                 self._lose(queue, now)
-            elif queue.running.job.run not in self._alive:
+                continue
+            overdue_at = queue.running.overdue_at + pause
+            queue.running = replace(queue.running, overdue_at=overdue_at)
+            if queue.running.job.run not in self._alive:
                 self._request_run(queue.running.job)
         for run in runner.running:
             if run not in self._running and ("@" in run or run in self._abandoned):
@@ -317,9 +329,9 @@ class ExecutorMachine:
         self._effects += [Report(result=each) for each in self._reports.due(now)]
 
     def _process_queue(self, queue: ResourceQueue, now: float) -> None:
-        if queue.running is not None and queue.running.overdue_at <= now:
-            self._overdue(queue, queue.running.job, now)
         if self._is_attached:
+            if queue.running is not None and queue.running.overdue_at <= now:
+                self._overdue(queue, queue.running, now)
             queue.enqueue_due(now, self._run_name)
             self._advance(queue, now)
         if queue.is_idle:
@@ -360,17 +372,20 @@ class ExecutorMachine:
         """Tell whether an adopted job may have begun with a runner that is gone."""
         return job.boot not in (None, self._boot) and job.run not in self._alive
 
-    def _overdue(self, queue: ResourceQueue, job: Job, now: float) -> None:
-        queue.running = None
+    def _overdue(self, queue: ResourceQueue, running: RunningJob, now: float) -> None:
+        """Give up an agent that a responsive runner has failed to kill."""
+        if not running.is_last_wait:
+            queue.running = running.extended(now)
+            return
+        job, queue.running = running.job, None
         self._abandon(job)
-        outcome = Outcome.TIMEOUT if self._is_attached else Outcome.LOST
         why = (
             "no result from the process that runs resource agents (timeout"
             f" {job.operation.timeout:g} s)"
         )
         self._log("operation-overdue", Level.ERROR, f"`{job.run}`: {why}")
         result = result_without_exit(
-            job.operation, self._node, outcome, why, self._wall(now)
+            job.operation, self._node, Outcome.TIMEOUT, why, self._wall(now)
         )
         self._handle_result(job, result, now)
 

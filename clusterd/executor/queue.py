@@ -116,15 +116,15 @@ class ResourceQueue:
     def deadline(self, *, is_attached: bool) -> float | None:
         """Return when this queue next needs attention, or None.
 
-        Without a runner connection, only the running job's timeout applies.
+        Nothing is due without a runner that responds.
         """
-        times = [self.running.overdue_at] if self.running is not None else []
-        if is_attached:
-            times += [
-                e.due_at for e in self._recurrences.values() if e.due_at is not None
-            ]
-            if self.running is None and self._jobs:
-                times.append(self._jobs[0].ready_at)
+        if not is_attached:
+            return None
+        times = [e.due_at for e in self._recurrences.values() if e.due_at is not None]
+        if self.running is not None:
+            times.append(self.running.overdue_at)
+        elif self._jobs:
+            times.append(self._jobs[0].ready_at)
         return min(times, default=None)
 
 

@@ -1,9 +1,9 @@
 """The daemon's client for the self-fencing process: lease renewals and events.
 
 The guard outlives the daemon, so the client tries to connect before it spawns one, and
-replaces a guard that dies. Nothing here blocks. A lease is sent immediately or, while
-disconnected, as soon as the next guard has answered; only the newest lease is kept. If
-the guard stays unreachable, the kernel's timers remove the leased addresses by design.
+replaces a guard that dies or hangs. Nothing here blocks. A lease is sent immediately
+or, while disconnected, as soon as the next guard has answered; only the newest lease is
+kept. If the guard stays unreachable, the kernel's timers remove the leased addresses.
 """
 
 import asyncio
@@ -11,7 +11,6 @@ import contextlib
 import os
 import signal
 import socket
-import struct
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -21,6 +20,7 @@ from typing import Protocol, cast
 
 from clusterd.host.build import unreported_build
 from clusterd.host.clock import boot_time
+from clusterd.host.detached import DetachedSupervisor
 from clusterd.host.guard_protocol import (
     HEARD,
     PROTOCOL,
@@ -35,18 +35,14 @@ from clusterd.host.guard_protocol import (
     receive_message,
     send_message,
 )
-from clusterd.host.realtime import demote_child
-from clusterd.host.reaping import reap_later
 from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.protection import GuardRule, StopStep
+from clusterd.safety.supervision import Hang, HangLimits, guard_limits
 
 CONNECT_INTERVAL = 0.05
 """Seconds between connection attempts."""
 _RETIRING_INTERVAL = 0.005
-
-SPAWN_INTERVAL = 1.0
-"""Seconds between attempts to spawn a guard; it needs 0.1 s to listen."""
 
 
 class AttachedCallback(Protocol):
@@ -69,6 +65,7 @@ class GuardClient:
     on; `asked` echoes the newest lease it had read. `on_stalled` is called once when
     leases have gone unacknowledged for `stall_timeout` seconds, by which time the
     kernel has removed the addresses. `on_note` receives log messages.
+    `logged_watchdog` returns the watchdog timeout that the other nodes count on.
     """
 
     def __init__(
@@ -81,6 +78,7 @@ class GuardClient:
         on_note: Callable[[Note], None],
         stall_timeout: float,
         arguments: Sequence[str] = (),
+        logged_watchdog: Callable[[], float] = float,
     ) -> None:
         self._path = socket_path.absolute()
         self._on_attached = on_attached
@@ -99,9 +97,19 @@ class GuardClient:
         """The connected guard's protocol version; 0 until it has answered."""
         self.unreleased: tuple[str, ...] = ()
         """The resources that the guard last reported it could not stop."""
-        self._process: int | None = None
+        self._logged_watchdog = logged_watchdog
+        self._watchdog = 0.0
+        self.process = DetachedSupervisor(
+            "guard",
+            "the self-fencing process (clusterd.guard)",
+            self._on_hang,
+            on_note,
+            lock=lock_file(self._path),
+            may_break_lock=False,  # Two guards would share the addresses and watchdog.
+            limits=self._limits,
+        )
+        self.process.stays_realtime = True
         self._retry: asyncio.TimerHandle | None = None
-        self._spawn_not_before = 0.0
         self._is_retiring = False
         self.build = ""
         """The connected guard's build; empty until it has answered."""
@@ -126,6 +134,7 @@ class GuardClient:
     async def close(self) -> None:
         """Disconnect. The guard keeps running and enforces the lease."""
         self._disconnect()
+        self.process.release()
 
     def shut_down_guard(self) -> None:
         """Make the guard release everything and exit; this node left the cluster.
@@ -137,6 +146,7 @@ class GuardClient:
             with contextlib.suppress(OSError):
                 self._socket.send(encode({"verb": "end"}))
         self._disconnect()
+        self.process.release()
 
     def command(self) -> list[str]:
         """Return the command line of a new guard."""
@@ -159,9 +169,6 @@ class GuardClient:
             yield partial(os.kill, self.pid, number)
         finally:
             self._is_retiring = False
-            if self.pid == successor and self._process is not None:
-                reap_later(self._process)
-                self._process = None
 
     def send_lease(
         self,
@@ -185,6 +192,21 @@ class GuardClient:
         )
         self._flush(self._lease)
         self._check_stall()
+
+    def _limits(self) -> HangLimits:
+        watchdog = max(self._watchdog, self._logged_watchdog())
+        is_serving = bool(self._protocol) and not self._is_retiring
+        return guard_limits(self.stall_timeout, watchdog, is_serving=is_serving)
+
+    def _on_hang(self, _: Hang) -> None:
+        if self.process.is_blocked:
+            # It could not exit, and if its system call renews an address too late, it
+            # must live to revert that.
+            self.process.expect()
+            return
+        self.process.kill()
+        self._disconnect()
+        self._connect()
 
     def _check_stall(self) -> None:
         self._unanswered_since = self._unanswered_since or boot_time()
@@ -219,14 +241,10 @@ class GuardClient:
     def _connect(self) -> None:
         self._retry = None
         loop = asyncio.get_running_loop()
-        connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        connection.settimeout(0)
-        try:
-            connection.connect(str(self._path))
-        except OSError:
-            connection.close()
+        connection = self.process.connect(self._path, socket.SOCK_SEQPACKET)
+        if connection is None:
             if not self._is_retiring:
-                self._spawn()
+                self.process.ensure_started(self.command())
             delay = _RETIRING_INTERVAL if self._is_retiring else CONNECT_INTERVAL
             self._retry = loop.call_later(delay, self._connect)
             return
@@ -234,61 +252,11 @@ class GuardClient:
         loop.add_reader(connection, self._on_readable)
         self._send(encode({"verb": "attach"}))
 
-    def _spawn(self) -> None:
-        """Spawn a guard in its own session; it raises its priority once it is ready.
-
-        posix_spawn blocks the loop for less than a millisecond, and unlike `subprocess`
-        it leaves no object that waits for a process which is meant to outlive us.
-        """
-        self._reap()
-        now = boot_time()
-        if now < self._spawn_not_before:
-            return
-        self._spawn_not_before = now + SPAWN_INTERVAL
-        null = (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0)
-        try:
-            self._process = os.posix_spawn(
-                sys.executable,
-                self.command(),
-                os.environ,
-                file_actions=[null, (os.POSIX_SPAWN_DUP2, 0, 1)],
-                setsid=True,
-                setsigmask=(),
-            )
-        except OSError as error:
-            self._log(
-                "guard-not-started",
-                "cannot start the self-fencing process, which stops resources on"
-                f" quorum loss: {error}",
-            )
-        else:
-            demote_child(self._process, stays_realtime=True)
-            text = (
-                "started the self-fencing process (clusterd.guard, pid"
-                f" {self._process}), which stops resources on quorum loss"
-            )
-            self._log("guard-started", text, Level.INFO)
-
-    def _reap(self) -> None:
-        """Collect the exit status if the guard that we spawned has exited."""
-        if self._process is None:
-            return
-        try:
-            ended, status = os.waitpid(self._process, os.WNOHANG)
-        except ChildProcessError:
-            ended, status = self._process, 0
-        if ended:
-            self._process = None
-            code = os.waitstatus_to_exitcode(status)
-            self._warn(
-                "guard-ended",
-                f"the self-fencing process (clusterd.guard) exited with status {code}",
-            )
-
     def _flush(self, lease: Lease) -> None:
         """Send the newest lease; if that fails, the next renewal follows soon."""
         if not self._protocol:
             return
+        self.process.expect()
         if self.is_outdated:
             self._send(lease_datagram(_for_protocol_1(lease)))
         elif self._send(lease_datagram(lease, self._sent)):
@@ -320,6 +288,7 @@ class GuardClient:
         if not datagram:
             self._on_connection_lost()
             return False
+        self.process.answered()
         try:
             if datagram == HEARD:
                 self._unanswered_since, self._is_stalled = None, False
@@ -355,6 +324,7 @@ class GuardClient:
                 has_filter = name == Enforcement.NFT.value
                 watchdog = event.get("watchdog")
                 seconds = watchdog if isinstance(watchdog, float) else 0.0
+                self._watchdog = seconds
                 protocol = event.get("protocol")
                 self._protocol = protocol if isinstance(protocol, int) else 1
                 self._identify(event.get("build"))
@@ -390,9 +360,7 @@ class GuardClient:
     def _identify(self, build: object) -> None:
         self._can_hand_over = isinstance(build, str)
         self.build = str(build or unreported_build(self._protocol))
-        if self._socket is not None:
-            peer = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
-            self.pid = struct.unpack_from("=i", peer)[0]
+        self.pid = self.process.pid
 
     def _on_connection_lost(self) -> None:
         """Close the connection and schedule a reconnect."""

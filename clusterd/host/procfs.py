@@ -3,7 +3,9 @@
 `pathlib` and buffered files cost several times what the kernel does. Source: proc(5).
 """
 
+import contextlib
 import os
+from pathlib import Path
 from typing import NamedTuple
 
 _CHUNK = 32_768
@@ -59,3 +61,28 @@ def activity(pid: int) -> Activity | None:
     # Page faults show the progress of a process that mostly waits for a slow disk.
     faults, ticks = int(words[7]) + int(words[9]), int(words[11]) + int(words[12])
     return Activity(words[0].decode(), faults + ticks)
+
+
+def has_open(pid: int, file: Path) -> bool:
+    """Return whether a process has this file open.
+
+    It compares names, because `stat` would block on a file of a dead NFS server.
+    """
+    wanted, directory = os.path.realpath(file), f"/proc/{pid}/fd"
+    with contextlib.suppress(OSError):
+        for name in os.listdir(directory):  # noqa: PTH208
+            with contextlib.suppress(OSError):
+                if os.readlink(f"{directory}/{name}") == wanted:  # noqa: PTH115
+                    return True
+    return False
+
+
+def lock_holders(file: Path) -> list[int]:
+    """Return the processes with an flock on this inode number, in any file system."""
+    try:
+        inode = f":{file.stat().st_ino}"
+        lines = Path("/proc/locks").read_text(encoding="ascii").splitlines()
+    except OSError:
+        return []
+    locks = (line.split() for line in lines)
+    return [int(e[4]) for e in locks if e[1] == "FLOCK" and e[5].endswith(inode)]

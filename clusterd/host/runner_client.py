@@ -4,13 +4,18 @@ The runner outlives the daemon, so the client tries to connect before it spawns 
 disconnect is reported as `RunnerLost`. After a reconnect, `RunnerAttached` lists the
 runs that the runner knows, and the executor resends the others. Requests made while
 disconnected can therefore be dropped.
+
+A runner that does not answer a ping is reported as lost too, so that its operations do
+not time out. It then either answers and is attached again, or is killed together with
+the requests that it has not read.
 """
 
 import asyncio
 import contextlib
 import os
-import signal
+import socket
 import sys
+from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from errno import ENOENT
@@ -33,12 +38,19 @@ from clusterd.host.agent_files import (
 )
 from clusterd.host.build import unreported_build
 from clusterd.host.clock import wall_time
-from clusterd.host.realtime import demote_child
-from clusterd.host.reaping import reap_later
+from clusterd.host.detached import DetachedSupervisor
+from clusterd.host.supervisor import FileAction
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName
 from clusterd.model.note import Level, Note
 from clusterd.model.resource import Release
+from clusterd.safety.supervision import (
+    DEFAULT_LIMITS,
+    PING_INTERVAL,
+    SILENCE_LIMIT,
+    Hang,
+    HangLimits,
+)
 
 Effect: TypeAlias = RunAgent | KillAgent | CollectedAgent | Unwatch
 
@@ -47,8 +59,6 @@ UNSENT_MAX = 16 << 20
 
 _BACK_OFF_MIN, _BACK_OFF_MAX = 0.02, 0.2
 _MEASURE_TIMEOUT = 0.4
-_SPAWN_INTERVAL = 1.0
-"""Seconds between attempts to spawn a runner; it needs 0.1 s to listen."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,14 +107,25 @@ class RunnerClient:
         settings: RunnerSettings,
         on_input: Callable[[Input], None],
         on_note: Callable[[Note], None],
+        limits: HangLimits = DEFAULT_LIMITS,
     ) -> None:
         self._settings = settings
         self._on_input = on_input
         self._on_note = on_note
         self._writer: asyncio.StreamWriter | None = None
         self._task: asyncio.Task[None] | None = None
-        self._pid: int | None = None
-        self._spawn_not_before = 0.0
+        self.process = DetachedSupervisor(
+            "runner",
+            "the process that runs resource agents (clusterd.runner)",
+            self._on_hang,
+            on_note,
+            lock=settings.socket.with_suffix(".d") / "lock",
+            may_break_lock=True,
+            limits=lambda: limits,
+        )
+        self._ping_timer: asyncio.TimerHandle | None = None
+        self._is_silent = False
+        """The runner was reported as lost although it is connected."""
         self._is_shutting_down = False
         self.build = ""
         """The connected runner's build; empty until it has answered."""
@@ -112,6 +133,8 @@ class RunnerClient:
         self.is_retiring = False
         """The runner was told to exit, and its successor has not answered yet."""
         self._held: list[protocol.Request] | None = None
+        self._hello_handlers: deque[Callable[[protocol.Hello], None]] = deque()
+        """What to do with each `Hello` that is due, in order."""
         self._listed: asyncio.Future[tuple[str, ...]] | None = None
         self._used: list[protocol.Used] = []
         self._measured: asyncio.Future[tuple[protocol.Used, ...]] | None = None
@@ -131,6 +154,7 @@ class RunnerClient:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
+        self.process.release()
 
     def shut_down_runner(self) -> None:
         """Make the runner exit once no agent is running."""
@@ -159,17 +183,19 @@ class RunnerClient:
         """Return the runs in progress. Raises ConnectionError."""
         if not self.build:
             raise ConnectionError
-        self._listed = asyncio.get_running_loop().create_future()
-        self._write(protocol.List())
-        return await self._listed
+        self._listed = listed = asyncio.get_running_loop().create_future()
+
+        def resolve(hello: protocol.Hello) -> None:
+            if not listed.done():
+                listed.set_result(hello.running)
+
+        self._request_hello(resolve)
+        return await listed
 
     def retire(self) -> None:
         """Make the idle runner exit for a successor; requests must be held."""
         self.is_retiring = True
         self._write(protocol.End())
-        if self._pid is not None:
-            reap_later(self._pid)
-            self._pid = None
 
     async def measure(self) -> tuple[protocol.Used, ...]:
         """Return each resource's CPU and memory usage; empty on timeout."""
@@ -250,25 +276,49 @@ class RunnerClient:
             )
             self._writer.transport.abort()
 
+    def _request_hello(self, handler: Callable[[protocol.Hello], None]) -> None:
+        self._hello_handlers.append(handler)
+        self._write(protocol.List())
+        self.process.expect()
+
+    def _ping(self) -> None:
+        loop, detector = asyncio.get_running_loop(), self.process.detector
+        self._ping_timer = loop.call_later(PING_INTERVAL, self._ping)
+        if not self._hello_handlers:
+            self._request_hello(lambda _: None)
+        elif detector.waited >= SILENCE_LIMIT and self.build and not self._is_silent:
+            self._is_silent = True
+            self._on_input(RunnerLost(is_connected=True))
+            self._request_hello(self._attach)
+
+    def _on_hang(self, _: Hang) -> None:
+        self.process.kill()
+        if self._writer is not None:
+            self._writer.transport.abort()
+
     async def _stay_connected(self) -> None:
         back_off = _BACK_OFF_MIN
         while True:
-            try:
-                reader, writer = await asyncio.open_unix_connection(
-                    self._settings.socket, limit=protocol.LINE_MAX
-                )
-            except OSError:
+            connection = self.process.connect(self._settings.socket, socket.SOCK_STREAM)
+            if connection is None:
                 self._spawn()
                 await asyncio.sleep(back_off)
                 back_off = min(2 * back_off, _BACK_OFF_MAX)
                 continue
+            reader, writer = await asyncio.open_unix_connection(
+                sock=connection, limit=protocol.LINE_MAX
+            )
             back_off = _BACK_OFF_MIN
             self._writer = writer
+            self._hello_handlers = deque([self._attach])
+            self._ping()
             try:
                 await self._read_messages(reader)
             finally:
                 self._writer, self.build = None, ""
                 writer.close()
+                if self._ping_timer is not None:
+                    self._ping_timer.cancel()
             listed, self._listed = self._listed, None
             if listed is not None and not listed.done():
                 listed.set_exception(ConnectionError())
@@ -283,6 +333,7 @@ class RunnerClient:
                 return
             if not line.endswith(b"\n"):
                 return
+            self.process.answered()
             try:
                 self._handle_message(protocol.decode(line))
             except protocol.RunnerProtocolError as error:
@@ -292,25 +343,25 @@ class RunnerClient:
                     f" {error}",
                 )
                 return
+            if self._hello_handlers:
+                self.process.expect()
+
+    def _attach(self, hello: protocol.Hello) -> None:
+        self.build = hello.build or unreported_build(hello.version)
+        is_seamless = self.is_retiring and hello.boot == self.boot
+        was_silent, self._is_silent = self._is_silent, False
+        self.boot, self.is_retiring = hello.boot, False
+        if was_silent or not is_seamless:
+            attached = RunnerAttached(
+                boot=hello.boot, running=hello.running, finished=hello.finished
+            )
+            self._on_input(attached)
 
     def _handle_message(self, message: protocol.Message) -> None:
         match message:
-            case protocol.Hello() if self._listed is not None:
-                listed, self._listed = self._listed, None
-                if not listed.done():
-                    listed.set_result(message.running)
             case protocol.Hello():
-                self.build = message.build or unreported_build(message.version)
-                is_seamless = self.is_retiring and message.boot == self.boot
-                self.boot, self.is_retiring = message.boot, False
-                if is_seamless:
-                    return
-                attached = RunnerAttached(
-                    boot=message.boot,
-                    running=message.running,
-                    finished=message.finished,
-                )
-                self._on_input(attached)
+                if self._hello_handlers:
+                    self._hello_handlers.popleft()(message)
             case protocol.Exited():
                 self._on_input(_exited(message))
             case protocol.Noticed(instance=instance, what=what):
@@ -332,43 +383,11 @@ class RunnerClient:
     def _spawn(self) -> None:
         if self._is_shutting_down or self.is_retiring:
             return
-        self._reap()
-        now = asyncio.get_running_loop().time()
-        if self._pid is not None or now < self._spawn_not_before:
-            return
-        self._spawn_not_before = now + _SPAWN_INTERVAL
-        try:
-            self._pid = _start_runner(self._settings)
-        except OSError as error:
-            self._log(
-                "runner-unstarted",
-                f"cannot start the process that runs resource agents: {error}",
-            )
-            return
-        self._log(
-            "runner-started",
-            "started the process that runs resource agents (clusterd.runner, pid"
-            f" {self._pid})",
-            Level.INFO,
-        )
-
-    def _reap(self) -> None:
-        """Collect the exit status if the runner that we spawned has exited."""
-        if self._pid is None:
-            return
-        try:
-            pid, status = os.waitpid(self._pid, os.WNOHANG)
-        except ChildProcessError:  # Already reaped elsewhere.
-            self._pid = None
-            return
-        if pid:
-            self._pid = None
-            ended = os.waitstatus_to_exitcode(status)
-            self._log(
-                "runner-died",
-                "the process that runs resource agents (clusterd.runner) exited with"
-                f" status {ended}",
-            )
+        actions: list[FileAction] = []
+        if (log := self._settings.stderr) is not None:
+            flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
+            actions.append((os.POSIX_SPAWN_OPEN, 2, str(log), flags, 0o640))
+        self.process.ensure_started(self._settings.command(), actions)
 
     def _log(self, name: str, text: str, level: Level = Level.ERROR) -> None:
         self._on_note(Note(name=name, level=level, text=text))
@@ -391,29 +410,3 @@ def _exited(message: protocol.Exited) -> AgentExited:
         evidence=Release(message.evidence) if message.evidence else None,
         evidence_detail=message.evidence_detail,
     )
-
-
-def _start_runner(settings: RunnerSettings) -> int:
-    """Spawn a runner in its own session, so that it outlives the daemon.
-
-    The daemon has gRPC threads and must never fork, hence posix_spawn.
-    """
-    argv = settings.command()
-    actions: list[tuple[int, int, str, int, int] | tuple[int, int, int]] = [
-        (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0),
-        (os.POSIX_SPAWN_DUP2, 0, 1),
-    ]
-    if settings.stderr is not None:
-        flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
-        actions.append((os.POSIX_SPAWN_OPEN, 2, str(settings.stderr), flags, 0o640))
-    pid = os.posix_spawn(
-        argv[0],
-        argv,
-        os.environ,
-        file_actions=actions,
-        setsid=True,
-        setsigmask=(),
-        setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),
-    )
-    demote_child(pid)
-    return pid

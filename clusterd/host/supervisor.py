@@ -34,7 +34,7 @@ class Supervisor:
     """Supervises one helper at a time. Nothing here blocks.
 
     The client calls `expect` with each request and `answered` with each response.
-    `on_hang` must drop the connection and call `kill`. `name` is the prefix of log
+    `on_hang` drops the connection and calls `kill`. `name` is the prefix of log
     notes, and `description` the subject of their text.
     """
 
@@ -52,11 +52,19 @@ class Supervisor:
         self.detector = HangDetector(limits)
         self.pid = 0
         """The supervised process; 0 if there is none."""
+        self.stays_realtime = False
+        """Whether a new process starts with real-time priority."""
         self._killed: list[int] = []
         self._work = 0
         self._timer: asyncio.TimerHandle | None = None
 
-    def spawn(self, argv: Sequence[str], actions: Sequence[FileAction] = ()) -> None:
+    def spawn(
+        self,
+        argv: Sequence[str],
+        actions: Sequence[FileAction] = (),
+        *,
+        is_detached: bool = False,
+    ) -> None:
         """Start the process. Raises OSError.
 
         The daemon has gRPC threads and must never fork, hence posix_spawn.
@@ -70,11 +78,12 @@ class Supervisor:
             argv[0],
             argv,
             os.environ,
-            file_actions=[*actions, (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0)],
+            file_actions=[(os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0), *actions],
+            setsid=is_detached,
             setsigmask=(),
             setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),
         )
-        demote_child(self.pid)
+        demote_child(self.pid, stays_realtime=self.stays_realtime)
 
     def expect(self) -> None:
         """Record that the process owes an answer."""
@@ -82,6 +91,12 @@ class Supervisor:
         if self._timer is None:
             loop = asyncio.get_running_loop()
             self._timer = loop.call_later(POLL_INTERVAL, self._poll)
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether the process is in uninterruptible sleep (state D)."""
+        activity = procfs.activity(self.pid)
+        return activity is not None and activity.state == "D"
 
     def answered(self) -> None:
         """Record that the process has answered."""
@@ -118,13 +133,16 @@ class Supervisor:
         if hang is None:
             self.expect()
             return
-        text = f"{self._description} (pid {self.pid}) {hang}; replacing it"
-        self._log(Note(name=f"{self._name}-hung", level=Level.ERROR, text=text))
+        self._note("hung", f"{self._description}, pid {self.pid}, {hang}")
         self._on_hang(hang)
 
+    def _note(self, event: str, text: str, level: Level = Level.ERROR) -> None:
+        self._log(Note(name=f"{self._name}-{event}", level=level, text=text))
 
-def _has_exited(child: int) -> bool:
+
+def _has_exited(pid: int) -> bool:
     try:
-        return bool(os.waitpid(child, os.WNOHANG)[0])
-    except ChildProcessError:
-        return True
+        return bool(os.waitpid(pid, os.WNOHANG)[0])
+    except ChildProcessError:  # An earlier daemon started it.
+        activity = procfs.activity(pid)
+        return activity is None or activity.state != "D"

@@ -14,6 +14,7 @@ import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from clusterd.host import procfs
 from clusterd.host.process import process_start_time
 
 MARK = "CLUSTERD_RUN"
@@ -47,11 +48,14 @@ def remove_record(directory: Path, name: str) -> None:
     (directory / name).unlink(missing_ok=True)
 
 
-def kill_orphans(directory: Path) -> list[int]:
-    """Kill the group of every recorded agent that still runs; return their pids."""
+def kill_orphans(directory: Path, socket: Path | None = None) -> list[int]:
+    """Kill the group of every recorded agent that still runs; return their pids.
+
+    `socket` is that of the previous runner.
+    """
     records = list(directory.iterdir())
     marks = {each.name for each in records if not each.name.isdigit()}
-    ended = list(_find_marked(marks)) if marks else []
+    ended = list(_find_marked(marks, socket)) if marks else []
     for file in records:
         started = file.read_text(encoding="ascii", errors="replace")
         pid = int(file.name) if file.name.isdigit() else 0
@@ -65,11 +69,12 @@ def kill_orphans(directory: Path) -> list[int]:
     return ended
 
 
-def _find_marked(marks: set[str]) -> Iterator[int]:
+def _find_marked(marks: set[str], socket: Path | None) -> Iterator[int]:
     """Yield the agents with one of these marks, but not services they started.
 
     An agent leads a process group but not a session. A daemonized service has its own
-    session, and any other child is in the agent's group.
+    session, and any other child is in the agent's group. An agent that hangs in its
+    exec has no mark yet, and still has the runner's command line.
     """
     wanted = {f"{MARK}={each}".encode() for each in marks}
     for directory in Path("/proc").glob("[1-9]*"):
@@ -77,5 +82,14 @@ def _find_marked(marks: set[str]) -> Iterator[int]:
         with contextlib.suppress(OSError):
             variables = (directory / "environ").read_bytes().split(b"\0")
             leads = os.getpgid(pid) == pid and os.getsid(pid) != pid
-            if leads and not wanted.isdisjoint(variables):
+            if leads and (
+                not wanted.isdisjoint(variables) or _is_fork_of_runner(pid, socket)
+            ):
                 yield pid
+
+
+def _is_fork_of_runner(pid: int, socket: Path | None) -> bool:
+    if socket is None or pid == os.getpid():
+        return False
+    words = procfs.read(pid, "cmdline").split(b"\0")
+    return words[1:5] == [b"-m", b"clusterd.runner", b"--socket", bytes(socket)]

@@ -59,7 +59,7 @@ class RunnerService:
         self._is_shutting_down = False
         self._cgroups = settings.cgroup
         self._stops = StopRecords.beside(settings.socket)
-        self._orphans = kill_orphans(settings.runs)
+        self._orphans = kill_orphans(settings.runs, settings.socket)
         if settings.boot:  # They were idle workers.
             self._orphans.clear()
         self._watch = ResourceWatcher(loop, settings.watch, self._send)

@@ -10,10 +10,21 @@ has not polled, so it does not blame its helpers for that time.
 
 from dataclasses import dataclass
 
+from clusterd.model.resource import Release
+from clusterd.safety.timing import BOUNDS
+
 POLL_INTERVAL = 0.25
 """Seconds between calls of `HangDetector.poll` while an answer is due."""
 IDLE_LIMIT = 5.0
 BUSY_LIMIT = 60.0
+PING_INTERVAL = 1.0
+"""Seconds between the requests that show whether the runner responds."""
+SILENCE_LIMIT = 2.0
+"""Seconds without an answer after which no operation is sent to the runner, or timed.
+
+It is checked at each ping, and must be noticed within half of `RUNNER_GRACE`.
+"""
+GUARD_IDLE_MIN = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,6 +44,19 @@ class HangLimits:
 
 
 DEFAULT_LIMITS = HangLimits()
+
+
+def guard_limits(lease: float, watchdog: float, *, is_serving: bool) -> HangLimits:
+    """Return the limits for the guard; `watchdog` is its timeout, or 0.
+
+    A serving guard is replaced after one lease, so that its successor can release the
+    resources before other nodes start them. But those nodes count on a frozen guard's
+    watchdog to reset the machine, and a successor would feed it. So such a guard is
+    replaced only once that reset should have happened.
+    """
+    idle = min(max(lease, GUARD_IDLE_MIN), IDLE_LIMIT) if is_serving else IDLE_LIMIT
+    reset = BOUNDS.of(Release.FENCE, has_filter=False, watchdog=watchdog)
+    return HangLimits(idle=idle, minimum=reset or 0.0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

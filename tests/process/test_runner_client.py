@@ -2,9 +2,13 @@
 
 import asyncio
 import contextlib
+import fcntl
 import os
+import shutil
 import signal
+import subprocess
 import sys
+import time
 from collections.abc import AsyncIterator, Coroutine
 from pathlib import Path
 from typing import TypeVar
@@ -19,13 +23,17 @@ from clusterd.executor.inputs import (
     RunnerAttached,
     RunnerLost,
 )
+from clusterd.host.process import process_start_time
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
 from clusterd.model.names import InstanceName
 from clusterd.model.note import Note
+from clusterd.safety.supervision import DEFAULT_LIMITS, HangLimits
+from tests.process.kernel_freezer import blocked_in_kernel
 
 pytestmark = pytest.mark.process
 
 Wanted = TypeVar("Wanted")
+QUICK = HangLimits(idle=1.0)
 
 
 class InputRecorder:
@@ -47,13 +55,13 @@ class InputRecorder:
 
     async def expect_note(self, name: str) -> None:
         """Wait for a note of this name."""
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(60):
             while (await self._notes.get()).name != name:
                 pass
 
     async def expect(self, kind: type[Wanted]) -> Wanted:
         """Return the next input of this type and forget it."""
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(60):
             while True:
                 for each in self.inputs:
                     if isinstance(each, kind):
@@ -83,10 +91,14 @@ class Node:
         return run_effect(name)
 
     @contextlib.asynccontextmanager
-    async def daemon(self) -> AsyncIterator[tuple[RunnerClient, InputRecorder]]:
+    async def daemon(
+        self, limits: HangLimits = DEFAULT_LIMITS
+    ) -> AsyncIterator[tuple[RunnerClient, InputRecorder]]:
         """Connect a new client for the duration of the block."""
         recorder = InputRecorder()
-        client = RunnerClient(self.settings, recorder.on_input, recorder.on_note)
+        client = RunnerClient(
+            self.settings, recorder.on_input, recorder.on_note, limits
+        )
         client.start()
         try:
             yield client, recorder
@@ -207,6 +219,136 @@ def test_killed_runner_is_replaced(tmp_path: Path) -> None:
             assert second.running == ()
 
     run(node, scenario())
+
+
+@pytest.mark.parametrize("is_adopted", [False, True])
+def test_frozen_runner_is_replaced_and_its_requests_never_run(
+    tmp_path: Path, *, is_adopted: bool
+) -> None:
+    node = Node(tmp_path)
+    order = node.agent("A", f"touch {tmp_path}/ran")
+
+    async def scenario() -> None:
+        async with contextlib.AsyncExitStack() as stack:
+            client, recorder = await stack.enter_async_context(node.daemon(QUICK))
+            first = await recorder.expect(RunnerAttached)
+            frozen = node.runner_pid()
+            os.kill(frozen, signal.SIGSTOP)
+            client.perform(order)
+            if is_adopted:
+                await stack.aclose()
+                client, recorder = await stack.enter_async_context(node.daemon(QUICK))
+            second = await recorder.expect(RunnerAttached)
+
+            assert second.boot != first.boot
+            assert process_start_time(frozen) is None
+            assert not (tmp_path / "ran").exists()
+
+    run(node, scenario())
+
+
+def test_silent_runner_that_resumes_is_attached_again(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    order = node.agent("A", "exit 3")
+
+    async def scenario() -> None:
+        async with node.daemon(HangLimits(idle=60.0)) as (client, recorder):
+            first = await recorder.expect(RunnerAttached)
+            os.kill(node.runner_pid(), signal.SIGSTOP)
+            client.perform(order)
+            lost = await recorder.expect(RunnerLost)
+            os.kill(client.process.pid, signal.SIGCONT)
+            second = await recorder.expect(RunnerAttached)
+            exited = await recorder.expect(AgentExited)
+
+        assert lost.is_connected
+        assert (second.boot, exited.status) == (first.boot, 3)
+
+    run(node, scenario())
+
+
+def test_frozen_daemon_does_not_blame_its_runner(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+
+    async def scenario() -> None:
+        async with node.daemon(QUICK) as (client, recorder):
+            await recorder.expect(RunnerAttached)
+            pid = client.process.pid
+            os.kill(pid, signal.SIGSTOP)
+            listed = asyncio.ensure_future(client.running())
+            await asyncio.sleep(0.3)
+            time.sleep(2 * QUICK.idle)  # noqa: ASYNC251  # The whole machine stalls.
+            await asyncio.sleep(0.01)  # The daemon resumes first.
+            os.kill(pid, signal.SIGCONT)
+
+            assert await listed == ()
+            assert client.process.pid == pid
+
+    run(node, scenario())
+
+
+def test_process_that_holds_the_lock_and_never_listens_is_replaced(
+    tmp_path: Path,
+) -> None:
+    node = Node(tmp_path)
+    (tmp_path / "runner.d").mkdir()
+    argv = ["flock", "--no-fork", f"{tmp_path}/runner.d/lock"]
+    argv += ["sh", "-c", "echo; exec sleep 300"]
+
+    async def scenario() -> None:
+        async with node.daemon(QUICK) as (_, recorder):
+            await recorder.expect(RunnerAttached)
+
+    with subprocess.Popen(argv, stdout=subprocess.PIPE) as holder:
+        holder.stdout.readline()
+        try:
+            run(node, scenario())
+            assert process_start_time(holder.pid) is None
+        finally:
+            holder.kill()
+
+
+def test_runner_that_cannot_be_killed_is_replaced(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    order = node.agent("A", f"touch {tmp_path}/ran")
+    node.agent("B", "exit 3")
+
+    async def scenario() -> None:
+        async with node.daemon(QUICK) as (client, recorder):
+            await recorder.expect(RunnerAttached)
+            old = client.process.pid
+            with blocked_in_kernel(old):
+                client.perform(order)
+                await recorder.expect(RunnerAttached)
+                assert process_start_time(old) is not None
+            client.perform(run_effect("B", run="2"))
+            exited = await recorder.expect(AgentExited)
+
+            assert (exited.run, exited.status) == ("2", 3)
+            assert not (tmp_path / "ran").exists()
+
+    run(node, scenario())
+
+
+def test_agent_that_hangs_in_its_exec_is_killed_with_the_runner(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    order = node.agent("A", "")
+    shell = shutil.copy("/bin/sh", tmp_path / "sh")
+    (tmp_path / "agents/test/A").write_text(f"#!{shell}\nexit 0\n")
+
+    async def scenario() -> None:
+        async with node.daemon(QUICK) as (client, recorder):
+            await recorder.expect(RunnerAttached)
+            client.perform(order)
+            await recorder.expect(RunnerLost)
+            await recorder.expect(RunnerAttached)
+            await recorder.expect_note("runner-trouble")  # "killed agent process"
+
+    # Like a dead NFS server, a write lease blocks whoever opens the file.
+    with Path(shell).open("rb") as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # Ignored by default.
+        fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        run(node, scenario())
 
 
 def test_kill_effect_and_noticed_input_pass_through(tmp_path: Path) -> None:

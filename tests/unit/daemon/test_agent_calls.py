@@ -1,12 +1,14 @@
 """Ad hoc agent calls: result routing and cancellation."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
+from clusterd.daemon import agent_calls
 from clusterd.daemon.agent_calls import PREFIX, AgentCalls
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent
-from clusterd.executor.inputs import AgentExited
+from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.model.names import InstanceName
 
 REQUEST = RunAgent(
@@ -54,3 +56,32 @@ def test_cancelled_call_kills_the_agent() -> None:
     run, kill = recorded.effects
     assert isinstance(run, RunAgent)
     assert kill == KillAgent(run=run.run)
+
+
+def test_call_without_a_result_times_out_and_must_not_start_later(monkeypatch) -> None:
+    monkeypatch.setattr(agent_calls, "RUNNER_GRACE", 0.0)
+    recorded = Recorder()
+
+    exited = asyncio.run(recorded.calls.run(replace(REQUEST, timeout=0.01)))
+
+    run, kill = recorded.effects
+    assert exited.timed_out
+    assert run.not_after is not None
+    assert kill == KillAgent(run=run.run)
+
+
+def test_call_is_resent_to_the_same_runner_and_fails_with_a_new_one() -> None:
+    recorded = Recorder()
+
+    async def call() -> AgentExited:
+        result = asyncio.ensure_future(recorded.calls.run(REQUEST))
+        await asyncio.sleep(0)
+        recorded.calls.on_attached(RunnerAttached(boot="b1"))
+        recorded.calls.on_attached(RunnerAttached(boot="b2"))
+        return await result
+
+    exited = asyncio.run(call())
+
+    first, again = recorded.effects
+    assert again == first
+    assert "restarted during the call" in exited.error

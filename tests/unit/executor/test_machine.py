@@ -402,11 +402,36 @@ def test_missing_runner_result_times_out_after_the_grace_period() -> None:
     bench.tell(Begin(operation=an_operation("2", "stop")), at=101.0)
 
     bench.wake()
+    bench.wake()
 
     assert bench.now == 130.0
     assert bench.results[0].outcome is Outcome.TIMEOUT
     assert KillAgent(run="1") in bench.effects
     assert bench.actions() == ["start", "stop"]
+
+
+def test_daemon_that_was_frozen_reads_a_waiting_result_before_it_gives_up() -> None:
+    bench = Bench()
+    bench.tell(Begin(operation=an_operation("1", "stop")), at=100.0)
+
+    bench.tell(Wake(), at=500.0)
+    bench.end(bench.runs[0])
+
+    assert [each.outcome for each in bench.results] == [Outcome.DONE]
+
+
+def test_operation_is_not_timed_while_the_runner_is_silent() -> None:
+    bench = Bench()
+    bench.tell(Begin(operation=an_operation("1", "stop")), at=100.0)
+    bench.tell(RunnerLost(is_connected=True), at=103.0)
+
+    assert bench.machine.deadline() is None
+    bench.tell(Wake(), at=150.0)
+    bench.tell(RunnerAttached(boot="b1", running=("1",)), at=163.0)
+    bench.wake()
+    assert bench.results == []
+    bench.wake()
+    assert (bench.now, bench.results[0].outcome) == (190.0, Outcome.TIMEOUT)
 
 
 def test_no_run_is_requested_while_the_runner_is_detached() -> None:

@@ -1,6 +1,18 @@
 """The decision that a helper process hangs."""
 
-from clusterd.safety.supervision import POLL_INTERVAL, Hang, HangDetector, HangLimits
+import pytest
+
+from clusterd.executor.job import RUNNER_GRACE
+from clusterd.safety.supervision import (
+    PING_INTERVAL,
+    POLL_INTERVAL,
+    SILENCE_LIMIT,
+    Hang,
+    HangDetector,
+    HangLimits,
+    guard_limits,
+)
+from clusterd.safety.timing import PROFILES
 
 LIMITS = HangLimits(idle=2.0, busy=10.0)
 
@@ -61,3 +73,17 @@ def test_no_limit_applies_before_the_minimum():
     detector = _waiting(HangLimits(idle=1.0, minimum=7.0))
 
     assert _poll_for(detector, 100, has_run=False) == Hang(seconds=7, is_busy=False)
+
+
+@pytest.mark.parametrize("timing", PROFILES.values(), ids=PROFILES)
+def test_guard_with_a_watchdog_is_not_replaced_before_the_reset(timing):
+    for is_serving in (False, True):
+        limits = guard_limits(timing.lease, timing.watchdog, is_serving=is_serving)
+
+        hang = _poll_for(_waiting(limits), 100, has_run=False)
+
+        assert hang.seconds > 2 * timing.watchdog
+
+
+def test_runner_is_known_to_be_silent_before_an_operation_is_given_up():
+    assert 2 * PING_INTERVAL + SILENCE_LIMIT < RUNNER_GRACE / 2

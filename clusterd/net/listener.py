@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 import errno
 import socket
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 
 _BACKLOG = 512
 _ACCEPT_RETRY = 0.1
@@ -19,8 +19,9 @@ class Listener:
     """Runs `serve` for each connection; `serve` must close or hand over the socket.
 
     At most `limit` calls run at once. A further connection cancels the oldest, so
-    idle clients cannot lock others out. Accepts are at least `interval` seconds
-    apart; the rest waits in the kernel's backlog.
+    idle clients cannot lock others out; those for which `is_busy` is true come last.
+    Accepts are at least `interval` seconds apart; the rest waits in the kernel's
+    backlog.
     """
 
     def __init__(
@@ -29,14 +30,16 @@ class Listener:
         *,
         limit: int,
         interval: float,
+        is_busy: Callable[[socket.socket], bool] = lambda _: False,
     ) -> None:
         self._serve = serve
         self._limit = limit
         self._interval = interval
+        self._is_busy = is_busy
         self._sockets: list[socket.socket] = []
         self._acceptors: list[asyncio.Task[None]] = []
-        self._serving: dict[asyncio.Task[None], None] = {}
-        """An ordered set, oldest first."""
+        self._serving: dict[asyncio.Task[None], socket.socket] = {}
+        """Oldest first."""
 
     @property
     def port(self) -> int:
@@ -60,19 +63,28 @@ class Listener:
                     continue  # IPv6 is disabled in this kernel.
                 await self.close()
                 raise
-            bound.setblocking(False)  # noqa: FBT003
-            self._sockets.append(bound)
-        self._acceptors = [asyncio.create_task(self._accept(e)) for e in self._sockets]
+            self.adopt([bound])
+
+    def adopt(self, sockets: Iterable[socket.socket]) -> None:
+        """Accept connections on bound sockets, which this listener then owns."""
+        for each in sockets:
+            each.listen(_BACKLOG)
+            each.setblocking(False)  # noqa: FBT003
+            self._sockets.append(each)
+            self._acceptors.append(asyncio.create_task(self._accept(each)))
+
+    async def stop_listening(self) -> None:
+        """Accept no more connections; the running calls of `serve` continue."""
+        sockets, tasks = self._sockets, self._acceptors
+        self._sockets, self._acceptors = [], []
+        await _cancel(tasks)
+        for each in sockets:
+            each.close()
 
     async def close(self) -> None:
         """Stop listening and cancel the running calls of `serve`."""
-        tasks = [*self._acceptors, *self._serving]
-        sockets, self._sockets, self._acceptors = self._sockets, [], []
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
-        for each in sockets:
-            each.close()
+        await self.stop_listening()
+        await _cancel([*self._serving])
 
     async def _accept(self, listening: socket.socket) -> None:
         while True:
@@ -88,7 +100,8 @@ class Listener:
 
     def _start_serving(self, connection: socket.socket) -> None:
         if len(self._serving) >= self._limit:
-            oldest = next(iter(self._serving))
+            idle = (t for t, each in self._serving.items() if not self._is_busy(each))
+            oldest = next(idle, next(iter(self._serving)))
             del self._serving[oldest]
             oldest.cancel()
         is_started = False
@@ -106,8 +119,14 @@ class Listener:
                 connection.close()
 
         task = asyncio.create_task(serve())
-        self._serving[task] = None
+        self._serving[task] = connection
         task.add_done_callback(finished)
+
+
+async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def wait_readable(listening: socket.socket) -> None:

@@ -27,14 +27,20 @@ UNLIMITED = WebBudget(loop_burst=1e6, planner_burst=1e6)
 class Site:
     """A running web process. Change the backend through `on_loop`."""
 
-    def __init__(self, backend: FakeBackend, directory: Path, stack: ExitStack) -> None:
+    def __init__(
+        self,
+        backend: FakeBackend,
+        directory: Path,
+        stack: ExitStack,
+        certificate: Path | None = None,
+    ) -> None:
         self.backend = backend
         self.audit: list[Note] = []
         self.faults: list[BaseException] = []
         self.socket = directory / "p/w/s"
         self.listening = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         self.url = f"http://127.0.0.1:{self.listening.getsockname()[1]}"
-        self.server = HttpServer(self.socket)
+        self.server = HttpServer(self.socket, certificate=certificate)
         self.app = self.server.app
         self.daemon = WebServer(
             backend, lambda _, e: self.faults.append(e), self.audit.append, UNLIMITED
@@ -80,10 +86,12 @@ class Site:
 
 
 @contextmanager
-def serve_site(backend: FakeBackend, directory: Path) -> Iterator[Site]:
+def serve_site(
+    backend: FakeBackend, directory: Path, certificate: Path | None = None
+) -> Iterator[Site]:
     """Serve until the block ends; an exception in an API handler fails the test."""
     with ExitStack() as stack:
-        site = Site(backend, directory, stack)
+        site = Site(backend, directory, stack, certificate)
         thread = threading.Thread(target=site.loop.run_forever)
         thread.start()
         try:

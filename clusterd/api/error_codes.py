@@ -9,6 +9,7 @@ ERROR_CODES = {
     "E-CONFIGURED": "The setting is in the configuration file and must be changed"
     " there.",
     "E-CONFLICT": "The configuration was changed concurrently; nothing was applied.",
+    "E-DISK-FULL": "The node could not write a file: its file system is full.",
     "E-EDIT": "Editing the YAML, or expanding its includes and variables, failed.",
     "E-EXISTS": "An object with that name already exists, with other settings.",
     "E-EXPIRED": "The user's certificate or the cluster CA has expired.",
@@ -59,5 +60,5 @@ ERROR_CODES = {
     "E-USAGE": "The command line or the request has a missing or invalid argument.",
     "E-VERSIONS": "Not all members run the same clusterd version.",
     "E-VERB": "The daemon has no such API method; it may be older than the client.",
-    "E-WAITING": "The daemon waits for the node's address or for a valid certificate.",
+    "E-WAITING": "The daemon waits for disk space, its address or a valid certificate.",
 }

@@ -44,6 +44,7 @@ from clusterd.api.protocol import (
     encode_response,
 )
 from clusterd.api.remote_member import restrict_to_remote
+from clusterd.host.storage_errors import is_disk_full
 from clusterd.model.note import Note
 from clusterd.model.user import Role
 
@@ -177,6 +178,10 @@ class ApiServer(ABC):
     def _internal_error(self, error: Exception) -> Fault:
         if self._on_error is not None:
             self._on_error("API request failed", error)
+        if is_disk_full(error):
+            text = f"the disk is full: {str(error).splitlines()[0]}"
+            hint = "free some space on this node, then repeat the command"
+            return Fault(code="E-DISK-FULL", text=text, hint=hint)
         return Fault(
             code="E-INTERNAL",
             text=f"internal error in the daemon ({type(error).__name__}: {error})",

@@ -43,7 +43,8 @@ async def keep_boot_blocks(
                 log(Note(name="boot-blocks", level=Level.WARNING, text=text))
             last_error = str(error)
         await asyncio.sleep(_MIN_INTERVAL)
-        await engine.runtime.changed(state.index)
+        if not last_error:
+            await engine.runtime.changed(state.index)
 
 
 def _update(directory: Path, configuration: Configuration) -> None:

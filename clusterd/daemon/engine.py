@@ -4,6 +4,7 @@
 """
 
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 
 from clusterd.daemon.agent_metadata import MetadataCache
 from clusterd.daemon.base_engine import BaseEngine, guard_arguments
@@ -20,6 +21,7 @@ from clusterd.host.clock import boot_time, wall_time
 from clusterd.host.process import machine_boot_id
 from clusterd.host.random_source import system_rng
 from clusterd.host.secret_files import SecretUnavailableError, read_secret, write_secret
+from clusterd.host.storage_errors import StorageError, is_disk_full
 from clusterd.membership.heartbeat import LinkMessage, Renew
 from clusterd.membership.standing import Standing, standing_of
 from clusterd.model.membership import Member
@@ -74,7 +76,12 @@ class Engine(BaseEngine[NodeMachine]):
         """
         store = open_log(paths.log)
         timing = parse_timing(identity.timing)
-        super().__init__(paths, identity, timing, log, on_stop)
+        self._is_disk_full = False
+
+        def stop(effect: Stop) -> None:
+            on_stop(replace(effect, is_disk_full=self._is_disk_full))
+
+        super().__init__(paths, identity, timing, log, stop)
         instance = self._instance
         machine = NodeMachine(
             self._settings(), WireCodec(), store.restored, system_rng, boot_time()
@@ -105,7 +112,9 @@ class Engine(BaseEngine[NodeMachine]):
         )
         assert self.network.remotes is not None, "it has handlers"
         self.remotes = self.network.remotes
-        self._disk = RaftStorage(store, self._on_saved, self._on_disk_error)
+        self._disk = RaftStorage(
+            store, self._on_saved, self._on_disk_error, paths.reserve()
+        )
         self.planner = PlannerClient(paths.transitions)
         self.agents = MetadataCache(paths.agents, self._agent_calls)
         self.fencing = FenceCalls(
@@ -257,5 +266,6 @@ class Engine(BaseEngine[NodeMachine]):
         if correlation_id:
             self.runtime.feed(Persisted(correlation_id=correlation_id))
 
-    def _on_disk_error(self, reason: str) -> None:
-        self.runtime.feed(PersistFailed(reason=reason))
+    def _on_disk_error(self, error: StorageError) -> None:
+        self._is_disk_full = is_disk_full(error)
+        self.runtime.feed(PersistFailed(reason=str(error)))

@@ -44,6 +44,7 @@ from clusterd.daemon.ca_rotation import CaRotation
 from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.destroy import DestroyProtocol
+from clusterd.daemon.disk_space import watch_disk_space
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.expiry import watch_expiry
 from clusterd.daemon.health import collect_vitals
@@ -63,6 +64,7 @@ from clusterd.host.storage_errors import (
     CorruptedLogError,
     MissingLogError,
     StorageError,
+    is_disk_full,
 )
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -157,7 +159,7 @@ class Lifecycle:
         self._service_link = ""
         self._delayed_start: asyncio.Task[None] | None = None
         self.startup: Startup | None = None
-        """Set while this member waits for its address or a valid certificate."""
+        """Set while this member waits for space, its address or a valid certificate."""
         self.engine: Engine | None = None
         self.proxy_calls: ProxyCalls | None = None
 
@@ -179,7 +181,7 @@ class Lifecycle:
         assert self.engine is not None, "only called inside a cluster"
         return self.engine
 
-    async def start(self, remote: RemoteServer) -> None:
+    async def start(self, remote: RemoteServer, *, was_disk_full: bool = False) -> None:
         """Resume this node's membership, if it has one. Raises LogLostError.
 
         `remote` listens whenever the node is a member, including after a later join.
@@ -188,11 +190,10 @@ class Lifecycle:
         identity = load_identity(self._paths.identity)
         if identity is None:
             return
+        startup = Startup(self._paths, identity, self._log, was_disk_full=was_disk_full)
         try:
-            if identity.is_remote:
-                await self._start_membership(identity)
-            elif await (startup := Startup(self._paths, identity, self._log)).check():
-                await self._start_full_membership(identity, startup.links)
+            if await startup.check():
+                await self._start_membership(identity, startup.links)
             else:
                 self.startup = startup
                 self._delayed_start = asyncio.create_task(self._start_later(startup))
@@ -204,18 +205,17 @@ class Lifecycle:
         try:
             await startup.wait()
             async with self._busy:
-                await self._start_full_membership(identity, startup.links)
+                await self._start_membership(identity, startup.links)
         except (CorruptedLogError, MissingLogError) as error:
             lost = LogLostError(error, identity, self._paths.data)
             self._on_stop(Stop(reason=str(lost), restart=False))
         except (StorageError, NetworkError, OSError) as error:
-            self._on_stop(Stop(reason=str(error), restart=False))
+            self._on_stop(Stop(reason=str(error), restart=is_disk_full(error)))
         except Exception:  # noqa: BLE001  # A bug must not leave the node waiting.
             self._on_stop(Stop(reason=traceback.format_exc()))
         else:
-            text = (
-                f"{identity.name} of cluster {identity.cluster} at {startup.links[0]}"
-            )
+            address = (*startup.links, identity.address)[0]
+            text = f"{identity.name} of cluster {identity.cluster} at {address}"
             self._log(Note(name="started", level=Level.NOTICE, text=text))
 
     async def override_addresses(
@@ -481,6 +481,7 @@ class Lifecycle:
         paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
         log_files = paths.log.parent.glob(paths.log.name + "*")
         self._delete([*_all_files(paths.keys), *log_files, paths.view])
+        paths.reserve().delete()
         shutil.rmtree(paths.boot_blocks, ignore_errors=True)
         shutil.rmtree(paths.balancers, ignore_errors=True)
 
@@ -511,15 +512,18 @@ class Lifecycle:
             ),
         )
 
-    async def _start_membership(self, identity: NodeIdentity) -> None:
+    async def _start_membership(
+        self, identity: NodeIdentity, links: tuple[str, ...] = ()
+    ) -> None:
         self.engine = self.proxy_calls = self._remote_membership = None
         if not identity.is_remote:
-            await self._start_full_membership(identity, links_of(identity.address))
+            links = links or links_of(identity.address)
+            await self._start_full_membership(identity, links)
             return
         enrolment.delete_full_member_data(self._paths)
         remote = RemoteMembership(self._paths, identity, self._log, self._on_stop)
         remote.start()
-        self._remote_membership = remote
+        self._remote_membership, self.startup = remote, None
         self._destroyed = asyncio.create_task(
             self._delete_remote_when_destroyed(remote)
         )
@@ -579,7 +583,8 @@ class Lifecycle:
             certificates.renew_periodically(engine.state)
         )
         expiry = watch_expiry(engine, self._paths, certificates, self._log)
-        self._followers = [*map(asyncio.create_task, (addresses.run(), expiry))]
+        space = watch_disk_space(engine, self._paths, self._log)
+        self._followers = [*map(asyncio.create_task, (addresses.run(), expiry, space))]
         if identity.is_witness:
             self._witness_cleanup = asyncio.create_task(
                 discard_keys(engine, self._paths, self._log)

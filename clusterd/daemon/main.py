@@ -2,7 +2,6 @@
 
 import argparse
 import asyncio
-import errno
 import gc
 import os
 import resource
@@ -10,6 +9,8 @@ import runpy
 import signal
 import socket
 import sys
+import time
+from functools import partial
 from pathlib import Path
 
 from clusterd import __version__
@@ -30,7 +31,7 @@ from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.cgroups import create_resources_cgroup
 from clusterd.host.handover import Handover
 from clusterd.host.realtime import enable_realtime, has_realtime_priority
-from clusterd.host.storage_errors import StorageError, to_storage_error
+from clusterd.host.storage_errors import StorageError, is_disk_full
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.errors import NetworkError
@@ -44,6 +45,10 @@ class NotAWitnessError(Exception):
 CANNOT_RUN = 78
 """Exit status for errors that a restart cannot fix (EX_CONFIG in sysexits.h)."""
 MUST_RESTART = 1
+_DISK_FULL = -1
+"""No exit status: the daemon starts over, and waits for space."""
+FULL_DISK_PAUSE = 1.0
+"""Seconds before a start is repeated that a full disk has ended."""
 SUBCOMMANDS = {
     "install": "install the systemd units and manual pages; start the service",
     "uninstall": "stop the service and remove those files; keep the data",
@@ -88,13 +93,19 @@ def _run(options: argparse.Namespace, handover: Handover) -> None:
     try:
         for directory in (paths.data, paths.run):
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-        sys.exit(asyncio.run(_serve(paths, options, handover, handover.api_socket)))
+        sys.exit(asyncio.run(_serve_until_exit(paths, options, handover)))
     except (
         *(IdentityFileError, LogLostError, StorageError, NetworkError, OSError),
         NotAWitnessError,
     ) as error:
-        if isinstance(error, OSError) and error.errno == errno.ENOSPC:
-            error = to_storage_error(paths.data, error)  # Name the full disk.
+        if is_disk_full(error):  # Too full even to wait with an API socket.
+            text = (
+                f"{error}; hint: free some space for {paths.data} and {paths.run};"
+                " systemd keeps restarting clusterd"
+            )
+            journal.log(Note(name="disk-space", level=Level.ERROR, text=text))
+            time.sleep(FULL_DISK_PAUSE)
+            sys.exit(MUST_RESTART)
         journal.log(Note(name="cannot-run", level=Level.ERROR, text=str(error)))
         sys.exit(CANNOT_RUN)
     except RequestRefusedError as refusal:  # A witness failed to join.
@@ -102,11 +113,28 @@ def _run(options: argparse.Namespace, handover: Handover) -> None:
         sys.exit(MUST_RESTART)
 
 
+async def _serve_until_exit(
+    paths: Paths, options: argparse.Namespace, handover: Handover
+) -> int:
+    loop = asyncio.get_running_loop()
+    terminated: asyncio.Future[int] = loop.create_future()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(number, _finish, terminated, 0)
+    serve = partial(_serve, paths, options, handover, terminated)
+    status = await serve(handover.api_socket)
+    while status == _DISK_FULL:
+        status = await serve(None, was_disk_full=True)
+    return status
+
+
 async def _serve(
     paths: Paths,
     options: argparse.Namespace,
     handover: Handover,
+    terminated: "asyncio.Future[int]",
     listening: socket.socket | None,
+    *,
+    was_disk_full: bool = False,
 ) -> int:
     gc.freeze()  # Exempt imported objects from garbage collection.
     gc.set_threshold(GC_THRESHOLD)
@@ -132,9 +160,8 @@ async def _serve(
         lambda: _finish(ended, 0),
     )
     loop.add_signal_handler(signal.SIGHUP, lambda: None)  # Until the API is up.
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, _stop, ended, reloader)
-    await lifecycle.start(remote)
+    terminated.add_done_callback(lambda _: _stop(ended, reloader))
+    await lifecycle.start(remote, was_disk_full=was_disk_full)
     await local.start(str(paths.api_socket), listening)
     _start_web_socket(web, paths)
     if options.metrics:
@@ -148,17 +175,20 @@ async def _serve(
     journal.log(
         Note(name="started", level=Level.NOTICE, text=_startup_message(lifecycle))
     )
+    status = 0
     try:
         status = await ended
     finally:
-        if not reloader.is_ready:
+        if status == _DISK_FULL:
+            reloader.cancel()
+        elif not reloader.is_ready:
             notify("STOPPING=1")
         await http_server.close()
         await web.close()
         await local.close()
         await lifecycle.stop()
     if api_socket := await reloader.hand_over():  # The successor has failed.
-        return await _serve(paths, options, handover, api_socket)
+        return await _serve(paths, options, handover, terminated, api_socket)
     return status
 
 
@@ -236,7 +266,8 @@ def _stop(ended: "asyncio.Future[int]", reloader: Reloader) -> None:
 
 def _on_node_stop(ended: "asyncio.Future[int]", stop: Stop) -> None:
     journal.log(Note(name="stopping", level=Level.ERROR, text=stop.reason))
-    _finish(ended, MUST_RESTART if stop.restart else CANNOT_RUN)
+    status = MUST_RESTART if stop.restart else CANNOT_RUN
+    _finish(ended, _DISK_FULL if stop.is_disk_full else status)
 
 
 def _finish(ended: "asyncio.Future[int]", status: int) -> None:

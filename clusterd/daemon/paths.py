@@ -5,6 +5,7 @@ from pathlib import Path
 
 from clusterd.api.protocol import WEB_SOCKET
 from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
+from clusterd.host.disk_reserve import LOG_RESERVE, VIEW_RESERVE, DiskReserve
 from clusterd.host.secret_files import SECRETS_DIRECTORY
 
 
@@ -47,6 +48,11 @@ class Paths:
     def view(self) -> Path:
         """A remote member's part of the cluster state; it has no log."""
         return self.data / "view.json"
+
+    def reserve(self, *, is_remote: bool = False) -> DiskReserve:
+        """Return the disk space that is reserved for the log, or for the view."""
+        size = VIEW_RESERVE if is_remote else LOG_RESERVE
+        return DiskReserve(self.data / "reserve", size)
 
     @property
     def transitions(self) -> Path:

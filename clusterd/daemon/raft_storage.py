@@ -4,9 +4,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from clusterd.host.disk_reserve import DiskReserve
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.log_writer import LogWriter
-from clusterd.host.storage_errors import CorruptedLogError
+from clusterd.host.storage_errors import CorruptedLogError, StorageError
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, HardState, Snapshot
 from clusterd.raft.machine import Restored
@@ -80,13 +81,12 @@ class RaftStorage:
         self,
         log: OpenLog,
         on_saved: Callable[[int], None],
-        on_error: Callable[[str], None],
+        on_error: Callable[[StorageError], None],
+        reserve: DiskReserve | None = None,
     ) -> None:
         """Take ownership of the store; from now on its thread does the writing."""
         self._on_saved = on_saved
-        self._writer = LogWriter(
-            log.store, self._saved, lambda error: on_error(str(error))
-        )
+        self._writer = LogWriter(log.store, self._saved, on_error, reserve)
 
     def save(self, persist: Persist) -> None:
         """Queue one durable transaction without blocking."""

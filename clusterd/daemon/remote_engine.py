@@ -13,6 +13,7 @@ from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.remote_storage import load_view, mirror_secrets, store_view
 from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.storage_errors import is_disk_full
 from clusterd.model.managed_file import ManagedFile
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
@@ -131,9 +132,13 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         paths = self._paths
         mirror_secrets(paths.secrets, view.secrets, self._secret_values, self._log)
         try:
-            store_view(paths.view, view.state)
+            paths.reserve(is_remote=True).use(
+                lambda: store_view(paths.view, view.state)
+            )
         except OSError as error:
             self._has_failed = True
             self.runtime.stop()
             reason = f"cannot write {paths.view}: {error.strerror}"
-            self._on_stop(Stop(reason=reason, restart=False))
+            self._on_stop(
+                Stop(reason=reason, restart=False, is_disk_full=is_disk_full(error))
+            )

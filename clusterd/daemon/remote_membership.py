@@ -19,6 +19,7 @@ from clusterd.daemon import (
 from clusterd.daemon.address_changes import AddressFollower
 from clusterd.daemon.boot_blocks import keep_boot_blocks
 from clusterd.daemon.certificates import CertificateManager
+from clusterd.daemon.disk_space import watch_disk_space
 from clusterd.daemon.expiry import watch_expiry
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.leave import POLL_INTERVAL, drain
@@ -72,7 +73,9 @@ class RemoteMembership:
         renewal = self._certificates.renew_periodically(self.engine.state)
         expiry = watch_expiry(self.engine, self._paths, self._certificates, self._log)
         addresses = AddressFollower(self.engine, self._paths, self._log).run()
-        self._tasks += map(asyncio.create_task, (blocks, renewal, expiry, addresses))
+        space = watch_disk_space(self.engine, self._paths, self._log)
+        jobs = (blocks, renewal, expiry, addresses, space)
+        self._tasks += map(asyncio.create_task, jobs)
 
     async def stop(self) -> None:
         """Stop them; resources, the runner and the guard keep running."""

@@ -1,10 +1,13 @@
-"""Delay the start of a full member or witness until it can take part.
+"""Delay the start of a member until it can take part.
 
-It needs one of its addresses, and certificates that are valid now. A restart would
-provide neither, so the daemon waits, and its API says for what.
+It needs disk space. A full member or witness also needs one of its addresses, and
+certificates that are valid now. A restart would provide none of these, so the daemon
+waits, and its API says for what.
 """
 
 import asyncio
+import contextlib
+import math
 import random
 from collections.abc import Callable
 
@@ -15,8 +18,11 @@ from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.raft_storage import open_log
+from clusterd.daemon.remote_storage import load_view
 from clusterd.daemon.systemd import notify
 from clusterd.host.clock import wall_time
+from clusterd.host.storage_errors import StorageError, is_disk_full, require_space
+from clusterd.host.tool_directory import write_tool_directory
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.addresses import links_of
@@ -36,9 +42,20 @@ class Startup:
     """The conditions for starting the engine of this member."""
 
     def __init__(
-        self, paths: Paths, identity: NodeIdentity, log: Callable[[Note], None]
+        self,
+        paths: Paths,
+        identity: NodeIdentity,
+        log: Callable[[Note], None],
+        *,
+        was_disk_full: bool = False,
     ) -> None:
-        """Load the address overrides. Raises IdentityFileError."""
+        """Load the address overrides. Raises IdentityFileError.
+
+        With `was_disk_full`, wait for the whole reserve: with less, the write that
+        stopped the engine would soon stop it again.
+        """
+        self._needs_reserve = was_disk_full
+        self._reserve = paths.reserve(is_remote=identity.is_remote)
         self._paths = paths
         self._log = log
         self.identity = identity
@@ -52,7 +69,7 @@ class Startup:
     def logged_addresses(self) -> dict[NodeName, str]:
         """Return the addresses in the stored log. Raises StorageError."""
         if self._logged is None:
-            identity, members = self.identity, _stored_state(self._paths).full_members
+            identity, members = self.identity, self.stored_state().full_members
             known = {each.name: each.address for each in members}
             seeds = {name: address for _, name, address in identity.seeds}
             self._logged = {identity.name: identity.address, **(known or seeds)}
@@ -60,7 +77,12 @@ class Startup:
 
     async def check(self) -> bool:
         """Return whether the engine can start. Raises StorageError or NetworkError."""
-        obstacle = await self._check_address() or self._check_certificates()
+        try:
+            obstacle = await self._find_obstacle()
+        except (OSError, StorageError) as error:
+            if not is_disk_full(error):
+                raise
+            obstacle = self._full_disk()
         if obstacle is not None and obstacle.cause != (
             self.obstacle and self.obstacle.cause
         ):
@@ -75,12 +97,43 @@ class Startup:
         """Return once `check` passes, and meanwhile look for an extended CA."""
         keys = self._paths.keys
         while not await self.check():
-            if certificate_ends(load_credentials(keys)).ca_wall <= wall_time():
+            is_full = self.obstacle is not None and self.obstacle.check == "disk"
+            ends = certificate_ends(load_credentials(keys))
+            if not is_full and ends.ca_wall <= wall_time():
                 peers = self.overrides.resolve(self.logged_addresses())
                 del peers[self.identity.name]
-                await fetch_extended_ca(keys, peers.values())
+                with contextlib.suppress(OSError):  # `check` reports a full disk.
+                    await fetch_extended_ca(keys, peers.values())
             await asyncio.sleep(random.uniform(*_PAUSE))  # noqa: S311  # Jitter.
         notify("STATUS=")
+
+    def stored_state(self) -> Replicated:
+        """Return the state after all stored entries, whether committed or not."""
+        if self.identity.is_remote:
+            return load_view(self._paths.view, self._log) or Replicated()
+        return _replay(self._paths)
+
+    async def _find_obstacle(self) -> Obstacle | None:
+        paths, reserve = self._paths, self._reserve
+        if self._needs_reserve and not await asyncio.to_thread(reserve.refill):
+            return self._full_disk()
+        reserve.use(lambda: write_tool_directory(paths.tools, paths.api_socket))
+        reserve.use(lambda: require_space(paths.data))
+        if self.identity.is_remote:
+            return None
+        return await self._check_address() or self._check_certificates()
+
+    def _full_disk(self) -> Obstacle:
+        self._needs_reserve = True
+        data, needed = self._paths.data, math.ceil(self._reserve.needed() / 2**20)
+        return Obstacle(
+            cause="disk",
+            check="disk",
+            text=f"{self.identity.name} is waiting for disk space: the file system of"
+            f" {data} is full",
+            hint=f"free at least {needed} MiB and 100 inodes (see `df -h {data}`, `df"
+            " -i` and any quota); clusterd then continues by itself",
+        )
 
     async def _check_address(self) -> Obstacle | None:
         name = self.identity.name
@@ -113,8 +166,7 @@ class Startup:
         return None
 
 
-def _stored_state(paths: Paths) -> Replicated:
-    """Return the state after all stored entries, whether committed or not."""
+def _replay(paths: Paths) -> Replicated:
     log, codec = open_log(paths.log), WireCodec()
     log.store.close()
     snapshot = log.restored.snapshot

@@ -26,6 +26,7 @@ from clusterd.host.storage_errors import (
     CorruptedLogError,
     MissingLogError,
     NotADatabaseError,
+    StorageFullError,
     UnknownFormatError,
     to_storage_error,
 )
@@ -131,6 +132,7 @@ class LogStore:
         """Open `path`; raise MissingLogError if it is missing and not `create`."""
         self.path = path
         self._head = _Head()
+        self._was_full = False
         with self._translate_errors():
             if not create and not (path.exists() and path.stat().st_size):
                 raise MissingLogError(path, "the Raft log is missing or empty")
@@ -180,7 +182,22 @@ class LogStore:
         self.save_all([save])
 
     def save_all(self, saves: Sequence[Save]) -> None:
-        """Make several saves durable, in order, in one transaction and one sync."""
+        """Make several saves durable, in order, in one transaction and one sync.
+
+        After StorageFullError the call may be repeated.
+        """
+        if not self._was_full:
+            with contextlib.suppress(StorageFullError):
+                self._commit(saves)
+                return
+        # After a checkpoint, SQLite overwrites its WAL instead of extending it.
+        self._was_full = True
+        with self._translate_errors():
+            self._database.execute("PRAGMA wal_checkpoint(RESTART)").fetchall()
+        self._commit(saves)
+        self._was_full = False
+
+    def _commit(self, saves: Sequence[Save]) -> None:
         head = self._head
         with self._translate_errors(), self._transaction():
             for each in saves:

@@ -2,7 +2,8 @@
 
 Saves queued during one fsync share the next transaction, so each save gets cheaper
 under load. Nothing is written after the first failure, because a failed fsync may have
-lost data that an earlier one reported as durable. The caller must then exit.
+lost data that an earlier one reported as durable. The caller must then stop. A
+full disk is a failure only once the reserve is used up.
 """
 
 import asyncio
@@ -13,6 +14,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TypeAlias
 
+from clusterd.host.disk_reserve import DiskReserve
 from clusterd.host.log_store import LogStore, Save
 from clusterd.host.storage_errors import StorageError, StorageIOError
 
@@ -34,7 +36,9 @@ class LogWriter:
         store: LogStore,
         on_saved: Callable[[tuple[int, ...]], None],
         on_failed: Callable[[StorageError], None],
+        reserve: DiskReserve | None = None,
     ) -> None:
+        self._reserve = reserve
         self._store = store
         self._on_saved = on_saved
         self._on_failed = on_failed
@@ -83,7 +87,11 @@ class LogWriter:
         """Write the batch; return False if it contains the end marker, None."""
         jobs = [each for each in batch if each is not None]
         if jobs:
-            self._store.save_all([save for _, save in jobs])
+            write = partial(self._store.save_all, [save for _, save in jobs])
+            if self._reserve is None:
+                write()
+            else:
+                self._reserve.use(write)
             correlation_ids = tuple(correlation_id for correlation_id, _ in jobs)
             self._call_in_loop(partial(self._on_saved, correlation_ids))
         return len(jobs) == len(batch)

@@ -3,11 +3,12 @@
 import errno
 import os
 import sqlite3
+import tempfile
 from pathlib import Path
 
 
 class StorageError(Exception):
-    """The database cannot be used. After a failed write, the daemon must exit."""
+    """The database cannot be used. After a failed write, the engine must stop."""
 
     hint = ""
 
@@ -68,11 +69,9 @@ class StorageDeniedError(StorageError):
 
 
 class StorageFullError(StorageError):
-    """The file system is full, or the quota is exhausted."""
+    """The file system has no free blocks or inodes, or the quota is exhausted."""
 
-    hint = (
-        "free some space on the data directory's file system, then start clusterd again"
-    )
+    hint = "free some space on the data directory's file system"
 
 
 class StorageIOError(StorageError):
@@ -103,6 +102,23 @@ _ERRNO: dict[int | None, type[StorageError]] = {
     errno.EDQUOT: StorageFullError,
 }
 
+_MAY_MEAN_FULL = (sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_CANTOPEN)
+"""How SQLite reports an exhausted quota, and a file that gets no inode."""
+_PROBE_BYTES = 64 << 10
+
+
+def is_disk_full(error: BaseException) -> bool:
+    """Tell whether freeing disk space would remove the cause of `error`."""
+    if isinstance(error, OSError):
+        return _ERRNO.get(error.errno) is StorageFullError
+    return isinstance(error, StorageFullError)
+
+
+def require_space(directory: Path) -> None:
+    """Raise OSError unless a small file can be written in `directory`."""
+    with tempfile.TemporaryFile(dir=directory) as file:
+        os.posix_fallocate(file.fileno(), 0, _PROBE_BYTES)
+
 
 def to_storage_error(path: Path, error: Exception) -> StorageError:
     """Translate an SQLite or OS error into a `StorageError`.
@@ -117,6 +133,12 @@ def to_storage_error(path: Path, error: Exception) -> StorageError:
     primary = _KINDS.get(code & 0xFF)
     if primary is None:
         return CorruptedLogError(path, "database", str(error))
+    if code in _MAY_MEAN_FULL:
+        try:
+            require_space(path.parent)
+        except OSError as cause:
+            if is_disk_full(cause):
+                return to_storage_error(path, cause)
     if primary is StorageIOError and _is_read_only(path):
         # SQLite reports a read-only remount after an error as a plain I/O error.
         return StorageDeniedError(path, "the file system is mounted read-only")

@@ -191,6 +191,8 @@ class Stop:
 
     reason: str
     restart: bool = True
+    is_disk_full: bool = False
+    """The process does not exit: it starts over once there is space."""
 
 
 Effect: TypeAlias = (

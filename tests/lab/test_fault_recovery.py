@@ -270,38 +270,27 @@ def _location(site: Site, name: str) -> Host | None:
     return site.cluster.holder(site.cluster.status(), name)
 
 
-def test_full_disk_stops_the_daemon_with_a_reason_and_moves_the_vip(
+def test_full_disk_without_reserve_moves_the_vip_until_there_is_space(
     site: Site,
 ) -> None:
     """Freeing space is all that recovery needs."""
-    node = site.nodes[2]
+    first, _, node = site.nodes
     site.move_vip(node)
-    since = wall_now()
-    node.run(
-        ["sh", "-c", "cat /dev/zero >/var/lib/clusterd/ballast; true"], check=False
-    )
+    since, daemon = wall_now(), site.daemons[node.name]
+    fill = "cd /var/lib/clusterd; rm -f reserve/*; cat /dev/zero >>ballast; true"
 
-    daemon = site.daemons[node.name]
-    first = site.nodes[0]
-    for _ in range(60):
-        site.cluster.ctl(first, "standby", "n2", "--yes", "--no-wait")
-        site.cluster.ctl(first, "online", "n2", "--yes", "--no-wait")
-        if daemon.poll() is not None:
-            break
-    site.wait("the daemon's exit", lambda: daemon.poll() is not None)
+    def is_waiting() -> bool:
+        node.run(["sh", "-c", fill], check=False)
+        value = f"{wall_now()}" * 2000
+        site.cluster.ctl(first, "node", "attr", "set", "n1", f"a{wall_now()}", value)
+        return "n3 is waiting for disk space" in site.log(node)
+
+    site.wait("the wait for space", is_waiting)
     site.wait("the VIP elsewhere", lambda: site.holder() not in (None, node))
-    again = site.cluster.launch(node).wait(TIMEOUT)
-    log = site.log(node)
-    seen = site.cluster.ctl(first, "status").stdout
     (node_root(node) / "var/lib/clusterd/ballast").unlink()
-    site.start(node)
 
-    assert daemon.returncode == CANNOT_RUN
-    assert again == CANNOT_RUN
-    assert "error stopping: /var/lib/clusterd/log.db: database or disk is full" in log
-    assert "free some space" in log
-    assert "n3" in seen
     site.wait_until_healthy()
+    assert daemon.poll() is None
     assert "node-released" in {each["kind"] for each in site.cluster.history(since)}
 
 

@@ -78,3 +78,12 @@ def test_failed_atomic_write_keeps_the_old_file_and_no_temporary_file(
 
     assert path.read_bytes() == b"old"
     assert [each.name for each in small_disk.iterdir()] == ["state"]
+
+
+def test_missing_inode_for_the_wal_raises_storage_full(small_disk: Path) -> None:
+    path = small_disk / "log.db"
+    LogStore(path).close()
+    subprocess.run(["mount", "-o", "remount,nr_inodes=2", str(small_disk)], check=True)
+
+    with pytest.raises(StorageFullError):
+        LogStore(path)

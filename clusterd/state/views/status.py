@@ -39,6 +39,7 @@ from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.state.views.certificates import certificate_problems
+from clusterd.state.views.disks import disk_problems
 from clusterd.state.views.failures import failed_starts, failure_document, failures
 from clusterd.state.views.load_balancers import (
     describe_wait,
@@ -81,6 +82,7 @@ def _status_document(
         found += certificate_problems(
             replicated, local.node, local.certificates, now_wall
         )
+        found += disk_problems(replicated)
         found.sort(key=lambda each: each["severity"] != "error")
     return {
         "cluster": replicated.cluster,

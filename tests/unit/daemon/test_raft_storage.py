@@ -23,7 +23,7 @@ class Saved:
     """The callbacks received from the storage."""
 
     tickets: list[int] = field(default_factory=list)
-    faults: list[str] = field(default_factory=list)
+    faults: list[StorageError] = field(default_factory=list)
 
 
 def _write(path: Path, *persists: Persist) -> Saved:

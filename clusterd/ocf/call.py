@@ -22,7 +22,7 @@ class Call:
 
     def __init__(self, action: str, environment: "Mapping[str, str]") -> None:
         self.action = action
-        self.environment = environment
+        self.environment = _with_runtime_directory(environment)
         self.instance = environment.get("OCF_RESOURCE_INSTANCE", "") or "default"
         self.timeout = _milliseconds(environment, "timeout") or DEFAULT_TIMEOUT
         self.interval = _milliseconds(environment, "interval")
@@ -55,6 +55,23 @@ class Call:
         """
         os.makedirs(self.directory, mode=0o755, exist_ok=True)  # noqa: PTH103  # pathlib costs 9 ms.
         return f"{self.directory}/{self.instance.replace('/', '_')}.{suffix}"
+
+
+def _with_runtime_directory(environment: "Mapping[str, str]") -> "Mapping[str, str]":
+    """Restore CLUSTERD_RUN, which a runner before 0.3.0 overwrites when it executes us.
+
+    Such a runner keeps running after an upgrade. It is our parent, and its socket is in
+    the runtime directory.
+    """
+    if not environment.get("CLUSTERD_RUN", "").startswith("run-"):
+        return environment
+    try:
+        with open(f"/proc/{os.getppid()}/cmdline", "rb") as file:  # noqa: PTH123
+            words = os.fsdecode(file.read()).split("\0")
+        directory = words[words.index("--socket") + 1].rpartition("/")[0]
+    except (OSError, ValueError):
+        directory = "/run/clusterd"
+    return {**environment, "CLUSTERD_RUN": directory}
 
 
 def _milliseconds(environment: "Mapping[str, str]", name: str) -> float:

@@ -17,8 +17,10 @@ from pathlib import Path
 from clusterd.host import procfs
 from clusterd.host.process import process_start_time
 
-MARK = "CLUSTERD_RUN"
+MARK = "CLUSTERD_AGENT_MARK"
 """The environment variable that carries the mark."""
+_FORMER_MARK = "CLUSTERD_RUN"
+"""That of a predecessor before 0.3.0."""
 
 
 def create_mark(directory: Path) -> str:
@@ -28,15 +30,17 @@ def create_mark(directory: Path) -> str:
     return name
 
 
+def record_pid(directory: Path, pid: int) -> None:
+    """Record a running agent by its pid and start time. Raises OSError."""
+    (directory / str(pid)).write_text(str(process_start_time(pid)), encoding="ascii")
+
+
 def pid_recorder(directory: Path) -> Callable[[], None]:
     """Return the function with which a fork records itself; call before forking."""
     runner = os.getpid()
 
     def record() -> None:
-        pid = os.getpid()
-        (directory / str(pid)).write_text(
-            str(process_start_time(pid)), encoding="ascii"
-        )
+        record_pid(directory, os.getpid())
         if os.getppid() != runner:  # The runner died; its successor may miss us.
             os._exit(127)
 
@@ -76,7 +80,7 @@ def _find_marked(marks: set[str], socket: Path | None) -> Iterator[int]:
     session, and any other child is in the agent's group. An agent that hangs in its
     exec has no mark yet, and still has the runner's command line.
     """
-    wanted = {f"{MARK}={each}".encode() for each in marks}
+    wanted = {f"{name}={e}".encode() for name in (MARK, _FORMER_MARK) for e in marks}
     for directory in Path("/proc").glob("[1-9]*"):
         pid = int(directory.name)
         with contextlib.suppress(OSError):

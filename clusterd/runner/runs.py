@@ -218,6 +218,8 @@ class RunManager:
             except OSError:
                 orphans.remove_record(self._settings.runs, mark)
                 raise
+            with suppress(OSError):  # For a successor before 0.3.0, after a downgrade.
+                orphans.record_pid(self._settings.runs, child.pid)
             return StartedProcess(child, mark, cgroup)
 
     def _timer_slack_context(self, request: Run) -> AbstractContextManager[None]:
@@ -291,7 +293,8 @@ class RunManager:
         result = active.collect_exit()
         outputs = (*self._draining, active.stdout, active.stderr)
         self._draining = [each for each in outputs if each.is_open]
-        orphans.remove_record(self._settings.runs, active.record)
+        for record in {active.record, str(active.child.pid)}:
+            orphans.remove_record(self._settings.runs, record)
         if active.cgroup is not None:
             _remove(active.cgroup)
         self._finish(active.request, result, active.child.pid)

@@ -4,13 +4,15 @@ import ast
 import importlib
 import inspect
 import shutil
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from scripts.lab.waiting import wait_for_exit, wait_for_text
 from tests.agents.runner import AGENTS, ROOT, Resource
-from tests.compat.release import released_tree
+from tests.compat.release import LATEST, released_tree
 from tests.process.runner_harness import run_request, running_runner
 
 pytestmark = pytest.mark.process
@@ -114,8 +116,7 @@ def test_released_runner_runs_current_agents(tmp_path: Path, *, in_place: bool) 
     """In place its preload is stale; side by side it forks with the old SDK loaded."""
     tree = tmp_path / "tree"
     shutil.copytree(released_tree() / "clusterd", tree / "clusterd")
-    prefix = ("env", "-C", str(tree), f"PYTHONPATH={tree}")
-    with running_runner(tmp_path, prefix=prefix) as runner:
+    with running_runner(tmp_path, prefix=_from_tree(tree)) as runner:
         if in_place:
             shutil.rmtree(tree / "clusterd")
             shutil.copytree(ROOT / "clusterd", tree / "clusterd")
@@ -132,3 +133,46 @@ def test_released_runner_runs_current_agents(tmp_path: Path, *, in_place: bool) 
                 )
 
                 assert exited.status == 7, (name, exited.stderr)
+
+
+def _from_tree(tree: Path) -> tuple[str, ...]:
+    return ("env", "-C", str(tree), f"PYTHONPATH={tree}")
+
+
+def test_agent_executed_by_released_runner_finds_the_runtime_directory(
+    tmp_path: Path,
+) -> None:
+    with running_runner(tmp_path, prefix=_from_tree(released_tree(LATEST))) as runner:
+        agent = runner.agent(
+            "A",
+            f"#!{sys.executable} -I\nimport os, sys\n"
+            f"sys.path.insert(0, {str(ROOT)!r})\n"
+            "from clusterd.ocf.call import Call\n"
+            "print(Call('start', os.environ).environment['CLUSTERD_RUN'])\n",
+        )
+        environment = {"CLUSTERD_RUN": str(runner.socket.parent)}
+
+        exited = runner.connect().run(run_request(agent, environment=environment))
+
+        assert exited.stdout == f"{runner.socket.parent}\n", exited.stderr
+
+
+@pytest.mark.parametrize("is_upgrade", [True, False], ids=["upgrade", "downgrade"])
+def test_runner_kills_the_orphans_of_the_other_version(
+    tmp_path: Path, *, is_upgrade: bool
+) -> None:
+    trees = (released_tree(LATEST), ROOT)
+    old, new = trees if is_upgrade else reversed(trees)
+    with running_runner(tmp_path, prefix=_from_tree(old)) as runner:
+        daemon = runner.connect()
+        agent = runner.agent("A", f"echo $$ >{tmp_path}/pid; sleep 300")
+        daemon.send(run_request(agent))
+        pid = int(wait_for_text(tmp_path / "pid"))
+        daemon.run(run_request(runner.agent("B", "true"), run="after the spawn"))
+
+        runner.kill()
+        runner.prefix = _from_tree(new)
+        runner.start()
+        runner.connect()
+
+        wait_for_exit(pid)

@@ -10,6 +10,7 @@ import pytest
 
 import clusterd
 from clusterd.host.runner_protocol import Exited
+from clusterd.runner.orphans import MARK
 from tests.process.runner_harness import RunnerProcess, run_request, running_runner
 
 pytestmark = pytest.mark.process
@@ -35,7 +36,7 @@ def both(runner: RunnerProcess, text: str) -> tuple[Exited, Exited]:
         agent = folder / "Agent"
         agent.write_text(first + text)
         agent.chmod(0o755)
-        environment = {"OCF_RESKEY_x": "ü"}
+        environment = {"OCF_RESKEY_x": "ü", "CLUSTERD_RUN": "/run/clusterd"}
         ends.append(daemon.run(run_request(agent, run=name, environment=environment)))
     return ends[0], ends[1]
 
@@ -76,7 +77,7 @@ def test_exit_status_and_output_match_a_new_interpreter(
         "sys.argv[1:]",
         "os.path.basename(sys.argv[0])",
         "sys.path[0] == os.path.dirname(__file__)",
-        "sorted(n for n in os.environ if n not in ('LC_CTYPE', 'CLUSTERD_RUN'))",
+        "sorted(e for e in os.environ.items() if e[0] not in ('LC_CTYPE', MARK))",
         "os.environ['OCF_RESKEY_x']",
         "os.getenvb(b'OCF_RESKEY_x')",
         "__name__, __doc__, os.path.basename(__file__)",
@@ -96,7 +97,8 @@ def test_exit_status_and_output_match_a_new_interpreter(
 def test_process_state_matches_a_new_interpreter(
     runner: RunnerProcess, question: str
 ) -> None:
-    text = f"import gc, os, signal, sys, threading\nprint(repr(({question})))\n"
+    text = f"import gc, os, signal, sys, threading\nMARK = {MARK!r}\n"
+    text += f"print(repr(({question})))\n"
 
     warm, cold = both(runner, text)
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import cache
 
 from clusterd.membership.machine import MembershipMachine
+from clusterd.model.helper import Helper
 from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Release as ReleaseClass
@@ -310,7 +311,7 @@ def check_admission(context: Context, member: Member) -> Admit | None:
     member must itself report its last session as released: the log may have accepted
     weaker proof (lease expiry, manual confirmation), and a new session would hide any
     leftover resources. A member that is being fenced waits for that, and for unfencing.
-    One that gets no log is not admitted, because it could not answer its probes.
+    One that gets no log or has no runner could not answer its probes.
     """
     if (
         context.state.fencing_of(member.name) is not None
@@ -319,7 +320,13 @@ def check_admission(context: Context, member: Member) -> Admit | None:
         return None
     if _released_session(context, member) < member.session:
         return None
-    if member.name == context.node:
+    own, membership = member.name == context.node, context.membership
+    if (
+        Helper.RUNNER
+        in (membership if own else membership.peers.get(member.name)).overdue
+    ):
+        return None
+    if own:
         return (
             _admit(context, member, context.membership.boot)
             if context.membership.boot

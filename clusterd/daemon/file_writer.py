@@ -7,7 +7,7 @@ releases the operations that `node.file_gate` has held back.
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping
-from typing import TypeAlias
+from typing import TypeAlias, TypeVar
 
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.runtime import Runtime
@@ -27,6 +27,7 @@ CATCH_UP_TIMEOUT = 10.0
 """Seconds with a leader after which a state older than the files is taken as final."""
 _POLL_INTERVAL = 0.05
 
+T = TypeVar("T")
 ContentSource: TypeAlias = Callable[[ManagedFile], Awaitable[bytes]]
 
 
@@ -121,13 +122,14 @@ class FileWriter:
         if not self._index.exists():  # A cluster without files needs no thread.
             while not self._state.files:
                 await self._runtime.next_change()
-        await self._catch_up(await asyncio.to_thread(self._store.load))
+        loading = asyncio.to_thread(self._store.load)
+        await self._catch_up(await self._report_while_late(loading))
         node = self._runtime.machine.settings.name
         while True:
             # The view of a removed member is empty, but its resources have yet to stop.
             while (state := self._state).member(node) is None:
                 await self._runtime.next_change()
-            await self._write_and_report(state)
+            self._report(state.files, await self._report_while_late(self._write(state)))
             with contextlib.suppress(TimeoutError):
                 retry = RETRY_INTERVAL if self._written.errors else None
                 async with asyncio.timeout(retry):
@@ -142,17 +144,18 @@ class FileWriter:
             if self._runtime.machine.facts(boot_time()).leader is not None:
                 waited += _POLL_INTERVAL
 
-    async def _write_and_report(self, state: Replicated) -> None:
-        writing = asyncio.create_task(self._write(state))
+    async def _report_while_late(self, access: Awaitable[T]) -> T:
+        """Await a disk access; after each timeout, the unwritten files have failed."""
+        task = asyncio.ensure_future(access)
         try:
-            while not (await asyncio.wait([writing], timeout=self._timeout))[0]:
+            while not (await asyncio.wait([task], timeout=self._timeout))[0]:
                 files = self._state.files
                 late = (e for e in files if not self._store.is_written(e.name, e.stamp))
                 error = f"timed out after {self._timeout:g} s"
                 self._report(files, {each.name: error for each in late})
-            self._report(state.files, writing.result())
+            return task.result()
         finally:
-            writing.cancel()
+            task.cancel()
 
     async def _write(self, state: Replicated) -> dict[str, str]:
         """Write the files of `state`, and return the errors by name."""

@@ -45,16 +45,19 @@ async def collect_facts(engine: AnyEngine) -> dict[str, Facts]:
 
 async def serve() -> bytes:
     """Return this machine's system information as compressed JSON."""
-    done = await asyncio.to_thread(
-        subprocess.run,
-        _COMMAND,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        check=False,
-    )
-    response = zlib.compress(
-        done.stdout or json.dumps({"error.txt": str(done)}).encode()
-    )
+    try:
+        done = await asyncio.to_thread(
+            subprocess.run,
+            _COMMAND,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            check=False,
+            timeout=PEER_TIMEOUT,
+        )
+        output = done.stdout or json.dumps({"error.txt": str(done)}).encode()
+    except subprocess.TimeoutExpired as error:
+        output = json.dumps({"error.txt": str(error)}).encode()
+    response = zlib.compress(output)
     if len(response) > RESPONSE_BYTES:
         return zlib.compress(b'{"error.txt": "the system information is too large"}')
     return response

@@ -61,9 +61,9 @@ def _start(argv: list[str]) -> subprocess.Popen[str]:
 def _collect_output(program: subprocess.Popen[str]) -> str:
     try:
         output, _ = program.communicate(timeout=COMMAND_TIMEOUT)
-    except subprocess.TimeoutExpired:
-        program.kill()
-        output, _ = program.communicate()
+    except subprocess.TimeoutExpired as expired:
+        program.kill()  # Without waiting: it may be blocked on a dead NFS server.
+        output = (expired.output or b"").decode(errors="replace")
         output += f"\n(killed after {COMMAND_TIMEOUT:g} s)\n"
     return output[-MAX_OUTPUT_CHARACTERS:]
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
+from clusterd.model.helper import Helper
 from clusterd.model.names import NodeName
 
 
@@ -95,6 +96,8 @@ class Renew:
     """From the leader, for status: the full members that it hears, but get no log."""
     has_stale_view: bool = False
     """From a remote member: no relay has confirmed its view for a loss timeout."""
+    overdue: frozenset[Helper] = frozenset()
+    """The helper processes that the sender is waiting for."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,6 +20,7 @@ from clusterd.membership.log_progress import LogProgress
 from clusterd.membership.peers import Peers, RemoteReport
 from clusterd.membership.remotes import REPORT_LIFETIME, RemoteSilence, is_well_formed
 from clusterd.membership.renewals import Identity, Renewals
+from clusterd.model.helper import Helper
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.safety.lease import Voters
@@ -210,6 +211,16 @@ class MembershipMachine(Renewals):
                 if peer.stale_for >= loss:
                     found.add(member.name)
         return frozenset(found)
+
+    def overdue_helpers(self, now: float) -> dict[NodeName, frozenset[Helper]]:
+        """Return the helpers that this node and the members it hears wait for."""
+        found = {self._identity.name: self.overdue} if self.overdue else {}
+        for member in self._members.values():
+            peer = self.peers.get(member.name)
+            loss = REMOTE.loss if member.is_remote else self.peers.gap
+            if peer.overdue and now - peer.heard_at <= loss:
+                found[member.name] = peer.overdue
+        return found
 
     def last_acks(self, subject: Member, now: float) -> dict[NodeName, float]:
         """Return when each voter that refuses `subject` can last have acknowledged it.

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from clusterd.membership.heartbeat import Refusal, Renew, Saved
+from clusterd.model.helper import Helper
 from clusterd.model.names import NodeName
 
 
@@ -43,6 +44,7 @@ class Peer:
     raft_id: int = 0
     """The Raft ID it reports."""
     remote_report: RemoteReport | None = None
+    overdue: frozenset[Helper] = frozenset()
     stalled: tuple[NodeName, ...] = ()
     stale_since: float | None = None
     """Since when every renewal of a remote member has reported a stale view."""
@@ -108,6 +110,7 @@ class Peers:
         peer.has_filter = renew.has_filter
         peer.watchdog = renew.watchdog
         peer.raft_id = renew.raft_id
+        peer.overdue = renew.overdue
         return peer
 
     def reset_if_replaced(self, name: NodeName, raft_id: int) -> None:

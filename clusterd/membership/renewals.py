@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck, Saved
+from clusterd.model.helper import Helper
 from clusterd.model.names import NodeName
 
 MAX_TRACKED_RENEWALS = 100
@@ -47,6 +48,12 @@ class Renewals:
         self.saved: Saved | None = None
         self.stalled: tuple[NodeName, ...] = ()
         self.has_stale_view = False
+        self.overdue: frozenset[Helper] = frozenset()
+
+    def set_overdue(self, helper: Helper, *, is_overdue: bool) -> None:
+        """Add a helper to `overdue`, or remove it."""
+        if is_overdue != (helper in self.overdue):
+            self.overdue ^= {helper}
 
     @property
     def version(self) -> str:
@@ -126,6 +133,7 @@ class Renewals:
             covers_remotes=covers_remotes,
             stalled=self.stalled,
             has_stale_view=self.has_stale_view,
+            overdue=self.overdue,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

@@ -6,6 +6,7 @@ exclusive resources, is valid.
 
 from dataclasses import dataclass
 
+from clusterd.model.helper import Helper
 from clusterd.model.names import NodeName
 from clusterd.node.settings import NodeSettings
 from clusterd.state.local_view import LocalView
@@ -35,6 +36,8 @@ class Facts:
     term: int
     stalled: frozenset[NodeName]
     """The members, this node included, that send heartbeats but get no log."""
+    overdue: dict[NodeName, frozenset[Helper]]
+    """The helper processes that each member, this node included, is waiting for."""
 
 
 def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:

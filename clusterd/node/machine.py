@@ -24,6 +24,7 @@ from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeChange
+from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -49,6 +50,7 @@ from clusterd.node.effects import (
 )
 from clusterd.node.facts import Facts
 from clusterd.node.fencing import FencingDriver
+from clusterd.node.helper_watch import PlannerWatch
 from clusterd.node.inputs import (
     Batch,
     ClientRequest,
@@ -172,6 +174,7 @@ class NodeMachine:
         self._is_caught_up = False
         self._last_restored = restored.entries[-1].index if restored.entries else 0
         self._coordinator = CoordinatorMachine(settings.name)
+        self._planner = PlannerWatch()
         self._fencing = FencingDriver(rng)
         self._takeover = TwoNodeTakeover(self._driver, rng)
         self._fence_agents: frozenset[AgentName] = frozenset()
@@ -257,6 +260,7 @@ class NodeMachine:
             heard_ages=self._membership.peers.ages(others, now),
             term=self._driver.term,
             stalled=self._membership.stalled_members(now),
+            overdue=self._membership.overdue_helpers(now),
         )
 
     @property
@@ -403,14 +407,13 @@ class NodeMachine:
                 self._host.on_guard(event)
                 return self._renew_lease()
             case Planned(correlation_id=correlation_id, transition=transition):
+                self._planner.on_plan(correlation_id, self._now)
                 context = self._context()
                 return self._route_coordinator_effects(
                     self._coordinator.planned(correlation_id, transition, context)
                 )
-            case PlanFailed(correlation_id=correlation_id, error=error):
-                return self._route_coordinator_effects(
-                    self._coordinator.plan_failed(correlation_id, error)
-                )
+            case PlanFailed():
+                return self._on_plan_failed(event)
             case FenceAgentAnswered(run=run, answer=answer):
                 context = self._context()
                 caller = self._takeover if self._takeover.is_active else self._fencing
@@ -429,6 +432,20 @@ class NodeMachine:
                 return []  # Only a remote member gets these.
             case _:
                 assert_never(event)
+
+    def _on_plan_failed(self, failed: PlanFailed) -> list[Effect]:
+        """Plan again; if new planners fail too, let another node coordinate."""
+        number = failed.correlation_id
+        wanted = self._coordinator.plan_failed(number, failed.error)
+        effects = self._route_coordinator_effects(wanted)
+        online = [e for e in self.state.full_members if e.state is MemberState.ONLINE]
+        if self._planner.on_failure(number) and self._driver.transfer_leadership(
+            among=online
+        ):
+            text = "the scheduler process keeps failing; transferring leadership"
+            note = Note(name="planner-unusable", level=Level.ERROR, text=text)
+            effects.append(LogNote(note=note))
+        return effects
 
     def _is_remote(self, node: NodeName) -> bool:
         member = self.state.member(node)
@@ -502,6 +519,8 @@ class NodeMachine:
             self._membership.remote_silence.note_listening(self._now)
         if self._driver.is_leader:
             self._watch_replication()
+        is_overdue = self._planner.is_overdue(self._now)
+        self._membership.set_overdue(Helper.PLANNER, is_overdue=is_overdue)
         renewals = self._membership.tick(self._now)
         if renewals and self._driver.is_leader:
             self._driver.send_heartbeats()
@@ -705,6 +724,7 @@ class NodeMachine:
         self._retime_ticker()
         self._proposer.drop_coordinator_commands()
         self._remote_sweep = RemoteSweep()
+        self._planner.on_leadership_change()
         self._membership.log_progress = LogProgress(self._now)
         self._membership.stalled = ()
         if not term:
@@ -746,6 +766,7 @@ class NodeMachine:
                 case coordinator_effects.Propose(command=command):
                     self._proposer.submit_coordinator_command(command, self._now)
                 case coordinator_effects.Plan():
+                    self._planner.on_request(each.correlation_id, each.state, self._now)
                     request = RequestPlan(
                         correlation_id=each.correlation_id,
                         state=each.state,

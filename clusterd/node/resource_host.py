@@ -6,6 +6,7 @@ comes from and in how results reach the Raft log.
 
 from collections.abc import Callable
 from dataclasses import replace
+from math import inf
 from typing import TypeAlias
 
 from clusterd.executor import effects as executor_effects
@@ -20,10 +21,14 @@ from clusterd.executor.inputs import (
 from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.executor.machine import ExecutorMachine
 from clusterd.membership.renewals import Renewals
+from clusterd.model.helper import Helper
+from clusterd.model.membership import MemberState
+from clusterd.model.note import Level, Note
 from clusterd.model.result import NOTICED, OperationResult
 from clusterd.model.status import Operation
 from clusterd.node.effects import Effect, LogNote
 from clusterd.node.file_gate import FileGate
+from clusterd.node.helper_watch import REPORT_AFTER, RUNNER_OUTAGE_MAX, RunnerWatch
 from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
 from clusterd.node.lease import LeaseHolder
 from clusterd.node.operations import OperationInbox
@@ -63,6 +68,8 @@ class ResourceHost:
         self.files = FileGate()
         self.lease = LeaseHolder(settings.name, settings.timing, now)
         self._executor_at: float | None = None
+        self._runner = RunnerWatch(now)
+        self._guard_overdue_at = inf if settings.is_witness else now + REPORT_AFTER
         self._now = now
         self._wall = 0.0
 
@@ -85,6 +92,9 @@ class ResourceHost:
         match event:
             case RunnerAttached(boot=boot):
                 self._renewals.boot = boot
+                self._runner.on_attached(boot, self._now)
+            case RunnerLost():
+                self._runner.on_lost(self._now)
             case AgentExited():
                 event = self.operations.with_corrected_time(event)
             case Noticed(instance=instance) if self.lease.is_over(
@@ -95,6 +105,7 @@ class ResourceHost:
 
     def on_guard(self, event: GuardInput) -> None:
         """Record an input from the guard."""
+        self._guard_overdue_at = self._now if isinstance(event, GuardStalled) else inf
         match event:
             case GuardAttached():
                 self._renewals.has_filter = event.has_filter
@@ -113,10 +124,39 @@ class ResourceHost:
 
     def renew_lease(self, voters: Voters) -> list[Effect]:
         """Extend the lease from the acknowledgements, or release an ended session."""
+        notes = self._check_helpers()
         holds = self.lease.renew(self._renewals, voters, self._state(), self._now)
         self._renewals.forfeited = self.lease.forfeited
         self._renewals.released = self.lease.released
-        return [*holds]
+        return [*notes, *holds]
+
+    def _check_helpers(self) -> list[Effect]:
+        """Report overdue helpers; give up the session if nothing can be executed.
+
+        Recovery would otherwise wait for this node's operations without a bound.
+        """
+        now, runner, notes = self._now, self._runner, list[Effect]()
+        if runner.is_exhausted(now) and self._delays_others():
+            self.forfeit_session()
+            if runner.give_up():
+                text = (
+                    "the process that runs resource agents has been unusable for"
+                    f" {RUNNER_OUTAGE_MAX:g} s; ending this node's lease, so that its"
+                    " resources fail over"
+                )
+                note = Note(name="runner-unusable", level=Level.ERROR, text=text)
+                notes.append(LogNote(note=note))
+        report = self._renewals.set_overdue
+        report(Helper.RUNNER, is_overdue=runner.is_overdue(now))
+        report(Helper.GUARD, is_overdue=now >= self._guard_overdue_at)
+        return notes
+
+    def _delays_others(self) -> bool:
+        """Tell whether operations are pending here, and another node is online."""
+        state = self._state()
+        return any(e.pending for e in state.status.histories_on(self._name)) and any(
+            e.name != self._name and e.state is MemberState.ONLINE for e in state.hosts
+        )
 
     @property
     def has_unblocked_operations(self) -> bool:

@@ -3,7 +3,10 @@
 A heartbeat (`Renew`) also asks to renew the sending node's lease.
 """
 
+from collections.abc import Sequence
+
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck, Saved
+from clusterd.model.helper import Helper
 from clusterd.model.names import NodeName
 from clusterd.wire.v1 import peers_pb2
 
@@ -29,6 +32,7 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         covers_remotes=renew.covers_remotes,
         stalled=renew.stalled,
         has_stale_view=renew.has_stale_view,
+        overdue=sorted(each.value for each in renew.overdue),
     )
 
 
@@ -53,6 +57,7 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         covers_remotes=wire.covers_remotes,
         stalled=tuple(map(NodeName, wire.stalled)),
         has_stale_view=wire.has_stale_view,
+        overdue=_helpers_from_wire(wire.overdue),
     )
 
 
@@ -129,3 +134,8 @@ def _refusal_from_wire(wire: peers_pb2.Refusal) -> Refusal:
         index=wire.index,
         ack_age=wire.ack_age,
     )
+
+
+def _helpers_from_wire(names: Sequence[str]) -> frozenset[Helper]:
+    """Return the helpers that this version knows."""
+    return frozenset(e for e in Helper if e.value in names) if names else frozenset()

@@ -131,6 +131,7 @@ class RemoteMachine:
             heard_ages=self._links.ages(now),
             term=self._state.term,
             stalled=frozenset([self.settings.name] * self._links.is_stalled(now)),
+            overdue={self.settings.name: self._links.overdue},
         )
 
     def start(self, now: float, wall: float) -> list[Effect]:

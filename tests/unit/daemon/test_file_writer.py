@@ -1,6 +1,7 @@
 """The file writer's order of work, with a machine that only holds a state."""
 
 import asyncio
+import os
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -61,6 +62,22 @@ def test_replay_of_the_log_does_not_bring_an_old_version_back(tmp_path):
 
     asyncio.run(asyncio.wait_for(scenario(), 60))
     assert (tmp_path / "file").read_bytes() == b"new"
+
+
+def test_hanging_read_of_the_index_is_reported_as_a_failed_write(tmp_path):
+    async def scenario():
+        (tmp_path / "data").mkdir()
+        index = replace(Paths(), data=tmp_path / "data").file_index
+        index.parent.mkdir(exist_ok=True)
+        os.mkfifo(index)
+        state = _states(tmp_path / "file")[0]
+        runtime, _writer = _start(tmp_path, state, timeout=0.01)
+        try:
+            return (await asyncio.wait_for(runtime.inputs.get(), 30)).errors
+        finally:
+            index.write_text("{}")
+
+    assert "timed out" in asyncio.run(scenario())[str(tmp_path / "file")]
 
 
 def test_hanging_write_is_reported_as_failed_until_it_ends(tmp_path):

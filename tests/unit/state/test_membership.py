@@ -309,13 +309,16 @@ def test_takeover_records_the_coordinator(log: Log) -> None:
     assert (log.state.coordinator, log.state.term) == (N2, 7)
 
 
-def test_version_that_cannot_read_the_log_may_not_join():
+@pytest.mark.parametrize(
+    ("number", "old", "new"), [(2, "0.1.0", "0.2.0"), (3, "0.2.0", "0.3.0")]
+)
+def test_version_that_cannot_read_the_log_may_not_join(number, old, new):
     log = joined(N1)
-    log.accepted(Finalize(format=FORMAT_2, version="0.2.0"))
+    log.accepted(Finalize(format=number, version=new))
     log.accepted(IssueToken(digest="d", expires_wall=100.0))
-    join = AddMember(token_digest="d", node=N2, address="b:1", version="0.1.0")  # noqa: S106
+    join = AddMember(token_digest="d", node=N2, address="b:1", version=old)  # noqa: S106
 
     reply = log.refused(join)
 
     assert "cannot read this cluster's Raft log" in reply.text
-    log.accepted(replace(join, version="0.2.0"))
+    log.accepted(replace(join, version=new))

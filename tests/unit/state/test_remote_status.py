@@ -12,8 +12,9 @@ from clusterd.model.names import ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.safety.timing import FAST, REMOTE
 from clusterd.state.activity import active_elsewhere
-from clusterd.state.command import SetHold
+from clusterd.state.command import Finalize, SetHold
 from clusterd.state.documents import StatusDocument
+from clusterd.state.formats import FORMAT
 from clusterd.state.held_resources import held_resources
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.views.health import FINDINGS_LISTED, health_document
@@ -136,6 +137,7 @@ def test_pool_has_servers_only_on_the_remote_members_that_run_its_resource() -> 
 
 def test_health_merges_remote_members_and_leaves_them_out_of_votes_and_links() -> None:
     fleet = Fleet(20)
+    fleet.accepted(Finalize(format=FORMAT, version="0.2.0"))
 
     def response(node: str, *, is_punctual: bool = True) -> VitalsResponse:
         vitals = Vitals(

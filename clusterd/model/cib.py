@@ -305,6 +305,8 @@ class HistoryResource:
     """class, provider, type, container, shutdown-lock."""
     operations: tuple[HistoryOp, ...] = ()
     line: int = 0
+    definitions: tuple[Op, ...] = ()
+    """The operations of a removed resource; only a live cluster remembers them."""
 
     def get(self, name: str) -> str | None:
         """Return an XML attribute of the entry, or None."""

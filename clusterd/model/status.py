@@ -11,6 +11,7 @@ from clusterd.model.cib import CibConstraint, Expression
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection
+from clusterd.model.removed import RemovedPrimitive
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.rollout import Rollout
 
@@ -72,6 +73,20 @@ class Move:
     since_wall: float = 0.0
 
 
+_CLONE_META = (
+    "clone",
+    "clone_name",
+    "clone_max",
+    "clone_node_max",
+    "globally_unique",
+    "notify",
+    "promoted_max",
+    "promoted_node_max",
+    "master_max",
+    "master_node_max",
+)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
     """An agent operation for a node, as planned or as committed to the log.
@@ -124,6 +139,11 @@ class Operation:
         return self.meta.get("clone_name", "")
 
     @property
+    def clone_meta(self) -> dict[str, str]:
+        """The meta attributes that describe the instance's clone."""
+        return {name: self.meta[name] for name in _CLONE_META if name in self.meta}
+
+    @property
     def identity(self) -> dict[str, str]:
         """The meta attributes by which an agent tells unique clone instances apart."""
         if self.meta.get("globally_unique") != "true":
@@ -147,8 +167,8 @@ class NodeHistory:
     `last_start`: the last successful start, or the probe that found it running. Its
     digest identifies the parameters in use.
 
-    `started`: the operation behind `last_start`. It supplies the agent and parameters
-    for stopping a resource that is no longer configured.
+    `started`: the operation behind `last_start`, or a start whose result was lost. It
+    supplies the agent, parameters and name for all operations on the running instance.
 
     `failure`: the current failure. A later successful start, stop or probe clears it.
 
@@ -201,6 +221,8 @@ class Status:
     """Sorted by node, name and kind."""
     rollouts: tuple[Rollout, ...] = ()
     """Sorted by clone (log format 2)."""
+    removed: tuple[RemovedPrimitive, ...] = ()
+    """Those that were active at the last configuration change (log format 3)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""

@@ -135,6 +135,22 @@ def needed_by(
     return [ResourceName(e) for e in found if e != name and not e.startswith("#")]
 
 
+def direct_prerequisites(
+    configuration: Configuration,
+) -> dict[str, tuple[ResourceName, ...]]:
+    """Return the primitives that stop directly after each one, without any cycle."""
+    before = _graph(configuration)
+    position = {each: n for n, each in enumerate(_depth_first(before, before))}
+    found: dict[str, dict[ResourceName, None]] = defaultdict(dict)
+    for later, edges in before.items():
+        if later.startswith("#"):
+            continue
+        for earlier in (each for edge in edges for each in before[edge]):
+            if position[earlier] < position[later]:
+                found[earlier][ResourceName(later)] = None
+    return {name: tuple(each) for name, each in found.items()}
+
+
 def _graph(configuration: Configuration) -> dict[str, list[str]]:
     """Return what stops before each vertex.
 

@@ -1,40 +1,22 @@
-"""Decide from operation results if a resource may be active or promoted on a node.
+"""Decide from operation results where a resource is, or may be, active."""
 
-These checks keep an exclusive resource from running twice, so they are pessimistic: a
-resource counts as stopped only if the node's last result says so.
-"""
-
+from clusterd.model.activity import PROMOTED_CODES
+from clusterd.model.activity import may_be_active as may_be_active  # noqa: PLC0414
+from clusterd.model.activity import may_be_promoted as may_be_promoted  # noqa: PLC0414
 from clusterd.model.exclusive import activating_operation, release_in_force
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.result import ExitCode, OperationResult, Outcome
+from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
 from clusterd.state.hosts import hosts_of
 from clusterd.state.replicated import Replicated
-
-_SURELY_STOPPED = (
-    ExitCode.NOT_RUNNING,
-    ExitCode.NOT_INSTALLED,
-    ExitCode.BAD_ARGUMENTS,  # As Pacemaker reads a probe (HIS-43).
-)
-
-_PROMOTED = (ExitCode.PROMOTED, ExitCode.PROMOTED_FAILED, ExitCode.PROMOTED_DEGRADED)
-
-
-def may_be_active(history: NodeHistory) -> bool:
-    """Tell whether the primitive may be active on the node of `history`."""
-    if any(each.operation != "monitor" for each in history.pending):
-        return True
-    # Without a result the state is unknown: either a probe is pending, or a monitor was
-    # dispatched by a plan made before the node's history was reset.
-    return history.last is None or not _proves_stopped(history.last)
 
 
 def reset_for_probe(history: NodeHistory) -> NodeHistory | None:
     """Return the part of a history to keep when the node is probed again, or None.
 
-    If the primitive is removed from the configuration first, there will be no probe. It
-    may still be running, so its start operation is kept in order to stop it.
+    It may still be running, so its start operation is kept: the probe needs the same
+    parameters and name, and so does the stop if the primitive is removed first.
     """
     operation = activating_operation(history)
     if operation is None or not may_be_active(history):
@@ -74,34 +56,8 @@ def is_promoted(history: NodeHistory | None) -> bool:
         return False
     last = history.last
     if last.operation == "monitor":
-        return last.code in _PROMOTED
+        return last.code in PROMOTED_CODES
     return last.operation == "promote" and not last.is_failure
-
-
-def may_be_promoted(history: NodeHistory | None) -> bool:
-    """Tell whether the instance may be promoted on the node of `history`.
-
-    `history` None means that the node was never probed.
-    """
-    if history is None or history.last is None:
-        return True
-    changes = any(each.operation in ("promote", "demote") for each in history.pending)
-    seen = any(each.code in _PROMOTED for each in history.monitors.values())
-    return changes or seen or _left_promoted(history.last)
-
-
-def _left_promoted(last: OperationResult) -> bool:
-    match last.operation:
-        case "start":
-            return False  # Even a failed start does not promote.
-        case "demote":
-            return last.is_failure
-        case "monitor" if last.outcome is Outcome.DONE:
-            return last.code in _PROMOTED
-        case "monitor" | "stop":
-            return not _proves_stopped(last)
-        case _:
-            return True
 
 
 def promoted_elsewhere(
@@ -143,15 +99,3 @@ def active_elsewhere(
         if release not in member.cleared:
             return member.name
     return None
-
-
-def _proves_stopped(last: OperationResult) -> bool:
-    if last.operation == "monitor" and last.code is ExitCode.NOT_INSTALLED:
-        # This includes a missing agent, where nothing was executed: a package that is
-        # missing on one node must not stop the resource everywhere.
-        return last.outcome in (Outcome.DONE, Outcome.ERROR)
-    if last.outcome is not Outcome.DONE:
-        return False
-    if last.operation == "stop":
-        return last.code is ExitCode.SUCCESS
-    return last.operation == "monitor" and last.code in _SURELY_STOPPED

@@ -139,7 +139,8 @@ def restore(state: Replicated, command: Restore) -> tuple[Replicated, Reply]:
     changed = keep_used_agents(state, changed)
     text = f"backup of cluster {saved.cluster} restored"
     event = entry("restored", text, command.wall, author=command.author)
-    return accept(after_configuration_change(changed), event, detail=changed.version)
+    changed = after_configuration_change(changed, state.configuration)
+    return accept(changed, event, detail=changed.version)
 
 
 def confirm_restore(

@@ -26,6 +26,7 @@ from clusterd.state.history import accept, entry
 from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers import api_records
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
+from clusterd.state.removed import remember_removed
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import (
     Accepted,
@@ -90,7 +91,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
             each for each in state.api_balancers if each.name not in command.adopted
         ),
     )
-    changed = after_configuration_change(changed)
+    changed = after_configuration_change(changed, state.configuration)
     event = entry(
         "configured",
         f"configuration v{version.version}",
@@ -101,8 +102,9 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
     return accept(changed, event, detail=version.version)
 
 
-def after_configuration_change(state: Replicated) -> Replicated:
-    """Bring the status in line with a configuration that was just installed."""
+def after_configuration_change(state: Replicated, old: Configuration) -> Replicated:
+    """Bring the status in line with the configuration that has just replaced `old`."""
+    state = remember_removed(state, old)
     return suspend_for_maintenance(
         inherit_from_removed(drop_unconfigured_needs(end_pauses(state)))
     )
@@ -137,6 +139,7 @@ def set_api_balancer(
     changed = replace(state, api_balancers=tuple(records.values()))
     if new != state.configuration:
         changed = replace(changed, configuration=new)
+        changed = remember_removed(changed, state.configuration)
         changed = suspend_for_maintenance(inherit_from_removed(changed))
     event = entry(
         "load-balancer",

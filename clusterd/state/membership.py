@@ -19,7 +19,7 @@ from clusterd.state.command import (
     SetVote,
     TakeOver,
 )
-from clusterd.state.formats import FORMAT_2, with_format
+from clusterd.state.formats import FORMAT_2, FORMAT_3, with_format
 from clusterd.state.held_resources import held_resources
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.join_claims import check_remote_address
@@ -199,7 +199,10 @@ def _readmit_online(
     # After a reboot nothing is running, which is not a resource failure.
     changed = _reset_node_history(state, member, command.boot, clear_fail_counts=True)
     changed = _end_reboot_holds(changed, member, command.boot)
-    changed = drop_node_attributes(changed, member.name)
+    has_rebooted = machine_boot_id(member.boot) != machine_boot_id(command.boot)
+    if has_rebooted or state.format < FORMAT_3:
+        # Otherwise the resources still run, and their promotion scores still hold.
+        changed = drop_node_attributes(changed, member.name)
     event = entry(
         "runner-anew",
         f"the process that runs resource agents on {member.name} restarted",

@@ -5,7 +5,7 @@ operation history.
 
 The running resource then appears to have outdated parameters, so the scheduler restarts
 it and its dependents in one transition. The next start records a fresh digest. The
-restart therefore completes even if the client disconnects.
+restart therefore completes even if the client disconnects or the node is probed again.
 """
 
 from dataclasses import replace
@@ -13,8 +13,9 @@ from dataclasses import replace
 from clusterd.model.names import history_name
 from clusterd.model.result import OperationResult
 from clusterd.model.status import RELOAD_ASKED, RESTART_ASKED, NodeHistory
-from clusterd.state.activity import is_active
+from clusterd.state.activity import is_active, may_be_active
 from clusterd.state.command import Restart
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
@@ -28,10 +29,8 @@ def restart(state: Replicated, command: Restart) -> tuple[Replicated, Reply]:
         text = f'no resource "{command.resource}"'
         return state, Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
     history = {
-        key: _mark_outdated(each, is_reload=command.is_reload)
-        if history_name(each.instance) in names
-        and command.node in (None, each.node)
-        and is_active(each)
+        key: _mark_outdated(each, state.format, is_reload=command.is_reload)
+        if history_name(each.instance) in names and command.node in (None, each.node)
         else each
         for key, each in state.status.history.items()
     }
@@ -59,9 +58,24 @@ def can_reload(history: NodeHistory) -> bool:
     return start is not None and "/" in start.digest
 
 
-def _mark_outdated(history: NodeHistory, *, is_reload: bool) -> NodeHistory:
+def keep_request(history: NodeHistory, probe: OperationResult) -> OperationResult:
+    """Return the result of a probe, with the mark of a request that is still open."""
+    digest = history.started.digest if history.started else ""
+    return replace(probe, digest=digest) if digest.startswith(RESTART_ASKED) else probe
+
+
+def _mark_outdated(
+    history: NodeHistory, log_format: int, *, is_reload: bool
+) -> NodeHistory:
     """Invalidate the recorded digests; the resource still counts as running."""
-    if is_reload and not can_reload(history):
+    started = history.started
+    if log_format >= FORMAT_3 and started is not None and may_be_active(history):
+        # Only this digest outlasts a probe, which may already be due.
+        if is_reload and "/" not in started.digest:
+            return history
+        digest = _marked(started.digest, is_reload=is_reload)
+        history = replace(history, started=replace(started, digest=digest))
+    if not is_active(history) or (is_reload and not can_reload(history)):
         return history
     return replace(
         history,
@@ -75,6 +89,8 @@ def _with_restart_digest(
 ) -> OperationResult | None:
     if result is None:
         return None
-    kept = result.digest.partition("/")[2]
-    digest = RELOAD_ASKED + kept if is_reload else RESTART_ASKED
-    return replace(result, digest=digest)
+    return replace(result, digest=_marked(result.digest, is_reload=is_reload))
+
+
+def _marked(digest: str, *, is_reload: bool) -> str:
+    return RELOAD_ASKED + digest.partition("/")[2] if is_reload else RESTART_ASKED

@@ -4,16 +4,17 @@ from dataclasses import replace
 
 from clusterd.model.agent import RELOAD
 from clusterd.model.backoff import is_missing_software
+from clusterd.model.exclusive import activating_operation
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Suspension
 from clusterd.model.result import NOTICED, ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
-from clusterd.state.activity import is_active, reset_for_probe
+from clusterd.state.activity import is_active, may_be_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
 from clusterd.state.fail_counts import clear_count, count_failure, count_success
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.operations import with_history
 from clusterd.state.protection import after_result
@@ -21,6 +22,7 @@ from clusterd.state.reloads import after_reload, is_refused_reload
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.resource_state import parts_of
+from clusterd.state.restart import keep_request
 
 NOTIFY = "notify"
 """The clone notification action, whose result never changes the state."""
@@ -143,6 +145,8 @@ def _apply_result(
             # Of a resource that is known to run, this does not mean that it stopped.
             result = replace(result, code=ExitCode.GENERIC_ERROR)
         new = _apply_one_off(history, result)
+        if state.format >= FORMAT_3:
+            new = _keep_start(history, new, result)
         if new.protection is not None:
             new = replace(new, protection=after_result(new, result))
     state = replace(state, status=with_history(state.status, new))
@@ -236,6 +240,22 @@ def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory
     return replace(new, last_start=result, started=started, refused_reload=None)
 
 
+def _keep_start(
+    old: NodeHistory, new: NodeHistory, result: OperationResult
+) -> NodeHistory:
+    """Complete `new` with what is still true of the instance that may be running."""
+    operation = _pending(old, result)
+    if operation is None:
+        return new
+    if result.outcome is Outcome.LOST and operation is activating_operation(old):
+        return replace(new, started=operation, last_start=None)
+    if not result.is_probe or new.started is not operation:
+        return new
+    found = keep_request(old, result)
+    started = replace(operation, digest=found.digest)
+    return replace(new, last=found, last_start=found, started=started)
+
+
 def _pending(history: NodeHistory, result: OperationResult) -> Operation | None:
     """Return the pending operation that `result` answers, or None."""
     return next(
@@ -302,7 +322,21 @@ def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
     if history.pending or runs_well:
         return replace(history, failure=None, last_failure=None, refused_reload=None)
     is_configured = state.configuration.top_of(history_name(history.instance))
-    if history.protection is not None and is_configured:
-        # Its release class holds until the probe's result.
-        return reset_for_probe(history)
-    return None
+    # Its release class holds until the probe's result.
+    is_protected = history.protection is not None and bool(is_configured)
+    kept = reset_for_probe(history)
+    if state.format < FORMAT_3:
+        return kept if is_protected else None
+    if kept is None or not _is_beyond_probing(history):
+        return kept
+    return replace(kept, started=None) if is_protected else None
+
+
+def _is_beyond_probing(history: NodeHistory) -> bool:
+    """Tell whether the agent has only failed since the history was last reset.
+
+    The parameters of the start may no longer work, for example for want of a secret. A
+    cleanup then gives them up, or there would be no way out.
+    """
+    has_failed = history.failure is not None and may_be_active(history)
+    return has_failed and history.last_start is None

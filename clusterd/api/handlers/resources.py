@@ -39,6 +39,7 @@ from clusterd.state.command import (
 )
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.load_balancers.waits import DrainWaits
+from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.restart import can_reload
@@ -228,7 +229,11 @@ def cleanup(request: Request, state: Replicated, now_wall: float) -> Change:
     """Clear failures, so that resources are probed again and retried."""
     arguments = Arguments(request.args)
     node = arguments.node("node", state)
-    resource = arguments.resource("resource", state)
+    removed = {history_name(each.instance) for each in removed_histories(state)}
+    name = arguments.optional_text("resource")
+    resource = (
+        ResourceName(name) if name in removed else arguments.resource("resource", state)
+    )
     clean = CleanUp(resource=resource, node=node, author=request.author, wall=now_wall)
     what = resource or "all resources"
     where = f" on {node}" if node else ""

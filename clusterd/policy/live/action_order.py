@@ -13,7 +13,9 @@ from heapq import heapify, heappop, heappush
 from clusterd.model.reason import Reason
 from clusterd.policy.live.address_conflicts import conflict_orderings
 from clusterd.policy.live.context import DecisionContext
+from clusterd.policy.live.exclusion import Exclusions
 from clusterd.policy.live.pending import Change, PendingOperation, PendingOperations
+from clusterd.policy.live.removed_order import removed_orderings
 from clusterd.policy.live.retries import pause_reason
 from clusterd.policy.world.action import Action, Edge
 from clusterd.policy.world.order_flags import ORDERED, SERIALIZE
@@ -53,6 +55,8 @@ def order_actions(context: DecisionContext) -> ActionOrder:
     }
     for action, fencing in _ended_by_fencing(context, tuple(inputs)):
         inputs[action] = (*inputs[action], fencing)
+    for action, stop in removed_orderings(context, tuple(inputs)):
+        inputs[action] = (*inputs[action], stop)
     action_order = ActionOrder()
     for action, stop in conflict_orderings(context, tuple(inputs)):
         if action.task == "monitor":
@@ -211,6 +215,7 @@ class _RunnableFilter:
     inputs: Inputs
     action_order: ActionOrder
     pending: PendingOperations = field(init=False)
+    exclusions: Exclusions = field(init=False)
     carried: dict[Action, list[PendingOperation]] = field(default_factory=dict)
     """The pending operations that an action's successors must wait for."""
     behind: dict[Action, tuple[Action, ...]] = field(default_factory=dict)
@@ -218,6 +223,7 @@ class _RunnableFilter:
 
     def __post_init__(self) -> None:
         self.pending = PendingOperations(context=self.context)
+        self.exclusions = Exclusions(self.context, self.inputs)
 
     def select(self, ordered: list[Action]) -> list[Action]:
         """Return the runnable actions and placeholders, keeping their order."""
@@ -245,7 +251,7 @@ class _RunnableFilter:
             if first not in self.inputs and not self.pending.before(first):
                 text = f"{describe(self.context, first)} is not possible"
                 return Reason(text=text, rule="ORD-83")
-        return pause_reason(self.context, action)
+        return pause_reason(self.context, action) or self.exclusions.reason(action)
 
     def _waiting_before(self, action: Action) -> tuple[Action, ...]:
         found: dict[Action, None] = {}

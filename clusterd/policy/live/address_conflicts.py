@@ -83,7 +83,7 @@ def conflict_orderings(
                 outdated.conflicts_with(successor)
                 or outdated.is_replaced_in(context.clones.get(successor.name))
             ):
-                yield action, _stop(context, outdated)
+                yield action, stop_action(context, outdated.leaf, outdated.node)
 
 
 def outdated_primitives(context: DecisionContext) -> frozenset[ResourceName]:
@@ -137,13 +137,12 @@ def _confirming_monitors(history: NodeHistory) -> Iterator[Operation]:
             yield operation
 
 
-def _stop(context: DecisionContext, outdated: _OutdatedInstance) -> Action:
-    """Return the stop of the conflicting instance, or an unrunnable placeholder.
+def stop_action(context: DecisionContext, leaf: Resource, node: Node) -> Action:
+    """Return the stop of an active instance, or an unrunnable placeholder.
 
     There is no real stop if the resource is unmanaged, or if its stop failed and the
     node cannot be fenced.
     """
-    leaf, node = outdated.leaf, outdated.node
     for action in leaf.actions:
         is_its = action.task == "stop" and action.node is node
         if is_its and (not action.pseudo or context.needs_fencing(node)):

@@ -21,7 +21,7 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeKind
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.membership import Member, MemberState
-from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, Primitive
 from clusterd.model.result import OperationResult
 from clusterd.model.status import NodeHistory
@@ -39,12 +39,15 @@ from clusterd.policy.live.cib_history import (
     history_resource,
     recorded_operation,
 )
-from clusterd.policy.live.cib_operations import operation_defaults
+from clusterd.policy.live.cib_operations import (
+    configured_operations,
+    operation_defaults,
+)
 from clusterd.policy.live.cib_rollouts import (
     with_local_parameter_errors,
     without_waiting_changes,
 )
-from clusterd.policy.live.fencing import is_surely_stopped, may_fence
+from clusterd.policy.live.fencing import is_surely_stopped, may_fence, may_fence_for
 from clusterd.policy.live.holds import maintenance, settings_of, standby
 from clusterd.policy.live.notation import Pair, block, blocks, boolean, score
 from clusterd.policy.live.remote_members import (
@@ -152,7 +155,10 @@ def _node_states(state: ClusterState, names: list[NodeName]) -> Iterator[NodeSta
         yield NodeState(
             attributes={"id": name, "uname": name, **presence},
             transient=(*_failures(state, name), *block(f"{name}-status", transient)),
-            resources=_history_resources(member, histories, primitives, leased),
+            resources=tuple(
+                each if each.id in primitives else _with_definitions(state, each)
+                for each in _history_resources(member, histories, primitives, leased)
+            ),
         )
 
 
@@ -192,6 +198,15 @@ def _history_resources(
             else recorded_operation(history) is not None
         )
     )
+
+
+def _with_definitions(state: ClusterState, entry: HistoryResource) -> HistoryResource:
+    """Give a removed resource its stop, which fails as that of a configured one."""
+    name = history_name(InstanceName(entry.id))
+    specs = next((e.operations for e in state.status.removed if e.name == name), ())
+    fences = may_fence(state) and may_fence_for(state, name)
+    definitions = configured_operations(name, specs, may_fence=fences)
+    return replace(entry, definitions=definitions)
 
 
 def _restart_if_lease_changed(history: NodeHistory, *, is_leased: bool) -> NodeHistory:

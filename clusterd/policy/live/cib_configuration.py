@@ -229,7 +229,9 @@ class _Writer:
                 {**primitive.utilization, **self.needs.get(name, {})}.items(),
                 ((each.when, each.utilization) for each in primitive.rules),
             ),
-            operations=configured_operations(primitive, may_fence=fences),
+            operations=configured_operations(
+                name, primitive.operations, may_fence=fences
+            ),
         )
 
 

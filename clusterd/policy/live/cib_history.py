@@ -52,7 +52,8 @@ def history_resource(
     name = history_name(history.instance)
     agent = primitive.agent if primitive is not None else recorded_agent(history)
     return HistoryResource(
-        id=name,
+        # Each removed clone instance has a role and failures of its own.
+        id=name if primitive is not None else history.instance,
         attributes={
             "class": agent.pacemaker_class,
             "provider": agent.provider,
@@ -94,14 +95,25 @@ def results_in_order(history: NodeHistory) -> Iterator[tuple[str, OperationResul
     older, start = history.last_failure, history.last_start
     if older is not None and older not in recent and older != history.failure:
         yield "last_failure_0", older
-    if start is not None and start not in recent and start != history.failure:
+    if start in recent or start == history.failure:
+        start = None
+    # Without a start, only entries after a demotion are checked for changes (HIS-102).
+    is_late = start is not None and start.is_probe and _is_demoted(history)
+    if start is not None and not is_late:
         yield "last_start_0", start
     if history.last is not None:
         yield "last_failure_0" if history.last == older else "last_0", history.last
+    if start is not None and is_late:
+        yield "last_start_0", replace(start, code=ExitCode.SUCCESS)
     for each in monitors:
         yield f"{each.operation}_{milliseconds(each.interval)}", each
     if history.failure is not None and history.failure not in recent:
         yield "last_failure_0", history.failure
+
+
+def _is_demoted(history: NodeHistory) -> bool:
+    last = history.last
+    return last is not None and last.operation == "demote" and not last.is_failure
 
 
 @dataclass(slots=True, kw_only=True)

@@ -3,11 +3,12 @@
 Scheduler rules: INP-90 to INP-94.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from clusterd.model.cib import Block, Op
 from clusterd.model.configuration import Configuration
-from clusterd.model.resource import OnFail, OperationSpec, Primitive, Ruled
+from clusterd.model.names import ResourceName
+from clusterd.model.resource import OnFail, OperationSpec, Ruled
 from clusterd.policy.live.notation import Choice, Pair, blocks, boolean, duration, role
 
 _ON_FAIL_NAME = "on-fail"
@@ -15,17 +16,19 @@ _STOP_ON_FAIL_WITHOUT_FENCING = (OnFail.IGNORE, OnFail.BLOCK)
 """The only possible responses to a failed stop without fencing (HIS-61, HIS-64)."""
 
 
-def configured_operations(primitive: Primitive, *, may_fence: bool) -> tuple[Op, ...]:
+def configured_operations(
+    name: ResourceName, specs: Iterable[OperationSpec], *, may_fence: bool
+) -> tuple[Op, ...]:
     """Return the configured operations, always including a stop.
 
     Unless `may_fence`, a failed stop blocks and `on-fail: fence` becomes `stop`
     (HIS-62).
     """
-    listed = list(primitive.operations)
+    listed = list(specs)
     if not any(each.name == "stop" and not each.interval for each in listed):
         listed.append(OperationSpec(name="stop", timeout=0.0))
     return tuple(
-        _op(f"{primitive.name}-{spec.name}-{number}", spec, may_fence=may_fence)
+        _op(f"{name}-{spec.name}-{number}", spec, may_fence=may_fence)
         for number, spec in enumerate(listed)
     )
 

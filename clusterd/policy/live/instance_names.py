@@ -19,6 +19,7 @@ from clusterd.model.names import (
     history_name,
     instance_name,
 )
+from clusterd.model.result import Outcome
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
@@ -56,6 +57,12 @@ def _numbers(
                     if instance not in taken.values():
                         taken.setdefault(number, instance)
     numbers = {instance: number for number, instance in taken.items()}
+    for node, number in _unprobed_numbers(state, w, clone):
+        # The instance may still run there. If not, it starts with the same number.
+        successors = (e for e in clone.children if _is_assigned_to(e, node))
+        instance = next((each for each in successors if each not in numbers), clone)
+        if taken.setdefault(number, instance) is instance is not clone:
+            numbers[instance] = number
     candidates: Iterator[int] = count()
     if is_independent:
         ids = {each.name: each.raft_id for each in state.members if each.is_remote}
@@ -73,6 +80,27 @@ def _numbers(
         if instance not in numbers:
             numbers[instance] = next(free)
     return numbers
+
+
+def _is_assigned_to(instance: Resource, node: Node) -> bool:
+    return any(each.assigned_node is node for each in instance.leaves())
+
+
+def _unprobed_numbers(
+    state: ClusterState, w: World, clone: Resource
+) -> Iterator[tuple[Node, int]]:
+    """Yield the numbers of instances that were started and await a probe."""
+    parts = clone.children[0].leaves() if clone.children else ()
+    for name in (history_name(InstanceName(each.id)) for each in parts):
+        for place in state.status.nodes_with(name):
+            node, history = w.node(place), state.status.of(place, name)
+            if node is None or not node.online or history is None:
+                continue
+            last, started = history.last, history.started
+            is_unknown = last is None or last.outcome is Outcome.LOST
+            digits = started.instance.partition(":")[2] if started else ""
+            if is_unknown and digits.isdecimal():
+                yield node, int(digits)
 
 
 def _recorded_numbers(

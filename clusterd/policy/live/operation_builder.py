@@ -4,19 +4,21 @@ Parameters, options and timeouts are the scheduler's resolved values (INP-85, IN
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
-from clusterd.model.agent import RELOAD, AgentName
+from clusterd.model.agent import RELOAD
 from clusterd.model.cib import Op
 from clusterd.model.exclusive import ORPHAN_POLICY
 from clusterd.model.names import NodeName
 from clusterd.model.replicas import numbered_name
-from clusterd.model.resource import Clone, Primitive
+from clusterd.model.resource import Clone, OperationSpec, Primitive
 from clusterd.model.status import RELOAD_ASKED, NodeHistory, Operation, monitor_key
-from clusterd.policy.digest import digest_of, resolve_operation
-from clusterd.policy.live.cib_history import recorded_operation
+from clusterd.policy.digest import digest_of, is_same, resolve_operation
+from clusterd.policy.history.digest import DigestMatch
+from clusterd.policy.live.cib_history import CHANGED, recorded_operation
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.live.notation import Pair, boolean
+from clusterd.policy.live.started import StartedInstance, started_instance
 from clusterd.policy.unpack.values import is_true
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.node import Node
@@ -24,7 +26,9 @@ from clusterd.policy.world.resource import Resource
 
 _EXPECTED = "op_target_rc"
 _NOTIFIED_TASKS = ("notify", "start", "stop", "promote", "demote")
-_UPDATING_TASKS = ("start", "migrate_from", RELOAD)
+_STARTING_TASKS = ("start", "migrate_from")
+_UPDATING_TASKS = (*_STARTING_TASKS, RELOAD)
+_ENDING_TASKS = ("stop", "demote")
 
 
 def build_operation(context: DecisionContext, action: Action) -> Operation | None:
@@ -56,23 +60,30 @@ class _OperationBuilder:
         context, action, name = self.context, self.action, base_name(self.resource)
         loss_policy = context.loss_policies.get(name, ORPHAN_POLICY)
         exclusive = loss_policy is not None and loss_policy.is_leased
-        resolved = self._primitive()
         spec = resolve_operation(
             context.world, self.resource, self.node, action.task, action.interval
         )
+        started = started_instance(context, self.resource, self.node)
+        resolved, digest = self._definition(started, spec)
         # A removed resource uses the agent and parameters that started it.
         recorded = None
         if resolved is None and self.history is not None:
             recorded = recorded_operation(self.history)
         source = resolved or recorded
         described = context.primitives.get(name) or recorded
-        # A reload's digest replaces that of the start, so its own parameters stay out.
-        counted = None if action.task == RELOAD else spec
+        instance, meta = context.name(self.resource), dict(self._meta())
+        start = started.start if started else recorded
+        if start is not None and not self._follows(_STARTING_TASKS):
+            instance = start.instance
+            if action.is_probe or action.task in _ENDING_TASKS:
+                meta |= start.clone_meta
+            elif "clone" in meta:
+                meta["clone"] = start.meta.get("clone", meta["clone"])
         return Operation(
             operation_id="",
             node=NodeName(self.node.name),
             session=0,
-            instance=context.name(self.resource),
+            instance=instance,
             operation=action.task,
             interval=spec.interval,
             timeout=int(action.meta["timeout"]) / 1000,
@@ -80,48 +91,55 @@ class _OperationBuilder:
             expected=int(action.meta.get(_EXPECTED, "0")),
             agent=str(source.agent) if source else "",
             params={**source.params, **spec.params} if source else {},
-            meta=dict(self._meta()) | (recorded.identity if recorded else {}),
+            meta=meta,
             exclusive=exclusive,
             release=loss_policy.release.value if loss_policy and exclusive else "",
             watch=is_true(self.resource.meta.get("events", "true")),
-            digest=digest_of(resolved, counted) if resolved else "",
+            digest=digest,
             private=described.private if described else (),
         )
 
-    def _primitive(self) -> Primitive | None:
-        """Return the agent and parameters to use; None if the resource was removed.
+    def _definition(
+        self, started: StartedInstance | None, spec: OperationSpec
+    ) -> tuple[Primitive | None, str]:
+        """Return the agent and parameters to use, and the digest; None if removed.
 
-        An instance in a rollout keeps its old ones until it is started or reloaded.
-        So does one on a remote member that may no longer run it, nor learn new ones.
+        A running instance keeps its own until it is started again or reloaded.
         """
-        context, history = self.context, self.history
+        context, action = self.context, self.action
         resolved = context.resolved(self.resource, self.node)
-        started = history.started if history is not None else None
-        is_outdated = context.rollout(self.resource, self.node) is not None
-        keeps = is_outdated and not self._follows_update()
-        keeps |= context.is_excluded(self.resource, self.node)
-        if not (resolved and started and keeps):
-            return resolved
-        own = resolve_operation(
-            context.world, self.resource, self.node, started.operation, 0
-        ).params
-        params = {
-            name: value
-            for name, value in started.params.items()
-            if name not in own or name in resolved.params
-        }
-        return replace(resolved, agent=AgentName.parse(started.agent), params=params)
+        if resolved is None:
+            return None, ""
+        # A reload's digest replaces that of the start, so its own parameters stay out.
+        current = digest_of(resolved, None if action.task == RELOAD else spec)
+        if started is None:
+            return resolved, current
+        # A remote member that may no longer run it must not learn new parameters.
+        is_excluded = context.is_excluded(self.resource, self.node)
+        is_outdated = started.match is not DigestMatch.MATCH
+        if not is_excluded and (not is_outdated or self._follows(_UPDATING_TASKS)):
+            return resolved, current
+        if not action.interval and is_outdated:
+            # The result must show the scheduler that the change is still due.
+            digest = CHANGED if is_same(started.digest, current) else started.digest
+            return started.primitive, digest
+        if is_excluded or context.rollout(self.resource, self.node) is not None:
+            return started.primitive, digest_of(started.primitive, spec)
+        # With another digest, this monitor would be rescheduled without end. A restart
+        # replaces it, but a reload does not.
+        is_reloadable = started.match is DigestMatch.MISMATCH
+        return resolved if is_reloadable else started.primitive, current
 
-    def _follows_update(self) -> bool:
-        """Tell whether the action is a start or reload, or runs after one."""
+    def _follows(self, tasks: tuple[str, ...]) -> bool:
+        """Tell whether the action is one of `tasks`, or runs after one."""
         action = self.action
         task = (
             action.meta["notify_operation"] if action.task == "notify" else action.task
         )
-        if task in ("stop", "demote") or action.is_probe:
+        if task in _ENDING_TASKS or action.is_probe:
             return False
         return any(
-            each.task in _UPDATING_TASKS and each.in_graph and each.node is self.node
+            each.task in tasks and each.in_graph and each.node is self.node
             for each in self.resource.actions
         )
 

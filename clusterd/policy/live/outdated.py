@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from clusterd.model.cib import RecordedDigest
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone
 from clusterd.model.rollout import ROLLOUT_FORMAT, OutdatedInstance, primitive_places
 from clusterd.model.status import RELOAD_ASKED, RESTART_ASKED
-from clusterd.policy.history.digest import DigestMatch, compare_live
+from clusterd.policy.history.digest import DigestMatch
 from clusterd.policy.live.context import DecisionContext, base_name
+from clusterd.policy.live.started import started_instance
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -88,20 +88,12 @@ def _compare(context: DecisionContext, leaf: Resource, node: Node) -> DigestMatc
 
     A restart or reload that the operator requested counts as a match: it does not wait.
     """
-    history = context.history(leaf, node)
-    primitive = context.primitives.get(base_name(leaf))
-    if history is None or history.started is None or primitive is None:
+    started = started_instance(context, leaf, node)
+    if started is None or started.digest == RESTART_ASKED:
         return DigestMatch.MATCH
-    started = history.started
-    digest = started.digest if history.last_start is None else history.last_start.digest
-    if digest == RESTART_ASKED:
-        return DigestMatch.MATCH
-    recorded = RecordedDigest(
-        value=digest, agent=primitive.agent, reloadable=primitive.reloadable
-    )
-    match = compare_live(context.world, leaf, node, recorded, started.operation, 0)
-    is_requested = match is DigestMatch.MISMATCH and digest.startswith(RELOAD_ASKED)
-    return DigestMatch.MATCH if is_requested else match
+    is_reload = started.match is DigestMatch.MISMATCH
+    is_requested = is_reload and started.digest.startswith(RELOAD_ASKED)
+    return DigestMatch.MATCH if is_requested else started.match
 
 
 def _was_outdated(context: DecisionContext, instance: OutdatedInstance) -> bool:

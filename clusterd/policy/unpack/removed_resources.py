@@ -23,6 +23,7 @@ def new_removed(w: World, history: HistoryResource) -> Resource:
         standard=history.get("class") or "",
         provider=history.get("provider") or "",
         type=history.get("type") or "",
+        operations=history.definitions,
         line=history.line,
     )
     if (cib.standard, cib.provider, cib.type) == ("ocf", "pacemaker", "remote"):

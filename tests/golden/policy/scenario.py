@@ -39,6 +39,7 @@ from clusterd.model.resource import (
     Primitive,
     Resource,
     Role,
+    primitives_of,
 )
 from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
@@ -341,6 +342,19 @@ def _record_events(scenario: Scenario, name: str, events: list[str]) -> None:
             node = each.split()[0]
             key = history_key(NodeName(node), ResourceName(name))
             _record_event(scenario, made, " ".join(words[:at]), node, codes, key, words)
+    clones = (each for each in scenario.resources.values() if isinstance(each, Clone))
+    if any(made in primitives_of(each) for each in clones):
+        _number_instances(scenario, made)
+
+
+def _number_instances(scenario: Scenario, made: Primitive) -> None:
+    """Give the starts of a cloned primitive their instance numbers, in node order."""
+    keys = (history_key(NodeName(node), made.name) for node in scenario.members)
+    histories = (scenario.histories.get(key) for key in keys)
+    for number, history in enumerate(e for e in histories if e and e.started):
+        name = InstanceName(f"{made.name}:{number}")
+        started = replace(history.started, instance=name)
+        _store(scenario, replace(history, instance=name, started=started))
 
 
 def _record_event(
@@ -498,7 +512,7 @@ def _find_primitive(scenario: Scenario, name: str) -> Primitive:
 
 
 def _store(scenario: Scenario, history: NodeHistory) -> None:
-    key = history_key(history.node, ResourceName(history.instance))
+    key = history_key(history.node, history_name(history.instance))
     scenario.histories[key] = history
 
 

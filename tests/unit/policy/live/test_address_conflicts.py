@@ -154,7 +154,7 @@ def test_clone_instances_wait_only_for_conflicts_on_their_node() -> None:
     plan = reconfigure(live, clone("news", vip("new", "::1"))).plan()
 
     assert lines(plan)[1:] == [
-        "stop old n2",
+        "stop old:1 n2",
         "probe new:0 n2 after 2",
         "start new:0 n2 after 3",
     ]

@@ -1,0 +1,67 @@
+"""Decide from one node's operation history if a resource may be active or promoted.
+
+These checks keep an exclusive resource from running twice, so they are pessimistic: a
+resource counts as stopped only if the node's last result says so.
+"""
+
+from clusterd.model.result import ExitCode, OperationResult, Outcome
+from clusterd.model.status import NodeHistory
+
+_SURELY_STOPPED = (
+    ExitCode.NOT_RUNNING,
+    ExitCode.NOT_INSTALLED,
+    ExitCode.BAD_ARGUMENTS,  # As Pacemaker reads a probe (HIS-43).
+)
+
+PROMOTED_CODES = (
+    ExitCode.PROMOTED,
+    ExitCode.PROMOTED_FAILED,
+    ExitCode.PROMOTED_DEGRADED,
+)
+
+
+def may_be_active(history: NodeHistory) -> bool:
+    """Tell whether the primitive may be active on the node of `history`."""
+    if any(each.operation != "monitor" for each in history.pending):
+        return True
+    # Without a result the state is unknown: either a probe is pending, or a monitor was
+    # dispatched by a plan made before the node's history was reset.
+    return history.last is None or not _proves_stopped(history.last)
+
+
+def may_be_promoted(history: NodeHistory | None) -> bool:
+    """Tell whether the instance may be promoted on the node of `history`.
+
+    `history` None means that the node was never probed.
+    """
+    if history is None or history.last is None:
+        return True
+    changes = any(each.operation in ("promote", "demote") for each in history.pending)
+    seen = any(each.code in PROMOTED_CODES for each in history.monitors.values())
+    return changes or seen or _left_promoted(history.last)
+
+
+def _left_promoted(last: OperationResult) -> bool:
+    match last.operation:
+        case "start":
+            return False  # Even a failed start does not promote.
+        case "demote":
+            return last.is_failure
+        case "monitor" if last.outcome is Outcome.DONE:
+            return last.code in PROMOTED_CODES
+        case "monitor" | "stop":
+            return not _proves_stopped(last)
+        case _:
+            return True
+
+
+def _proves_stopped(last: OperationResult) -> bool:
+    if last.operation == "monitor" and last.code is ExitCode.NOT_INSTALLED:
+        # This includes a missing agent, where nothing was executed: a package that is
+        # missing on one node must not stop the resource everywhere.
+        return last.outcome in (Outcome.DONE, Outcome.ERROR)
+    if last.outcome is not Outcome.DONE:
+        return False
+    if last.operation == "stop":
+        return last.code is ExitCode.SUCCESS
+    return last.operation == "monitor" and last.code in _SURELY_STOPPED

@@ -1,0 +1,53 @@
+"""Remember how to stop the primitives that a configuration change removes."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from clusterd.model.configuration import Configuration
+from clusterd.model.inheritance import longest_timeout
+from clusterd.model.names import ResourceName, history_name
+from clusterd.model.removed import RemovedPrimitive
+from clusterd.model.resource import OperationSpec, Primitive
+from clusterd.model.status import NodeHistory
+from clusterd.model.stop_plan import direct_prerequisites
+from clusterd.state.activity import may_be_active
+from clusterd.state.formats import FORMAT_3
+from clusterd.state.replicated import Replicated
+
+
+def remember_removed(state: Replicated, old: Configuration) -> Replicated:
+    """Record the primitives of `old` that are gone, and drop obsolete records."""
+    if state.format < FORMAT_3:
+        return state
+    active = {history_name(each.instance) for each in removed_histories(state)}
+    removed = [each for each in state.status.removed if each.name in active]
+    if gone := [each for each in old.primitives() if each.name in active]:
+        prerequisites = direct_prerequisites(old)
+        removed += [
+            RemovedPrimitive(
+                name=each.name,
+                operations=tuple(_stop_operations(old, each)),
+                stops_before=prerequisites.get(each.name, ()),
+            )
+            for each in gone
+        ]
+    if tuple(removed) == state.status.removed:
+        return state
+    return replace(state, status=replace(state.status, removed=tuple(removed)))
+
+
+def removed_histories(state: Replicated) -> Iterator[NodeHistory]:
+    """Yield the histories in which a primitive that was removed may be active."""
+    configured: set[ResourceName] = {e.name for e in state.configuration.primitives()}
+    for each in state.status.history.values():
+        if history_name(each.instance) not in configured and may_be_active(each):
+            yield each
+
+
+def _stop_operations(
+    configuration: Configuration, primitive: Primitive
+) -> Iterator[OperationSpec]:
+    for action in ("stop", "demote"):
+        timeout = longest_timeout(configuration.operation_defaults, primitive, action)
+        spec = primitive.spec_of(action, 0.0) or OperationSpec(name=action)
+        yield replace(spec, timeout=timeout, rules=())

@@ -23,6 +23,7 @@ from clusterd.coordinator.membership import (
 )
 from clusterd.coordinator.notifications import PostNotifications, PreNotifications
 from clusterd.coordinator.progress import TransitionProgress, summary_lines
+from clusterd.coordinator.refusals import RefusalBackoff
 from clusterd.coordinator.remote_scheduling import (
     RemoteScheduler,
     next_hold_expiry,
@@ -37,26 +38,20 @@ from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition
 from clusterd.state.command import (
-    AddMember,
     Backoff,
     ClearHold,
     Command,
-    ConfirmTiming,
     EndFencing,
     EndMove,
     Forget,
     Intend,
-    IssueToken,
     Record,
     Release,
-    ReportProxy,
     SetAttributes,
-    SetDrain,
     SetRollouts,
-    SetTiming,
-    StartFencing,
     TakeOver,
 )
+from clusterd.state.command_table import Replan, properties_of
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.operations import rejection_reason
 from clusterd.state.protection import verifications
@@ -65,10 +60,6 @@ from clusterd.state.replicated import Replicated
 
 PROPOSAL_RETRY = 1.0
 """Seconds after which an uncommitted membership command is proposed again."""
-REFUSED_MAX = 3
-"""Consecutive dispatches with rejected operations before planning backs off."""
-REFUSED_BACKOFF = 1.0
-"""Seconds to back off; a rejected plan would otherwise repeat in a busy loop."""
 DISCARDS_MAX = 2
 """Consecutive outdated plans after which reports of remote members discard no more."""
 LOGGED_CHANGES_MAX = 50
@@ -99,8 +90,7 @@ class CoordinatorMachine:
         self._pre_notifications = PreNotifications()
         self._recheck_wall: float | None = None
         self._wake: float | None = None
-        self._refused = 0
-        self._not_before = 0.0
+        self._refusals = RefusalBackoff()
         self._attributes = AttributeDebouncer()
         self._backoff = BackoffTimers()
         self._rollouts = RolloutTracker()
@@ -139,7 +129,7 @@ class CoordinatorMachine:
         self._dirty = False
         self._recheck_wall = None
         self._wake = None
-        self._refused = 0
+        self._refusals = RefusalBackoff()
         self._rollouts = RolloutTracker()
         self._remotes = RemoteScheduler()
         self._busy_since = None
@@ -163,6 +153,9 @@ class CoordinatorMachine:
         if not self._in_charge:
             return []
         self._proposed.pop(_proposal_key(command), None)
+        is_relevant = properties_of(command).replan is not Replan.NEVER
+        if is_relevant and not isinstance(command, Intend):
+            self._refusals.state_changed()
         effects: list[Effect] = []
         if isinstance(command, Intend) and self._remotes.transitions.is_own(command):
             effects = self._batch_committed(command, context)
@@ -204,10 +197,9 @@ class CoordinatorMachine:
 
     def _count_refusals(self, command: Intend, context: Context) -> list[Effect]:
         refused = [e for e in command.operations if not _was_accepted(context.state, e)]
-        self._refused = self._refused + 1 if refused else 0
-        if self._refused < REFUSED_MAX:
+        self._refusals.count(context.now, is_refused=bool(refused))
+        if not self._refusals.is_repeated:
             return []
-        self._not_before = context.now + REFUSED_BACKOFF
         return [_refusal_note(context.state, refused[0])]
 
     def planned(
@@ -271,8 +263,7 @@ class CoordinatorMachine:
                 return unplanned
             return self._end_moves_and_holds(context)
         self._progress = progress
-        note = _transition_note(progress.name, transition)
-        return [note, *unplanned, *self._dispatch_ready(progress, context)]
+        return [*unplanned, *self._dispatch_ready(progress, context)]
 
     def _main_state(self, context: Context) -> ClusterState:
         view = context.state.view(has_quorum=True, now_wall=context.wall)
@@ -326,6 +317,7 @@ class CoordinatorMachine:
         if self._recheck_wall is not None and context.wall >= self._recheck_wall:
             self._recheck_wall = None
             self._dirty = True
+            self._refusals.state_changed()
         self._remotes.poll(context.state, context.now, context.wall)
         self._wake = self._next_wake(context)
         return [*effects, *self._advance(context)]
@@ -342,6 +334,9 @@ class CoordinatorMachine:
 
     def _needs_new_plan(self, command: Command, context: Context) -> bool:
         """Tell whether a committed command makes a new plan necessary."""
+        replan = properties_of(command).replan
+        if replan is not Replan.CONDITIONAL:
+            return replan is Replan.ALWAYS
         match command:
             case Intend():
                 return not all(
@@ -352,17 +347,11 @@ class CoordinatorMachine:
                 return is_unexpected or _ends_a_timeout(context.state, results)
             case Release() | EndFencing():
                 return self._is_unexpected_release(command)
-            case SetRollouts():
-                return False
             case SetAttributes(agent=agent):
                 main = self._main_state(context)
                 return self._attributes.needs_plan(main, agent, context.now)
-            case Forget() | IssueToken() | TakeOver() | AddMember() | StartFencing():
-                return False
-            case ReportProxy() | SetDrain() | SetTiming() | ConfirmTiming():
-                return False
             case _:
-                return True
+                raise AssertionError(f"no condition for {type(command).__name__}")
 
     def _is_unexpected_release(self, command: Release | EndFencing) -> bool:
         """Tell whether a node was released although no action was waiting for it."""
@@ -420,7 +409,7 @@ class CoordinatorMachine:
         if self._attributes.is_due(context.now):
             self._dirty |= self._attributes.end_delay(self._main_state(context))
         if self._dirty:
-            if self._planning is not None or self._is_backing_off(context):
+            if self._planning is not None or self._refusals.holds(context.now):
                 return []
             if self._progress is not None and self._progress.awaits_commit(context.now):
                 return []  # Otherwise slow commits would cause duplicate dispatches.
@@ -447,13 +436,11 @@ class CoordinatorMachine:
         identity = f"{self._term}.{self._serial}"
         return replace(operation, operation_id=identity, session=session)
 
-    def _is_backing_off(self, context: Context) -> bool:
-        return self._refused >= REFUSED_MAX and context.now < self._not_before
-
     def _plan(self, context: Context) -> Plan:
         self._plan_id += 1
         self._planning, self._must_discard = self._plan_id, False
         self._rollouts.plan_requested()
+        self._refusals.plan_requested()
         view = context.state.view(has_quorum=True, now_wall=context.wall)
         view = self._remotes.main_input(context.state, view)
         view = self._attributes.state_for_planning(view)
@@ -463,16 +450,17 @@ class CoordinatorMachine:
     def _dispatch_ready(
         self, progress: TransitionProgress, context: Context
     ) -> list[Effect]:
-        first = not progress.has_begun
         limits = context.state.configuration.properties
         actions = progress.ready(
             context.now, per_node=limits.node_action_limit, batch=limits.batch_limit
         )
         effects, intend = self._dispatch(progress, actions, context)
-        if intend.operations or intend.cancels or first:
-            summary = tuple(summary_lines(progress.transition)) if first else ()
+        if is_announced := progress.announce_with(actions):
+            effects.insert(0, _transition_note(progress.name, progress.transition))
+            intend = replace(intend, summary=tuple(summary_lines(progress.transition)))
+        if intend.operations or intend.cancels or is_announced:
             progress.proposed(context.now)
-            effects.append(Propose(command=replace(intend, summary=summary)))
+            effects.append(Propose(command=intend))
         return effects
 
     def _dispatch(

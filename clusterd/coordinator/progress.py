@@ -26,6 +26,7 @@ BATCH_DELAY_RANGE = (0.05, 0.25)
 """The minimum and maximum batching delay, in seconds."""
 OPERATIONS_PER_ENTRY = 200
 """Operations per log entry; a larger entry would delay heartbeats."""
+_READ_ONLY = (ActionKind.PROBE, ActionKind.MONITOR)
 
 
 class TransitionProgress:
@@ -39,8 +40,7 @@ class TransitionProgress:
         self._fencing: dict[NodeName, Action] = {}
         self._done: set[int] = set()
         self._failed: set[int] = set()
-        self.has_begun = False
-        """The first dispatch, which carries the summary, has been proposed."""
+        self._is_announced = False
         self._uncommitted = 0
         """The number of proposed dispatches that are not yet committed."""
         self._proposed_at = 0.0
@@ -126,9 +126,20 @@ class TransitionProgress:
             self._dispatched[operation_id] = action
         return operation
 
+    def announce_with(self, actions: Iterable[Action]) -> bool:
+        """Tell whether the dispatch of these actions carries the summary.
+
+        It waits while only probes run, because their results often cancel the rest.
+        """
+        if self._is_announced:
+            return False
+        self._is_announced = any(each.kind not in _READ_ONLY for each in actions) or (
+            all(each.kind in _READ_ONLY for each in self.transition.actions)
+        )
+        return self._is_announced
+
     def proposed(self, now: float) -> None:
         """Record that a dispatch was proposed."""
-        self.has_begun = True
         self._uncommitted += 1
         self._proposed_at = now
 

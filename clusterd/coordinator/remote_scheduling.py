@@ -22,6 +22,7 @@ from clusterd.model.transition import Transition, Verb
 from clusterd.policy.remotes.independence import dependencies_of
 from clusterd.state import command as commands
 from clusterd.state.command import Command
+from clusterd.state.command_table import Scope, properties_of
 from clusterd.state.replicated import Replicated
 
 BATCH_SIZE = 12
@@ -84,18 +85,13 @@ class RemoteScheduler:
         partition = self.partition
         if not state.remotes and not partition.remotes:
             return command
-        if isinstance(
-            command,
-            commands.Configure
-            | commands.Restore
-            | commands.SetApiBalancer
-            | commands.TakeOver,
-        ):
+        properties = properties_of(command)
+        if properties.scope is Scope.CONFIGURATION:
             first = partition.reconfigure(state)
             self._replan_all()
             self.replan(first)
             return command
-        nodes = _nodes_of(command)
+        nodes = set(properties.nodes(command))
         were_separate = {each for each in nodes if partition.is_separate(each)}
         partition.update(state, nodes)
         separate = {each for each in nodes if partition.is_separate(each)}
@@ -141,6 +137,9 @@ class RemoteScheduler:
 
     def _concerns_all(self, command: Command, state: Replicated) -> bool:
         """Tell whether a command can change the plans of members it does not name."""
+        scope = properties_of(command).scope
+        if scope is not Scope.CONDITIONAL:
+            return scope is not Scope.NAMED
         node: NodeName | None = None
         resource: ResourceName | None = None
         match command:
@@ -161,7 +160,7 @@ class RemoteScheduler:
                 # A batch that was planned before this commit did not see the restart.
                 return bool(self.partition.samples and self._main.waiting)
             case _:
-                return isinstance(command, commands.Finalize | commands.ConfirmRestore)
+                raise AssertionError(f"no condition for {type(command).__name__}")
         top = resource and state.configuration.top_of(resource)
         return not node and (not top or top.name in self.partition.hosted)
 
@@ -394,23 +393,3 @@ def _fatal(state: Replicated, clones: Collection[ResourceName]) -> Hashable:
         if (top := state.configuration.top_of(history_name(each.instance)))
         if top.name in clones
     )
-
-
-def _nodes_of(command: Command) -> set[NodeName]:
-    """Return the nodes whose status or membership a command changes."""
-    match command:
-        case commands.Record(results=results):
-            return {each.node for each in results}
-        case commands.SetAttributes(changes=changes):
-            return {each.node for each in changes}
-        case commands.Backoff():
-            return {each.node for each in (*command.expired, *command.retried)}
-        case commands.SetHold(hold=hold):
-            return (
-                {hold.node} if hold.node and hold.kind is not HoldKind.WAIT else set()
-            )
-        case commands.StartFencing() | commands.EndFencing():
-            return {command.target}
-        case _:
-            node = getattr(command, "node", None)
-            return {node} if node else set()

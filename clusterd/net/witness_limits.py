@@ -6,37 +6,9 @@ trusts its voters: docs/explanation/trust.md says what that leaves open.
 
 from clusterd.raft.entry import EntryKind
 from clusterd.raft.message import Message, MessageKind
-from clusterd.state.command import (
-    AddMember,
-    AddUserToken,
-    Configure,
-    Intend,
-    IssueToken,
-    RedeemLoginCode,
-    RemoveFile,
-    Restore,
-    RollBackFile,
-    SetApiBalancer,
-    SetFile,
-    SetUser,
-)
+from clusterd.state.command_table import Proposer, properties_of
 from clusterd.wire.command import command_from_bytes
 from clusterd.wire.errors import DecodingError
-
-_FORBIDDEN_COMMANDS = (
-    AddMember,
-    AddUserToken,
-    RedeemLoginCode,
-    Configure,
-    Intend,
-    IssueToken,
-    SetApiBalancer,
-    RemoveFile,
-    Restore,
-    RollBackFile,
-    SetFile,
-    SetUser,
-)
 
 
 def witness_may_send(message: Message) -> bool:
@@ -46,9 +18,8 @@ def witness_may_send(message: Message) -> bool:
     try:
         return all(
             each.kind is EntryKind.NORMAL
-            and not isinstance(
-                command_from_bytes(each.data).command, _FORBIDDEN_COMMANDS
-            )
+            and properties_of(command_from_bytes(each.data).command).proposer
+            is Proposer.ANY_VOTER
             for each in message.entries
         )
     except DecodingError:

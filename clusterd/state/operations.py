@@ -22,6 +22,7 @@ from clusterd.model.status import (
 )
 from clusterd.state.activity import active_elsewhere, promoted_elsewhere
 from clusterd.state.command import Intend
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.history import append_history, entry
 from clusterd.state.protection import after_dispatch
 from clusterd.state.replicated import Replicated
@@ -48,7 +49,8 @@ def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
         if not is_stale and rejection_reason(state, each) is None:
             state = _add_pending(state, each)
             admitted += 1
-    if command.summary:
+    is_void = state.format >= FORMAT_3 and command.operations and not admitted
+    if command.summary and not is_void:
         event = [
             entry("decided", line, command.wall, transition=command.transition)
             for line in command.summary

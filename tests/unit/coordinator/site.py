@@ -19,7 +19,7 @@ from clusterd.model.status import Operation
 from clusterd.model.transition import Transition
 from clusterd.policy.plan import plan
 from clusterd.state import command as commands
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT
 from tests.unit.coordinator.scene import Scene
 from tests.unit.state.log import N1, N2, N3, a_result, joined
 
@@ -50,7 +50,7 @@ class Site:
         )
         state = self.log.state
         self.log.state = replace(
-            state, format=FORMAT_2, members=(*state.members, *members)
+            state, format=FORMAT, members=(*state.members, *members)
         )
         self._context = Scene(self.log).at
         self.random = Random(seed)  # noqa: S311  # Seeded.

@@ -3,12 +3,15 @@
 from dataclasses import replace
 
 from clusterd.coordinator.effects import LogNote, Plan
-from clusterd.coordinator.machine import REFUSED_BACKOFF, REFUSED_MAX
 from clusterd.coordinator.membership import Context
+from clusterd.coordinator.refusals import REFUSED_BACKOFF, REFUSED_MAX, REFUSED_RETRY
 from clusterd.model.names import InstanceName
-from clusterd.model.status import Operation
+from clusterd.model.status import Hold, HoldKind, Operation
+from clusterd.model.transition import ActionKind, Transition
 from clusterd.node.machine import NodeMachine
-from clusterd.state.command import Intend
+from clusterd.policy.plan import plan
+from clusterd.state.command import Intend, SetHold
+from tests.unit.coordinator.test_remote_scheduling import TEXT, settled
 from tests.unit.node.harness import World, three_with_vip
 
 BEYOND_SESSIONS = 99
@@ -44,8 +47,34 @@ def test_repeated_rejections_delay_the_next_plan_and_log_the_reason() -> None:
     assert len(plans) == REFUSED_MAX - 1
     assert "stop of vip on" in said[0]
     assert "session 99" in said[0]
-    later = coordinator.tick(_later(machine, world.now + REFUSED_BACKOFF))
-    assert any(isinstance(each, Plan) for each in later)
+    for seconds, is_planned in ((REFUSED_BACKOFF, False), (REFUSED_RETRY, True)):
+        later = coordinator.tick(_later(machine, world.now + seconds))
+        assert any(isinstance(each, Plan) for each in later) is is_planned
+
+
+def test_rejected_plan_waits_for_a_change_and_is_not_recorded_as_decided() -> None:
+    site = settled(TEXT, remotes=0)
+    (holder,) = site.places("vip")
+    standby = Hold(kind=HoldKind.STANDBY, node=holder)
+
+    def without_stops(request: Plan) -> Transition:
+        transition = plan(request.state)
+        starts = (e for e in transition.actions if e.instance == "vip")
+        kept = [replace(e, after=()) for e in starts if e.kind is ActionKind.START]
+        return replace(transition, actions=tuple(kept))
+
+    site.planner, site.requests = without_stops, []
+    site.commit(SetHold(hold=standby))
+    history = site.log.state.history
+    site.settle(seconds=30.0)
+
+    assert len(site.requests) == REFUSED_MAX
+    assert [e for e in site.log.state.history if e.kind == "decided"] == [
+        e for e in history if e.kind == "decided"
+    ]
+    site.planner = lambda request: plan(request.state)
+    site.commit(SetHold(hold=replace(standby, message="again")))
+    assert site.settle().places("vip") not in ([], [holder])
 
 
 def _later(machine: NodeMachine, now: float) -> Context:

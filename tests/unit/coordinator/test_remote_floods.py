@@ -8,7 +8,13 @@ from clusterd.model.names import NodeName
 from clusterd.model.result import ExitCode
 from clusterd.model.transition import Transition
 from clusterd.policy.plan import plan
-from clusterd.state.command import SetAttributes
+from clusterd.state.command import (
+    Audit,
+    RedeemLoginCode,
+    RemoveUser,
+    RevokeUserToken,
+    SetAttributes,
+)
 from tests.unit.coordinator.site import Site
 from tests.unit.coordinator.test_remote_scheduling import C1, TEXT, settled
 from tests.unit.state.log import N2
@@ -23,6 +29,32 @@ def _set(site: Site, node: NodeName, name: str, value: str, agent: str = "") -> 
     kind = AttributeKind.TRANSIENT
     change = AttributeChange(node=node, name=name, kind=kind, value=value)
     site.commit(SetAttributes(changes=(change,), agent=agent))
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        RedeemLoginCode(code_digest="a", digest="b", wall=0.0, expires_wall=1.0),
+        RevokeUserToken(digest="b", is_logout=True),
+        RemoveUser(name="alice"),
+        Audit(action="report", node=N2),
+    ],
+    ids=lambda each: type(each).__name__,
+)
+def test_login_during_every_plan_does_not_delay_a_failover(command) -> None:
+    site = settled(TEXT, remotes=1)
+
+    def slow_planner(request: Plan) -> Transition:
+        site.commit(command)
+        return plan(request.state)
+
+    site.planner, site.requests = slow_planner, []
+    site.lose(N2)
+    site.release()
+    while not site.places("vip") and len(site.requests) < 5:
+        assert site.step()
+
+    assert site.places("vip")
 
 
 @pytest.mark.parametrize("text", [IN_MAIN_PLAN, SAMPLED], ids=["coupled", "sample"])

@@ -23,7 +23,6 @@ PROGRAMS = Path(os.environ.get("RABBITMQ_PROGRAMS", "/usr/lib/rabbitmq/bin"))
 TIMEOUT = 360
 """Seconds for a start, as the agent advises: it begins several Erlangs in a row."""
 pytestmark = [
-    pytest.mark.long,
     pytest.mark.lab,
     pytest.mark.skipif(os.getuid() != 0, reason="network namespaces need root"),
     pytest.mark.skipif(
@@ -141,6 +140,7 @@ def test_nodes_form_one_cluster_and_keep_data_over_a_full_outage(
     assert ctl(second, "epmd", "-names").code == 0, "others may need it"
 
 
+@pytest.mark.long
 def test_minority_partition_fails_and_rejoins(
     nodes: list[Resource],
 ) -> None:
@@ -164,6 +164,7 @@ def test_minority_partition_fails_and_rejoins(
     assert [examine(each).code for each in nodes] == [0, 0]
 
 
+@pytest.mark.long
 def test_start_without_the_last_stopped_node_needs_force_boot(
     nodes: list[Resource],
 ) -> None:
@@ -183,6 +184,7 @@ def test_start_without_the_last_stopped_node_needs_force_boot(
     assert first.run("start", timeout=TIMEOUT).code == 0
 
 
+@pytest.mark.long
 def test_khepri_without_a_majority_is_reported(nodes: list[Resource]) -> None:
     leader, follower = nodes  # A surviving leader could still remove the other node.
     start_all(nodes)
@@ -203,6 +205,7 @@ def test_khepri_without_a_majority_is_reported(nodes: list[Resource]) -> None:
 
 
 @pytest.mark.parametrize("nodes", [3], indirect=True)
+@pytest.mark.long
 def test_replacement_node_takes_over_the_replicas(
     nodes: list[Resource],
 ) -> None:
@@ -233,6 +236,7 @@ def test_replacement_node_takes_over_the_replicas(
     assert name(third) not in rabbitmqctl(first, "cluster_status").stdout
 
 
+@pytest.mark.long
 def test_joining_node_gets_a_replica_of_a_queue_that_has_only_one(
     nodes: list[Resource],
 ) -> None:
@@ -254,6 +258,7 @@ def test_joining_node_gets_a_replica_of_a_queue_that_has_only_one(
 
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
 def test_single_member_passes_the_conformance_tests(nodes: list[Resource]) -> None:
     alone = nodes[0].having(members="node1=192.0.2.1", listen="192.0.2.1:5672")
     given = [f"--agent-param={name}={word}" for name, word in alone.parameters.items()]

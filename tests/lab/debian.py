@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -10,8 +11,9 @@ from tests.lab.systemd_host import SystemdHost, can_boot_systemd
 from tests.source_tree import copy_source
 
 TIMEOUT = 240.0
+PURGED = ("haproxy", "keepalived", "pcs", "pacemaker", "corosync")
+"""What the tests install. A host inherits this machine's packages, except these."""
 _PREPARE = """
-dpkg --purge --force-depends haproxy keepalived pcs pacemaker corosync
 rm -rf /usr/sbin/policy-rc.d /etc/apt/sources.list.d /var/lib/apt/lists/*
 echo 'deb [trusted=yes] file:/srv/debian ./' >/etc/apt/sources.list
 apt-get update
@@ -35,6 +37,9 @@ def clusterd_package(directory: Path) -> Path:
 def download_repository(directory: Path, *packages: str) -> Path:
     """Make an APT repository of Debian packages and the dependencies missing here."""
     (directory / "partial").mkdir()
+    # `make_fresh` also removes the dependents of PURGED, which may be needed again.
+    plan = subprocess.check_output(["apt-get", "-s", "purge", *PURGED], text=True)
+    packages += tuple(re.findall(r"^(?:Purg|Remv) (\S+)", plan, re.MULTILINE))
     options = ["--yes", "--download-only", "--reinstall"]
     cache = f"-oDir::Cache::archives={directory}"
     subprocess.run(
@@ -54,6 +59,7 @@ def download_repository(directory: Path, *packages: str) -> Path:
 def make_fresh(host: SystemdHost, repository: Path) -> None:
     """Purge what the tests install, and make `repository` the only package source."""
     shutil.copytree(repository, path_on(host, "/srv/debian"))
+    shell(host, f"apt-get purge --yes {' '.join(PURGED)}")
     shell(host, _PREPARE)
 
 

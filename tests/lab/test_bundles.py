@@ -124,7 +124,6 @@ def container_pid(node: Host) -> str:
     return node.run(inspect, check=False).stdout.strip()
 
 
-@pytest.mark.long
 def test_bundle_recovers_from_process_container_link_and_node_failure(
     cluster: Cluster, store: str
 ) -> None:

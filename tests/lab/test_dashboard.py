@@ -12,9 +12,8 @@ from scripts.lab.web import login_link, start_web
 from tests.browser import browser_page
 from tests.lab.balanced_cluster import balanced_cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
-POWER_CUTS = 5
 WATCH_NODE = """name => {
   window.shownAt = new Promise(resolve => new MutationObserver(() => {
     if (document.getElementById(`column-${name}`).classList.contains("bad"))
@@ -40,7 +39,8 @@ def _delay_of_power_cut(page, cluster, victim):
     return shown - lost["at_wall"]
 
 
-def test_operator_moves_the_address_and_sees_every_fault(capsys):
+@pytest.mark.parametrize("power_cuts", [1, pytest.param(5, marks=pytest.mark.long)])
+def test_operator_moves_the_address_and_sees_every_fault(capsys, power_cuts):
     with browser_page() as page, balanced_cluster() as balanced:
         cluster = balanced.cluster
         local, *others = cluster.lab.nodes
@@ -69,7 +69,7 @@ def test_operator_moves_the_address_and_sees_every_fault(capsys):
             _screenshot(page, "balancer")
 
         page.goto(web.url)
-        for number in range(POWER_CUTS):
+        for number in range(power_cuts):
             victim = others[number % 2] if number else target
             delay = _delay_of_power_cut(page, cluster, victim)
             page.locator("#problems", has_text=f"node {victim.name} is").wait_for()

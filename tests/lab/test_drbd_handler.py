@@ -16,7 +16,6 @@ from scripts.lab.topology import lab
 HANDLERS = Path(os.environ.get("DRBD_ROOT", "/"), "usr/lib/drbd")
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
     pytest.mark.skipif(
         not (HANDLERS / "crm-fence-peer.9.sh").exists(), reason="needs drbd-utils"
     ),
@@ -156,7 +155,11 @@ def site() -> Iterator[Site]:
         yield made
 
 
-@pytest.mark.parametrize("leftover", ["", LEFTOVER], ids=["fresh", "imported"])
+@pytest.mark.parametrize(
+    "leftover",
+    ["", pytest.param(LEFTOVER, marks=pytest.mark.long)],
+    ids=["fresh", "imported"],
+)
 def test_fenced_peers_are_not_promoted_until_unfenced(
     site: Site, leftover: str
 ) -> None:
@@ -186,6 +189,7 @@ def test_fenced_peers_are_not_promoted_until_unfenced(
     site.wait_for_promoted("n1")
 
 
+@pytest.mark.long
 def test_handler_places_the_constraint_when_the_peer_is_down(site: Site) -> None:
     n1, n2, _ = site.nodes
     site.import_cib("")
@@ -201,6 +205,7 @@ def test_handler_places_the_constraint_when_the_peer_is_down(site: Site) -> None
     assert "#uname ne n1 and #uname ne n3" in " ".join(site.ctl("status").split())
 
 
+@pytest.mark.long
 def test_resource_marked_as_failed_is_recovered(site: Site) -> None:
     n1 = site.nodes[0]
     site.import_cib("")

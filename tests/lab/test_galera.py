@@ -12,7 +12,6 @@ from tests.lab.galera import TIMEOUT, is_serving, run_galera, skip_reason, sql
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
     pytest.mark.skipif(bool(skip_reason()), reason=skip_reason()),
 ]
 

@@ -21,7 +21,6 @@ from tests.lab.systemd_host import SystemdHost, systemd_host
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
     pytest.mark.skipif(not can_install_packages(), reason="needs Debian and systemd"),
 ]
 
@@ -96,6 +95,7 @@ def next_version(package: Path, directory: Path) -> Path:
     return newer
 
 
+@pytest.mark.long
 def test_debian_package_installs_upgrades_and_is_removed(tmp_path: Path) -> None:
     package = clusterd_package(tmp_path / "source")
     with systemd_host(()) as host:  # It has no network.

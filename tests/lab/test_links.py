@@ -74,7 +74,6 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
     cluster.wait("healed", lambda: _are_all_up(cluster), 30.0)
 
 
-@pytest.mark.long
 def test_loss_of_either_link_is_reported_and_causes_no_failover() -> None:
     with lab(has_two_links=True) as built:
         cluster = Cluster(built)

@@ -1,6 +1,6 @@
 """OpenStack's own clients manage load balancers that carry traffic through HAProxy.
 
-`scripts/prepare openstack` installs the clients.
+`scripts/prepare all` installs the clients.
 """
 
 import json
@@ -26,8 +26,7 @@ SETTINGS = f"load-balancer-api:\n  address-ranges: {{default: {NETWORK}.64/28}}\
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
-    pytest.mark.skipif(not CLIENTS.is_dir(), reason="run scripts/prepare openstack"),
+    pytest.mark.skipif(not CLIENTS.is_dir(), reason="run scripts/prepare all"),
 ]
 
 
@@ -159,6 +158,7 @@ def test_command_line_creates_changes_and_deletes_a_load_balancer():
         assert run("list -f value") == ""
 
 
+@pytest.mark.long
 def test_sdk_objects_survive_config_apply_coordinator_loss_and_restore(tmp_path):
     backup, passphrase = tmp_path / "backup", tmp_path / "passphrase"
     passphrase.write_text("a passphrase for this test")

@@ -8,7 +8,7 @@ import pytest
 from scripts.lab.cluster import Cluster
 from scripts.lab.topology import lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 CONFIGURATION = """\
 resources:

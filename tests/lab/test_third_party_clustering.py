@@ -17,7 +17,6 @@ from tests.lab.galera import is_serving, sql
 AGENTS = Path("/usr/lib/ocf/resource.d/heartbeat")
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
     pytest.mark.skipif(os.getuid() != 0, reason="services need their own users"),
     pytest.mark.skipif(not AGENTS.exists(), reason="no resource-agents installed"),
 ]
@@ -152,6 +151,7 @@ def rabbitmqctl(node: Host, *words: str) -> str:
     return node.run([*command, *words], check=False, timeout=60).stdout
 
 
+@pytest.mark.long
 def test_rabbitmq_node_rejoins_with_the_changes_it_missed() -> None:
     """The agent finds its peers through node attributes and notifications."""
     requires("rabbitmq-server")

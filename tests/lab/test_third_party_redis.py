@@ -10,7 +10,7 @@ from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host
 from scripts.lab.topology import lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 AGENT = Path("/usr/lib/ocf/resource.d/heartbeat/redis")
 TIMEOUT = 90.0

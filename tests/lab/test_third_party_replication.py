@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -22,7 +23,6 @@ from tests.lab.test_third_party_clustering import (
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
     pytest.mark.skipif(os.getuid() != 0, reason="services need their own users"),
     pytest.mark.skipif(not AGENTS.exists(), reason="no resource-agents installed"),
 ]
@@ -168,20 +168,19 @@ def substitute(text: str) -> str:
 
 
 @pytest.fixture
-def original(tmp_path: Path) -> Path:
-    """Return the initial data directory; replicas must start from the same one."""
+def original() -> Iterator[Path]:
+    """Provide the initial data directory; replicas must start from the same one."""
     if not INSTALLED:
         pytest.skip("postgresql is not installed")
-    for each in (tmp_path, *tmp_path.parents):
-        if "pytest-of" in str(each):
-            each.chmod(0o755)  # The postgres user needs access.
-    original = tmp_path / "pg"
-    (original / "run").mkdir(parents=True)
-    for each in (original, original / "run"):
-        shutil.chown(each, "postgres")
-    command = ["sh", "-ec", substitute(INITIALIZE)]
-    subprocess.run(command, cwd=original, user="postgres", check=True)
-    return original
+    # Not tmp_path: the postgres user may be unable to enter its parents.
+    with tempfile.TemporaryDirectory(prefix="clusterd-pg-", dir="/var/tmp") as name:
+        original = Path(name, "pg")
+        (original / "run").mkdir(parents=True)
+        for each in (name, original, original / "run"):
+            shutil.chown(each, "postgres")
+        command = ["sh", "-ec", substitute(INITIALIZE)]
+        subprocess.run(command, cwd=original, user="postgres", check=True)
+        yield original
 
 
 @pytest.fixture
@@ -242,6 +241,7 @@ def test_postgresql_fails_over_and_the_old_primary_rejoins_as_a_replica(
     assert psql(first, "TABLE t") == "7\n8"
 
 
+@pytest.mark.long
 def test_paf_keeps_its_first_primary_and_fails_over(original: Path) -> None:
     if not (AGENTS / "pgsqlms").exists():
         pytest.skip("resource-agents-paf is not installed")
@@ -282,6 +282,7 @@ def promoted(cluster: Cluster) -> Host | None:
     return next((e for e in cluster.lab.alive() if e.name in names), None)
 
 
+@pytest.mark.long
 def test_mysql_fails_over_and_the_old_primary_catches_up() -> None:
     requires("mariadbd", "mysqld_safe")
 

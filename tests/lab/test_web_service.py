@@ -10,15 +10,17 @@ from pathlib import Path
 import pytest
 
 from tests.lab.systemd_host import can_boot_systemd, systemd_host
-from tests.lab.test_packaged_service import BIND_MOUNTS, TREE, ctl, install
+from tests.lab.test_packaged_service import TREE, ctl, install
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
 ]
 
 CURL = "curl --silent --fail --noproxy '*' --max-time 30"
+PYTHON = (Path(sys.prefix), Path(sys.base_prefix))
+VISIBLE_PYTHON = f"[Service]\nBindReadOnlyPaths={sys.prefix} {sys.base_prefix}\n"
+"""The unit has a /tmp of its own, which would hide a checkout that is there."""
 TLS = f"""\
 [Service]
 LoadCredential=web.pem:/etc/clusterd/web.pem
@@ -29,16 +31,16 @@ ExecStart={sys.prefix}/bin/clusterd-web --listen 0.0.0.0:7440 --tls-cert %d/web.
 
 @pytest.mark.skipif(not can_boot_systemd(), reason="needs systemd")
 def test_unit_runs_unprivileged_and_sees_only_its_own_socket():
-    with systemd_host(BIND_MOUNTS) as host:
+    with systemd_host(PYTHON) as host:
 
         def shell(line):
             code, output = host.run("sh", "-c", line)
             assert code == 0, output
             return output
 
-        # The checkout or its Python may be in a private home; this changes the overlay.
-        for directory in (*TREE.parents, *Path(sys.base_prefix).parents):
-            shell(f"chmod o+x {directory}")
+        # Python may be below a private directory; this changes only the overlay.
+        shell(f"chmod o+x {' '.join(str(up) for e in PYTHON for up in e.parents)}")
+        host.add({"clusterd-web.service.d/python.conf": VISIBLE_PYTHON})
         install(host)
         ctl(host, "user create alice")
         token = re.search(r"cdt_\w+", ctl(host, "user token alice"))[0]
@@ -77,9 +79,10 @@ def test_unit_runs_unprivileged_and_sees_only_its_own_socket():
 
 
 @pytest.mark.skipif(not shutil.which("chromium"), reason="needs Chromium")
+@pytest.mark.long
 def test_link_of_the_kept_demo_logs_chromium_in_by_address_and_by_name():
     playwright = pytest.importorskip(
-        "playwright.sync_api", reason="run scripts/prepare browser"
+        "playwright.sync_api", reason="run scripts/prepare all"
     )
     demo = (sys.executable, "-m", "scripts.lab.demo", "--faults", "none", "--keep")
     output = subprocess.check_output(demo, cwd=TREE, text=True)

@@ -120,7 +120,6 @@ def _played(node: LocalDaemon, folder: Path) -> dict[str, dict[str, object]]:
     return results
 
 
-@pytest.mark.long
 def test_playbook_is_idempotent_and_supports_check_mode(
     node: LocalDaemon, tmp_path: Path
 ) -> None:

@@ -32,7 +32,7 @@ from tests.process.remote_cluster import (
     request,
 )
 
-pytestmark = [pytest.mark.process, pytest.mark.long]
+pytestmark = pytest.mark.process
 
 LONG_TIMEOUT = ("--timeout", "30")
 STATUS = ("status", *LONG_TIMEOUT)
@@ -144,6 +144,7 @@ def test_running_cluster_warns_early_and_takes_up_an_extension() -> None:
             assert "cluster CA" not in each.ctl(*STATUS).stdout
 
 
+@pytest.mark.long
 def test_cluster_returns_after_its_ca_expired_while_no_daemon_ran() -> None:
     with _cluster() as nodes:
         n1, n2, witness, r1 = nodes
@@ -179,6 +180,7 @@ def test_cluster_returns_after_its_ca_expired_while_no_daemon_ran() -> None:
         assert _user(n1).request("whoami")["name"] == "alice"
 
 
+@pytest.mark.long
 def test_witness_and_remote_member_replace_an_expired_certificate_by_token() -> None:
     with _cluster() as nodes:
         n1, _, witness, r1 = nodes

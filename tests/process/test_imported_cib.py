@@ -9,7 +9,7 @@ from lxml import etree
 
 from tests.process.local_daemon import LocalDaemon, machines
 
-pytestmark = [pytest.mark.process, pytest.mark.long]
+pytestmark = pytest.mark.process
 
 CIB = """\
 <configuration>

@@ -9,7 +9,7 @@ import pytest
 
 from tests.process.local_daemon import machines
 
-pytestmark = [pytest.mark.process, pytest.mark.long]
+pytestmark = pytest.mark.process
 
 CONFIGURATION = """\
 resources:
@@ -107,6 +107,7 @@ def test_reload_waits_for_a_running_operation_and_keeps_the_resources(node):
     ],
     ids=["daemon", "daemon-late", "guard", "guard-late", "guard-hangs", "runner"],
 )
+@pytest.mark.long
 def test_failed_reload_gives_the_reason_and_the_old_process_continues(
     node, process, statement, reason
 ):

@@ -37,7 +37,6 @@ def test_address_other_than_loopback_requires_tls(tmp_path):
     assert "requires TLS" in done.stderr
 
 
-@pytest.mark.long
 def test_https_serves_a_secure_cookie(tmp_path):
     pem = tmp_path / "web.pem"
     _run(

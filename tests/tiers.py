@@ -40,10 +40,14 @@ def pytest_collection_modifyitems(
         if tier_of(item) != "fast":
             # With `-n`, two clusters at once would disturb each other's timing.
             item.add_marker(pytest.mark.xdist_group("machine"))
-        if item.get_closest_marker("long") and not config.getoption("--long"):
-            item.add_marker(pytest.mark.skip(reason="marked long; add --long"))
-        elif item.get_closest_marker("lab") and (reason := _why_no_lab()):
-            item.add_marker(pytest.mark.skip(reason=reason))
+
+
+@pytest.hookimpl(tryfirst=True)  # Before the test's own `skipif` gives another reason.
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker("long") and not item.config.getoption("--long"):
+        pytest.skip("marked long; add --long")
+    if item.get_closest_marker("lab") and (reason := _why_no_lab()):
+        pytest.skip(reason)
 
 
 @functools.cache

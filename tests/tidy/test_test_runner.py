@@ -45,6 +45,7 @@ def test_marked(): pass
 def test_called(): pytest.skip("no tool")
 def test_allowed(): pytest.skip("no --corpus given")
 @pytest.mark.long
+@pytest.mark.skipif(True, reason="no tool")
 def test_long(): pass
 """
 

@@ -14,6 +14,7 @@ ALLOWED = (
     "--(corpus|compat|releases|raft-scenarios)",
     # Properties of the machine that no package changes.
     "needs a cgroup that limits memory",
+    "cgroup v1",
     "another Python",
     "no newer python3",
     "needs RabbitMQ 4",  # Debian 12 has 3.10.

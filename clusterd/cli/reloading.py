@@ -9,7 +9,7 @@ from clusterd.api.protocol import Exit, Json
 from clusterd.cli.errors import api_error
 from clusterd.cli.layout import Lines, line, table
 from clusterd.cli.session import Session
-from clusterd.state.builds import PROCESSES, BuildsDocument
+from clusterd.state.builds import NO_QUORUM, PROCESSES, BuildsDocument
 
 QUERY_TIMEOUT = 5.0
 RELOAD_TIMEOUT = 300.0
@@ -17,6 +17,9 @@ RELOAD_TIMEOUT = 300.0
 POLL_INTERVAL = 0.1
 _SILENCE_MAX = 60.0
 """Seconds for which a node may not respond during a reload."""
+_LEADER_TIMEOUT = 20.0
+"""Seconds; longer than an election with the slowest timing profile."""
+_RETRY_INTERVAL = 0.5
 
 
 def fetch_builds(session: Session, nodes: Sequence[str] | None) -> list[BuildsDocument]:
@@ -53,9 +56,7 @@ def reload_processes(
     found: list[BuildsDocument] = []
     helpers = [each for each in processes if each != "daemon"]
     for step in filter(None, (["daemon"] if "daemon" in processes else [], helpers)):
-        args: dict[str, Json] = {"nodes": [*(nodes or ())], "processes": [*step]}
-        response = session.change("node-reload", args)
-        failures = cast("dict[str, dict[str, str]]", response)["refused"]
+        failures = _begin_reload(session, nodes or (), step)
         if len(failures) < len(nodes or [""]):
             found = _wait_for_outcome(session, nodes, failures.__contains__)
             failures = {e["name"]: _failure(e, step) for e in found} | failures
@@ -65,6 +66,26 @@ def reload_processes(
             hint = f"on {name or 'this node'}: journalctl -u clusterd"
             raise api_error("E-RELOAD", f"{name or 'this node'}: {why}{more}", hint)
     return found
+
+
+def _begin_reload(
+    session: Session, nodes: Sequence[str], processes: Sequence[str]
+) -> dict[str, str]:
+    """Ask the nodes to reload; return the reasons of those that refuse.
+
+    A daemon that has just started refuses until the leader's next heartbeat reaches it.
+    """
+    deadline = time.monotonic() + _LEADER_TIMEOUT
+    refused: dict[str, str] = {}
+    while True:
+        args: dict[str, Json] = {"nodes": [*nodes], "processes": [*processes]}
+        response = session.change("node-reload", args)
+        refused |= cast("dict[str, dict[str, str]]", response)["refused"]
+        nodes = [name for name, why in refused.items() if why == NO_QUORUM]
+        if not nodes or time.monotonic() > deadline:
+            return refused
+        refused = {name: why for name, why in refused.items() if name not in nodes}
+        time.sleep(_RETRY_INTERVAL)
 
 
 def _failure(node: BuildsDocument, processes: Sequence[str]) -> str:

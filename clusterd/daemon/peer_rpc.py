@@ -34,6 +34,7 @@ from clusterd.daemon.paths import Paths
 from clusterd.host.clock import boot_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
+from clusterd.state.builds import NO_QUORUM
 from clusterd.state.enrolment import is_restricted_witness
 from clusterd.wire.codec import decode
 
@@ -151,7 +152,7 @@ class PeerRpcDispatcher:
                 " quorum"
             )
             self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
-            return b"it has no quorum"
+            return NO_QUORUM.encode()
         return await self._handlers[prefix](sender, request)
 
     async def serve_remote(self, sender: NodeName, request: bytes) -> bytes:

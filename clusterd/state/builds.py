@@ -9,6 +9,8 @@ from clusterd.state.name_lists import abbreviate
 
 PROCESSES = ("daemon", "guard", "runner")
 APPLY_HINT = "clusterctl cluster upgrade apply"
+NO_QUORUM = "it has no quorum"
+"""How a member that knows no leader refuses a request, in every version."""
 
 
 class BuildsDocument(TypedDict):

@@ -14,6 +14,8 @@ class FakeInstallations:
         self.nodes: dict[str, BuildsDocument] = {}
         self.broken: set[tuple[str, str]] = set()
         """The nodes and processes whose new code cannot start."""
+        self.refusals: dict[str, list[str]] = {}
+        """By node, the answers to its next requests; an empty one accepts."""
         self.reloads: list[str] = []
         self.on_reload: Callable[[str], object] = lambda _: None
 
@@ -32,6 +34,8 @@ class FakeInstallations:
 
     def reload(self, node: str, processes: Sequence[str]) -> str:
         """Replace the processes, unless one of them is broken."""
+        if self.refusals.get(node) and (refusal := self.refusals[node].pop(0)):
+            return refusal
         self.reloads.append(f"{node} {' '.join(processes)}")
         report = self.report(node)
         is_broken = any((node, each) in self.broken for each in processes)

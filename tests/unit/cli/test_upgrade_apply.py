@@ -56,6 +56,14 @@ def test_failure_halts_reports_the_state_and_can_be_resumed(fleet, run):
     assert fleet.reloads == ["n3 guard runner", "n1 daemon", "n1 guard runner"]
 
 
+def test_new_daemon_that_knows_no_leader_yet_is_asked_again(fleet, run):
+    fleet.refusals = {"n2": ["", "it has no quorum", "it has no quorum"]}
+
+    assert run(f"{APPLY} n2").code == 0
+
+    assert fleet.reloads == ["n2 daemon", "n2 guard runner"]
+
+
 def test_node_lost_after_a_reload_halts_this_run_and_the_next(server, fleet, run):
     def lose(node):
         state = server.backend.replicated

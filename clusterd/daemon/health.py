@@ -19,6 +19,7 @@ from clusterd.host.clock import boot_time, is_synchronised, wall_time
 from clusterd.host.path_mtu import PingUnavailableError, find_dropped_packet_size
 from clusterd.host.secret_files import PREFIX as SECRET_PREFIX
 from clusterd.host.secret_files import missing_secrets
+from clusterd.host.task_limit import task_limit
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params
@@ -29,7 +30,7 @@ from clusterd.net.certificate_checks import certificate_ends
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.errors import PeerUnreachableError
 from clusterd.net.statistics import LinkStatistics
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.vitals import Vitals, VitalsResponse
 from clusterd.wire.codec import Codec, encode
 from clusterd.wire.errors import DecodingError
@@ -76,6 +77,8 @@ async def serve(engine: AnyEngine, paths: Paths, request: bytes) -> bytes:
     vitals = await _member_vitals(engine, paths)
     if engine.state().format < FORMAT_2:  # An older member rejects unknown fields.
         vitals = replace(vitals, enabled_units={}, ca_ends_wall=None)
+    if engine.state().format < FORMAT_3:
+        vitals = replace(vitals, task_limit=None)
     return encode(vitals, Vitals)
 
 
@@ -112,6 +115,7 @@ def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:
         disk_free=disk.free,
         disk_size=disk.total,
         is_punctual=os.sched_getscheduler(0) == os.SCHED_RR,
+        task_limit=task_limit(),
     )
 
 

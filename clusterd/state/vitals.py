@@ -37,6 +37,8 @@ class Vitals:
     enabled_units: Mapping[ResourceName, tuple[str, ...]] = field(default_factory=dict)
     """By exclusive resource, the enabled systemd units that would start it."""
     ca_ends_wall: float | None = None
+    task_limit: int | None = None
+    """The `pids.max` that the daemon shares with the resources (log format 3)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -341,6 +341,20 @@ def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield "warning", text, f"on {each.node}: apt-get install nftables"
 
 
+def _tasks(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+    for each in vitals:
+        if each.task_limit is not None:
+            text = (
+                f"clusterd and all resources on {each.node} share a limit of"
+                f" {each.task_limit} processes and threads (pids.max)"
+            )
+            hint = (
+                f"on {each.node}: systemctl set-property clusterd TasksMax=infinity,"
+                " or raise the limit of its slice or container"
+            )
+            yield "warning", text, hint
+
+
 _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("links", "all nodes can reach each other", _links),
     ("packets", "no MTU-sized test packet between nodes was lost", _packets),
@@ -360,6 +374,7 @@ _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("versions", "every node runs the same clusterd version", _versions),
     ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
     ("disk", "enough free space for the Raft log", _disk),
+    ("tasks", "no cgroup limits the number of processes and threads", _tasks),
     (
         "timing",
         "every daemon has real-time priority and can use nftables",

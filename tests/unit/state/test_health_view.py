@@ -37,7 +37,7 @@ def test_healthy_cluster_has_one_line_per_check() -> None:
     document = health_document(state, [VitalsResponse(node=N2, vitals=WELL)])
 
     names = [e["check"] for e in document["checks"] if e["check"] != "protection"]
-    assert len(names) == len(set(names)) == 11
+    assert len(names) == len(set(names)) == 12
     assert {each["verdict"] for each in document["checks"]} == {"ok"}
 
 
@@ -57,6 +57,7 @@ def test_healthy_cluster_has_one_line_per_check() -> None:
         ),
         ({"certificate_ends_wall": START_WALL - 1}, "certificates", "has expired"),
         ({"disk_free": 2**20}, "disk", "1 MiB free"),
+        ({"task_limit": 4915}, "tasks", "on n2 share a limit of 4915 processes"),
         ({"is_punctual": False}, "timing", "no real-time priority"),
         ({"has_filter": False}, "timing", "cannot use nftables"),
     ],

@@ -17,6 +17,8 @@ from clusterd.state.resource_state import all_names
 
 MESSAGE_MAX = 500
 """Maximum length of a `-m` message, which `status` prints on one line."""
+ITEMS_MAX = 4096
+"""Maximum length of a list argument; handlers work on each item in the event loop."""
 _ORDER_HINT = "check the argument order: the resource comes first, then the node"
 
 
@@ -54,6 +56,10 @@ class Arguments:
         value = self._data.get(key)
         if value is None:
             return ()
+        if isinstance(value, list) and len(value) > ITEMS_MAX:
+            raise usage_error(
+                f"`{key}` has {len(value)} items; at most {ITEMS_MAX} are allowed"
+            )
         if not isinstance(value, list) or not all(isinstance(e, str) for e in value):
             raise usage_error(f"`{key}` must be a list of strings")
         return tuple(map(str, value))

@@ -1,5 +1,7 @@
 """The interface through which API handlers use the daemon."""
 
+import os
+import socket
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
@@ -102,6 +104,28 @@ class UserCredentials:
     endpoints: tuple[tuple[str, str], ...]
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class InstalledAgents:
+    """The metadata of some agents, why others have none, and the names of all."""
+
+    metadata: Mapping[str, AgentMetadata]
+    unusable: Mapping[str, str]
+    names: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkerProcess:
+    """A new request worker. Closing the descriptor `lifeline` kills it."""
+
+    channel: socket.socket
+    lifeline: int
+
+    def close(self) -> None:
+        """Kill the worker."""
+        self.channel.close()
+        os.close(self.lifeline)
+
+
 class Backend(Protocol):
     """The daemon operations that API handlers need.
 
@@ -130,13 +154,22 @@ class Backend(Protocol):
         If the request ID `request` was applied before, return the earlier result.
         """
 
+    def has_workers(self) -> bool:
+        """Return whether `start_worker` is available: on full members that plan."""
+
+    async def start_worker(self, niceness: int) -> WorkerProcess:
+        """Start a request worker with this much more niceness than the planner."""
+
     async def plan(self, state: ClusterState) -> Transition:
-        """Compute the transition for a state without executing it."""
+        """Compute the transition for a state; only in `RequestContext.isolated`."""
 
     async def load_configuration(
         self, text: str, file: str, stored: str = ""
     ) -> Loaded:
-        """Parse and validate a configuration against this node's agent metadata."""
+        """Parse and validate a configuration; only in `RequestContext.isolated`."""
+
+    async def describe_agents(self, names: Collection[AgentName]) -> InstalledAgents:
+        """Return what the validation of a configuration needs to know of its agents."""
 
     async def agents(
         self, names: Collection[AgentName] | None = None

@@ -5,7 +5,6 @@ A change builder is a pure function from a request and the replicated state to a
 RequestRefusedError if the request is invalid or unsafe.
 """
 
-import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import TypeAlias, cast
@@ -19,7 +18,7 @@ from clusterd.api.preview import (
     state_after_move,
 )
 from clusterd.api.protocol import Json, Request
-from clusterd.api.state_parts import join_state, scheduler_state, split_state
+from clusterd.api.state_parts import scheduler_state
 from clusterd.model.transition import ActionKind
 from clusterd.state.command import Command, Forget, StartMove
 from clusterd.state.replicated import Replicated
@@ -61,34 +60,49 @@ async def commit_change(
 ) -> Json:
     """Validate a change on a copy of the state, then commit it unless `dry_run`.
 
-    Only a dry run, a move and a request with `preview` consult the planner; otherwise
-    `plan` is None in the result.
+    Only a dry run, a move and a request with `preview` are planned, in a request
+    worker; otherwise `plan` is None in the result.
     """
     is_dry = context.arguments.flag("dry_run")
     if not change.commands:
         return change_response(change, state.index, plan=[], is_dry=is_dry)
+    is_move = isinstance(change.commands[0], StartMove)
+    if is_dry or is_move or context.arguments.flag("preview"):
+        return await context.isolated(_preview_and_commit, change)
+    simulate_commands(state, change.commands)
+    return await _commit(context, state, change, plan=None)
+
+
+async def _preview_and_commit(context: RequestContext, change: Change) -> Json:
+    state, first = context.state(), change.commands[0]
     simulated = simulate_commands(state, change.commands)
-    plan = await _preview(context, change, simulated, required=is_dry)
+    if isinstance(first, StartMove):
+        plan = await _preview_move(context, first, simulated)
+    else:
+        plan = await preview_lines(context, simulated)
+    response = await _commit(context, state, change, plan)
+    if context.arguments.flag("dry_run") and context.arguments.flag("with_state"):
+        response["state"] = _encode_state(context, simulated)
+    return response
+
+
+async def _commit(
+    context: RequestContext, state: Replicated, change: Change, plan: list[str] | None
+) -> dict[str, Json]:
+    is_dry = context.arguments.flag("dry_run")
     index = state.index
     if not is_dry:
         for done, command in enumerate(change.commands):
             left = len(change.commands) - done
             index = (await context.commit(command, left)).index
-    response = change_response(change, index, plan=plan, is_dry=is_dry)
-    if is_dry and context.arguments.flag("with_state"):
-        response["state"] = await _encode_state(context, simulated)
-    return response
+    return change_response(change, index, plan=plan, is_dry=is_dry)
 
 
-async def _encode_state(context: RequestContext, state: Replicated) -> Json:
-    """Encode a state; the web process gets only the scheduler's part, in steps."""
-    if context.caller.token is None:
-        return cast("Json", to_data(replace(state, files=()), Replicated))
-    parts = []
-    for part in split_state(scheduler_state(state)):
-        parts.append(part)
-        await asyncio.sleep(0)
-    return join_state(parts)
+def _encode_state(context: RequestContext, state: Replicated) -> Json:
+    """Encode a state; the web process gets only the scheduler's part."""
+    is_web = context.caller.token is not None
+    shown = scheduler_state(state) if is_web else replace(state, files=())
+    return cast("Json", to_data(shown, Replicated))
 
 
 def change_response(
@@ -103,17 +117,6 @@ def change_response(
         "summary": list(change.summary),
         "plan": None if plan is None else [str(each) for each in plan],
     }
-
-
-async def _preview(
-    context: RequestContext, change: Change, simulated: Replicated, *, required: bool
-) -> list[str] | None:
-    first = change.commands[0]
-    if isinstance(first, StartMove):
-        return await _preview_move(context, first, simulated)
-    if not required and not context.arguments.flag("preview"):
-        return None
-    return await preview_lines(context, simulated)
 
 
 async def preview_lines(context: RequestContext, simulated: Replicated) -> list[str]:

@@ -2,8 +2,8 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
-from typing import TypeVar
+from dataclasses import dataclass, field
+from typing import Any, Protocol, TypeVar, TypeVarTuple
 
 from clusterd.api.arguments import Arguments
 from clusterd.api.authorization import Caller
@@ -28,8 +28,18 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 
 T = TypeVar("T")
+Args = TypeVarTuple("Args")
 
 RETRY_INTERVAL = 1.0
+
+
+class Workers(Protocol):
+    """The request workers of a socket; see `api.workers`."""
+
+    async def run(
+        self, context: "RequestContext", work: Callable[..., Awaitable[Any]], *args: Any
+    ) -> Any:
+        """Return the result of `work(context, *args)` from a worker."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,6 +50,10 @@ class RequestContext:
     caller: Caller
     backend: Backend
     deadline: float
+    workers: Workers | None = None
+    """None inside a worker, and on a node that has no planner."""
+    edit_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    """Shared by the requests of a socket."""
 
     @property
     def arguments(self) -> Arguments:
@@ -53,6 +67,29 @@ class RequestContext:
             waiting = self.backend.live().waiting
             raise no_cluster() if waiting is None else waiting_error(waiting)
         return state
+
+    async def isolated(
+        self, work: Callable[["RequestContext", *Args], Awaitable[T]], *args: *Args
+    ) -> T:
+        """Run `work` in a request worker, which is killed at the deadline.
+
+        Whatever parses, compares, simulates or plans must run there. `work` is a
+        module-level function; its arguments and its result are pickled.
+        """
+        if self.workers is None:
+            return await work(self, *args)
+        result: T = await self.workers.run(self, work, *args)
+        return result
+
+    async def lock_edits(self) -> None:
+        """Wait until no other request reads, edits and commits, to avoid conflicts."""
+        await self.await_read(
+            self.edit_lock.acquire(), "earlier changes did not finish"
+        )
+
+    async def unlock_edits(self) -> None:
+        """Release the lock of `lock_edits`."""
+        self.edit_lock.release()
 
     def previous_reply(self) -> Accepted | None:
         """Return the earlier reply if this request ID was already applied."""
@@ -115,8 +152,7 @@ class RequestContext:
 
         Of many remote members, only a sample is planned.
         """
-        planning = self.backend.plan(sampled(self.view(state)))
-        return await self.await_read(planning, "the scheduler process did not respond")
+        return await self.isolated(_plan, sampled(self.view(state)))
 
     async def await_read(self, work: Awaitable[T], failed: str) -> T:
         """Await a read until the deadline; `failed` begins the timeout message."""
@@ -147,3 +183,8 @@ class RequestContext:
                         await self.backend.changed(state.index)
             except TimeoutError:
                 continue
+
+
+async def _plan(context: RequestContext, state: ClusterState) -> Transition:
+    planning = context.backend.plan(state)
+    return await context.await_read(planning, "the scheduler process did not respond")

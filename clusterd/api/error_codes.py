@@ -61,4 +61,5 @@ ERROR_CODES = {
     "E-VERSIONS": "Not all members run the same clusterd version.",
     "E-VERB": "The daemon has no such API method; it may be older than the client.",
     "E-WAITING": "The daemon waits for disk space, its address or a valid certificate.",
+    "E-WORKER": "The process for the request could not be started, or was killed.",
 }

@@ -77,7 +77,7 @@ async def check_proxies(
             (each, Severity.WARNING, ProxyProblem(text=f"`{each.name}` {skipped}"))
             for each in changed
         ]
-    found = await asyncio.to_thread(_locate, text, file, findings)
+    found = _locate(text, file, findings)
     is_rejected = any(each.severity is Severity.ERROR for each in found)
     return replace(
         loaded,

@@ -57,6 +57,8 @@ class Method:
     web: Web = Web.NONE
     is_audited: bool = False
     """Audit it although role `read` may call it."""
+    is_isolated: bool = False
+    """The whole handler runs in a request worker; see `RequestContext.isolated`."""
     is_streaming: bool = False
     endless_flag: str = ""
     """The boolean argument, if any, that exempts a request from its timeout."""
@@ -84,6 +86,7 @@ class MethodGroup:
         result: str,
         web: Web = Web.NONE,
         is_audited: bool = False,
+        is_isolated: bool = False,
     ) -> Decorator[Handler]:
         """Register a coroutine that returns a single result."""
 
@@ -97,6 +100,7 @@ class MethodGroup:
                 run=lambda context, _: handler(context),
                 web=web,
                 is_audited=is_audited,
+                is_isolated=is_isolated,
             )
             self.methods.append(method)
             return handler

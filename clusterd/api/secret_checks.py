@@ -6,7 +6,6 @@ from clusterd.api.errors import not_safe, usage_error
 from clusterd.balancing.config_file import secret_uses
 from clusterd.model.configuration import Configuration
 from clusterd.net.errors import CertificateError
-from clusterd.net.pem_checks import Validity, check_ca_pem, check_server_pem
 
 
 def check_secret(
@@ -16,6 +15,9 @@ def check_secret(
 
     Raises RequestRefusedError.
     """
+    # The planner imports the handlers for its workers, and should not hold OpenSSL.
+    from clusterd.net.pem_checks import check_ca_pem, check_server_pem  # noqa: PLC0415
+
     warnings: dict[str, None] = {}
     uses = {  # One place for each way in which the secret is used.
         "ca" if path[-1] == "ca" else "tls": f"{balancer.name}.{'.'.join(path[:3])}"
@@ -39,16 +41,16 @@ def check_secret(
                 " secret was not changed",
                 f"cat {files} | clusterctl secret set {name}",
             ) from None
-        if problem := _validity_problem(validity, now_wall):
+        if problem := _validity_problem(*validity, now_wall):
             warnings[f"the certificate in secret {name} {problem}"] = None
     return list(warnings)
 
 
-def _validity_problem(validity: Validity, now_wall: float) -> str:
-    if validity.expires_wall < now_wall:
-        return f"expired at {_format_time(validity.expires_wall)}"
-    if validity.begins_wall > now_wall:
-        return f"is not valid until {_format_time(validity.begins_wall)}"
+def _validity_problem(begins_wall: float, expires_wall: float, now_wall: float) -> str:
+    if expires_wall < now_wall:
+        return f"expired at {_format_time(expires_wall)}"
+    if begins_wall > now_wall:
+        return f"is not valid until {_format_time(begins_wall)}"
     return ""
 
 

@@ -14,7 +14,7 @@ import struct
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Coroutine
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NoReturn, TypeVar
 
@@ -44,6 +44,7 @@ from clusterd.api.protocol import (
     encode_response,
 )
 from clusterd.api.remote_member import restrict_to_remote
+from clusterd.api.workers import LOCAL_WORKERS, WorkerLimits, WorkerPool
 from clusterd.host.storage_errors import is_disk_full
 from clusterd.model.note import Note
 from clusterd.model.user import Role
@@ -63,6 +64,13 @@ REAUTHORIZE_SECONDS = 1.0
 _CREDENTIALS = struct.Struct("3i")  # struct ucred: pid, uid, gid (unix(7)).
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Encoded(Done):
+    """A result that a request worker has encoded for the client."""
+
+    parts: list[bytes]
+
+
 class ApiServer(ABC):
     """Base class of the API servers; subclasses listen and authenticate."""
 
@@ -75,8 +83,11 @@ class ApiServer(ABC):
         backend: Backend,
         on_error: Callable[[str, BaseException], None] | None = None,
         log: Callable[[Note], None] | None = None,
+        workers: WorkerLimits = LOCAL_WORKERS,
     ) -> None:
         self._backend = backend
+        self._workers = WorkerPool(workers, self._metered)
+        self._edit_lock = asyncio.Lock()
         self._on_error = on_error
         self._log = log
         self._open: set[asyncio.Task[None]] = set()
@@ -101,6 +112,9 @@ class ApiServer(ABC):
         """Return `work`, counted against this server's budget if it has one."""
         return work
 
+    async def _await_budget(self) -> None:  # noqa: B027  # Optional.
+        """Return when this server's budget, if it has one, allows another request."""
+
     def _audit(self, caller: Caller, request: Request, response: Done | Fault) -> None:
         method = METHODS.get(request.verb)
         is_audited = method is None or method.is_audited or method.role is not Role.READ
@@ -114,6 +128,7 @@ class ApiServer(ABC):
             task.cancel()
         if self._open:
             await asyncio.wait(tuple(self._open), timeout=1.0)
+        self._workers.close()
 
     async def _on_connection(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
@@ -144,6 +159,7 @@ class ApiServer(ABC):
                 raise request_error(
                     "E-BUSY", text, "to list the connected clients: ss -xp"
                 )
+            await self._await_budget()
             request = await _read_request(reader, self._request_bytes)
             # The role may have changed meanwhile.
             caller = self._authenticate(writer, request)
@@ -167,7 +183,7 @@ class ApiServer(ABC):
         try:
             request = self._admit(caller, request)
             require_role(caller, request.verb, _required_role(request))
-            return Done(data=await self._dispatch(caller, request, reader, writer))
+            return await self._dispatch(caller, request, reader, writer)
         except RequestRefusedError as refusal:
             return refusal.fault
         except (ConnectionError, asyncio.CancelledError):
@@ -194,7 +210,7 @@ class ApiServer(ABC):
         request: Request,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
-    ) -> Json:
+    ) -> Done:
         method = METHODS.get(request.verb)
         if method is None:
             raise unknown_method(request.verb, METHODS)
@@ -202,7 +218,12 @@ class ApiServer(ABC):
             request = restrict_to_remote(request, remote)
         deadline = asyncio.get_running_loop().time() + request.timeout
         context = RequestContext(
-            request=request, caller=caller, backend=self._backend, deadline=deadline
+            request=request,
+            caller=caller,
+            backend=self._backend,
+            deadline=deadline,
+            workers=self._workers if self._backend.has_workers() else None,
+            edit_lock=self._edit_lock,
         )
 
         async def emit(data: Json) -> None:
@@ -213,12 +234,16 @@ class ApiServer(ABC):
         try:
             async with asyncio.timeout_at(limit):
                 if method.is_streaming:
-                    return await _first_of(
+                    result = await _first_of(
                         self._metered(self._watch_role(caller, request, writer)),
                         self._metered(method.run(context, emit)),
                         _raise_on_hangup(reader),
                     )
-                return await method.run(context, emit)
+                    return Done(data=result)
+                if method.is_isolated and context.workers is not None:
+                    parts = await self._workers.run(context, None)
+                    return _Encoded(data=None, parts=parts)
+                return Done(data=await method.run(context, emit))
         except TimeoutError:
             raise timed_out(
                 "the API request did not complete", request.timeout
@@ -261,8 +286,9 @@ class LocalServer(ApiServer):
         uids: Collection[int] = (),
         on_error: Callable[[str, BaseException], None] | None = None,
         log: Callable[[Note], None] | None = None,
+        workers: WorkerLimits = LOCAL_WORKERS,
     ) -> None:
-        super().__init__(backend, on_error, log)
+        super().__init__(backend, on_error, log, workers)
         self._uids = frozenset({0, *uids})
         self._server: asyncio.Server | None = None
 
@@ -349,7 +375,16 @@ async def _linger(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) ->
 
 
 async def _send(writer: asyncio.StreamWriter, response: Response) -> None:
-    writer.write(encode_response(response))
+    first, *others = (
+        response.parts
+        if isinstance(response, _Encoded)
+        else [encode_response(response)]
+    )
+    writer.write(first)
+    for part in others:
+        await writer.drain()
+        await asyncio.sleep(0)  # Let heartbeats through.
+        writer.write(part)
     await writer.drain()
 
 

@@ -6,17 +6,16 @@ every connection counts against a budget, whatever it sends.
 """
 
 import asyncio
-import contextlib
 import socket
 import time
-from collections.abc import Callable, Coroutine
-from dataclasses import dataclass, replace
+from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TypeVar, cast
 
 from clusterd.api.authorization import Caller, token_digest
 from clusterd.api.backend import Backend
+from clusterd.api.budget import CONNECTION_OVERHEAD, Budget, BudgetedServer
 from clusterd.api.errors import forbidden, unauthenticated, usage_error
 from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import (
@@ -27,27 +26,13 @@ from clusterd.api.protocol import (
     Request,
 )
 from clusterd.api.registry import Web
-from clusterd.api.server import ApiServer, listen_unix
-from clusterd.api.time_budget import TimeBudget
-from clusterd.config.loader import Loaded
-from clusterd.model.cluster import ClusterState
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.api.server import listen_unix
 from clusterd.model.note import Level, Note
-from clusterd.model.transition import Transition
 from clusterd.model.user import Role, TokenKind
 from clusterd.net.listener import wait_readable
-from clusterd.state.balancers import ProxyStatistics
-from clusterd.state.command import Command
-from clusterd.state.reply import Reply
 from clusterd.state.user_tokens import find_token
-from clusterd.state.vitals import VitalsResponse
 
-T = TypeVar("T")
-
-CONNECTION_OVERHEAD = 0.0005
-"""Seconds charged for the transport's callbacks, which run outside any coroutine."""
-CALL_OVERHEAD = 0.002
-"""Seconds charged for a commit or a request to a node, which other tasks carry out."""
+WEB_BUDGET = Budget(loop_share=0.1, loop_burst=0.05)
 ACCEPT_RETRY = 0.1
 TIMEOUT_MAX = 30.0
 REFUSAL_AUDIT_INTERVAL = 1.0
@@ -57,17 +42,7 @@ _WITHHELD_ARGUMENTS = {"config-diff": {"text", "file"}}
 """An administrator's configuration text reaches `haproxy -c`, which runs as root."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class WebBudget:
-    """The shares of the event loop and the planner; bursts are in seconds."""
-
-    loop_share: float = 0.1
-    loop_burst: float = 0.05
-    planner_share: float = 0.25
-    planner_burst: float = 1.0
-
-
-class WebServer(ApiServer):
+class WebServer(BudgetedServer):
     """Serves the holders of user tokens, within a budget."""
 
     _requests_max = WEB_REQUESTS_MAX
@@ -79,13 +54,9 @@ class WebServer(ApiServer):
         backend: Backend,
         on_error: Callable[[str, BaseException], None] | None = None,
         log: Callable[[Note], None] | None = None,
-        budget: WebBudget | None = None,
+        budget: Budget = WEB_BUDGET,
     ) -> None:
-        budget = budget or WebBudget()
-        planner = TimeBudget(budget.planner_share, budget.planner_burst)
-        self._budget = TimeBudget(budget.loop_share, budget.loop_burst)
-        limited = _BudgetedBackend(backend, self._budget, planner)
-        super().__init__(cast("Backend", limited), on_error, log)
+        super().__init__(backend, on_error, log, budget)
         self._acceptor: asyncio.Task[None] | None = None
         self._listening: socket.socket | None = None
         self._next_refusal_audit = 0.0
@@ -131,9 +102,6 @@ class WebServer(ApiServer):
             lambda reader, writer: self._metered(self._on_connection(reader, writer)),
         )
         await asyncio.get_running_loop().connect_accepted_socket(protocol, connection)
-
-    def _metered(self, work: Coroutine[None, None, T]) -> Coroutine[None, None, T]:
-        return self._budget.run(work)
 
     def _caller(self, writer: asyncio.StreamWriter) -> Caller:
         if writer.is_closing():
@@ -194,64 +162,3 @@ class WebServer(ApiServer):
                 )
                 self._next_refusal_audit = now + REFUSAL_AUDIT_INTERVAL
                 self._unlogged_refusals = 0
-
-
-class _BudgetedBackend:
-    """Charges the work that a request causes outside its own task.
-
-    It has at most one request in the planner's queue. The planner works in order, so a
-    failover plan waits for at most that one.
-    """
-
-    def __init__(self, backend: Backend, loop: TimeBudget, planner: TimeBudget) -> None:
-        self._backend = backend
-        self._loop = loop
-        self._planner = planner
-        self._slot = asyncio.Lock()
-        self._running: asyncio.Task[object] | None = None
-
-    def __getattr__(self, name: str) -> object:
-        return getattr(self._backend, name)
-
-    async def propose(self, command: Command, request: str = "") -> Reply:
-        self._loop.charge(CALL_OVERHEAD)
-        return await self._backend.propose(command, request)
-
-    async def proxy_statistics(
-        self, node: NodeName, balancer: ResourceName
-    ) -> ProxyStatistics:
-        await self._loop.wait()  # Handlers call this from tasks of their own.
-        self._loop.charge(CALL_OVERHEAD)
-        return await self._backend.proxy_statistics(node, balancer)
-
-    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        self._loop.charge(CALL_OVERHEAD * len(self._backend.state().members))
-        return await self._backend.collect_vitals()
-
-    async def plan(self, state: ClusterState) -> Transition:
-        return await self._in_turn(lambda: self._backend.plan(state))
-
-    async def load_configuration(
-        self, text: str, file: str, stored: str = ""
-    ) -> Loaded:
-        return await self._in_turn(
-            lambda: self._backend.load_configuration(text, file, stored)
-        )
-
-    async def _in_turn(self, start: Callable[[], Coroutine[None, None, T]]) -> T:
-        async with self._slot:
-            # The planner also finishes a request whose caller has timed out.
-            if self._running is not None:
-                await asyncio.wait([self._running])
-            await self._planner.wait()
-            started = time.monotonic()
-            task = asyncio.create_task(self._loop.run(start()))
-            task.add_done_callback(partial(self._finished, started))
-            self._running = task
-            return await asyncio.shield(task)
-
-    def _finished(self, started: float, task: "asyncio.Task[T]") -> None:
-        self._planner.charge(time.monotonic() - started)
-        self._running = None
-        with contextlib.suppress(asyncio.CancelledError):
-            task.exception()  # Its caller may be gone.

@@ -11,16 +11,24 @@ from clusterd import __version__
 from clusterd.api.backend import (
     BootstrapOptions,
     ClusterMembership,
+    InstalledAgents,
     IssuedToken,
     JoinOptions,
     Rotation,
     TokenOptions,
     UserCredentials,
+    WorkerProcess,
 )
-from clusterd.api.errors import needs_full_member
+from clusterd.api.config_loading import load_without_agents
+from clusterd.api.errors import (
+    RequestRefusedError,
+    needs_full_member,
+    no_cluster,
+    not_safe,
+    request_error,
+)
 from clusterd.api.status_reader import read_status
-from clusterd.config.live_bundles import expand_bundles
-from clusterd.config.loader import Loaded, load
+from clusterd.config.loader import Loaded
 from clusterd.daemon import peer_commands
 from clusterd.daemon.backup import DaemonBackupSupport
 from clusterd.daemon.balancers import Wanted, query_balancers
@@ -28,13 +36,12 @@ from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.builds import collect_builds, request_reload
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.file_calls import collect_reports
-from clusterd.daemon.health import enabled_unit_warnings
 from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.machine_facts import collect_facts
 from clusterd.daemon.metrics import Metrics
 from clusterd.daemon.paths import Paths
+from clusterd.daemon.planner_client import PlannerError
 from clusterd.daemon.proxy_metrics import proxy_metrics
-from clusterd.daemon.remote_units import remote_unit_metadata, unchecked_unit_warning
 from clusterd.daemon.usage import collect_usage
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
@@ -173,52 +180,52 @@ class DaemonBackend:
             )
         return await engine.propose(command, request)
 
+    def has_workers(self) -> bool:
+        """Return whether this node has a planner, which forks the request workers."""
+        return self._engine is not None and not self._engine.identity.is_witness
+
+    async def start_worker(self, niceness: int) -> WorkerProcess:
+        """Start a request worker with this much more niceness than the planner."""
+        try:
+            if self._engine is None:
+                raise no_cluster()
+            return await self._engine.planner.fork(niceness)
+        except PlannerError as error:
+            text = f"cannot start a worker process for the request: {error}"
+            raise request_error("E-WORKER", text, "clusterctl status") from None
+
     async def plan(self, state: ClusterState) -> Transition:
-        """Compute the transition for a state without executing it."""
-        if (remote := self.remote_name()) is not None:
-            raise needs_full_member(remote, "run the scheduler")
-        return await self._lifecycle.member_engine.planner.plan(state)
+        """Refuse: this is called only on a node that has no request workers."""
+        raise self._no_workers("run the scheduler")
 
     async def load_configuration(
         self, text: str, file: str, stored: str = ""
     ) -> Loaded:
-        """Parse and validate a configuration against this node's agent metadata.
+        """Parse a configuration, unless there are heartbeats that it would delay."""
+        if self._any_engine is not None:
+            raise self._no_workers("load a configuration")
+        return load_without_agents(text, file, stored)
 
-        Bundles are converted into the resources that agents can run.
-        """
-        loaded = await self._load(text, file, stored)
-        if loaded.configuration is None:
-            return loaded
-        warnings = await enabled_unit_warnings(loaded.configuration, text, file)
-        return replace(
-            loaded,
-            configuration=expand_bundles(loaded.configuration),
-            diagnostics=(*loaded.diagnostics, *warnings),
-        )
+    def _no_workers(self, action: str) -> RequestRefusedError:
+        if self._any_engine is None:
+            return no_cluster()
+        node = self._any_engine.identity.name
+        if self.remote_name() is not None:
+            return needs_full_member(node, action)
+        text = f"{node} is a witness and may not {action}"
+        return not_safe(text, "run the command on another node")
 
-    async def _load(self, text: str, file: str, stored: str) -> Loaded:
-        engine = self._engine
-        if engine is None:
-            return load(text, file=file, metadata=None, stored=stored)
-        plain = await engine.planner.load(text, file)
-        described = await engine.agents.read(plain.agents)
-        assumed: dict[str, AgentMetadata] = {}
-        if plain.configuration is not None:
-            known = {*described.agents, *described.unusable}
-            missing = {each for each in plain.agents if str(each) not in known}
-            assumed = remote_unit_metadata(missing, plain.configuration, engine.state())
-        loaded = await engine.planner.load(
-            text,
-            file,
-            metadata={**described.agents, **assumed},
-            installed=map(str, engine.agents.installed()),
-            unusable=described.unusable,
-            stored=stored,
+    async def describe_agents(self, names: Collection[AgentName]) -> InstalledAgents:
+        """Return what the validation of a configuration needs to know of its agents."""
+        if self._engine is None:
+            raise no_cluster()
+        agents = self._engine.agents
+        found = await agents.read(names)
+        return InstalledAgents(
+            metadata=found.agents,
+            unusable=found.unusable,
+            names=tuple(map(str, agents.installed())),
         )
-        warnings = (
-            unchecked_unit_warning(each, text, file) for each in sorted(assumed)
-        )
-        return replace(loaded, diagnostics=(*loaded.diagnostics, *warnings))
 
     async def agents(
         self, names: Collection[AgentName] | None = None

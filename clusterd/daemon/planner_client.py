@@ -7,13 +7,16 @@ import os
 import pickle
 import socket
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 
+from clusterd.api.backend import WorkerProcess
 from clusterd.config.loader import Loaded
+from clusterd.host.build import LOADED_BUILD
 from clusterd.host.planner_frames import (
+    FORK_CHANNEL,
     LENGTH,
-    LoadRequest,
+    ForkRequest,
     PlanAnswer,
     PlanRequest,
     Request,
@@ -21,7 +24,6 @@ from clusterd.host.planner_frames import (
     layout_trailer,
 )
 from clusterd.host.supervisor import Supervisor
-from clusterd.model.agent import AgentMetadata
 from clusterd.model.cluster import ClusterState
 from clusterd.model.note import Note
 from clusterd.model.transition import Transition
@@ -63,9 +65,13 @@ class PlannerClient:
         self._writer: asyncio.StreamWriter | None = None
         self._task: asyncio.Task[None] | None = None
         self._was_tried = asyncio.Event()
+        self._forks: tuple[socket.socket, socket.socket] | None = None
+        """Our end and every planner's end of `FORK_CHANNEL`."""
 
     async def start(self) -> None:
         """Start the process and keep it alive until `stop`."""
+        self._forks = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        self._forks[0].setblocking(False)  # noqa: FBT003
         self._task = asyncio.create_task(self._keep_running())
         await self._was_tried.wait()
 
@@ -77,6 +83,9 @@ class PlannerClient:
             with contextlib.suppress(asyncio.CancelledError):
                 await task
         self._end("the scheduler process exited")
+        forks, self._forks = self._forks, None
+        for each in forks or ():
+            each.close()
         await self.process.wait_for_killed()
 
     async def plan(self, state: ClusterState, transition: str = "") -> Transition:
@@ -90,31 +99,34 @@ class PlannerClient:
         assert isinstance(result, Transition), "the response to a PlanRequest"
         return result
 
-    async def load(
-        self,
-        text: str,
-        file: str,
-        metadata: Mapping[str, AgentMetadata] | None = None,
-        installed: Iterable[str] = (),
-        unusable: Mapping[str, str] | None = None,
-        stored: str = "",
-    ) -> Loaded:
-        """Run `config.loader.load` in the planner. Raises PlannerError.
-
-        Parsing a large configuration in the daemon would delay its heartbeats.
-        """
-        request = LoadRequest(
-            number=next(self._numbers),
-            text=text,
-            file=file,
-            metadata=None if metadata is None else dict(metadata),
-            installed=tuple(installed),
-            unusable=dict(unusable or {}),
-            stored=stored,
+    async def fork(self, niceness: int) -> WorkerProcess:
+        """Have the planner start a request worker. Raises PlannerError."""
+        request = ForkRequest(
+            number=next(self._numbers), build=LOADED_BUILD, niceness=niceness
         )
-        result = await self._request(request)
-        assert isinstance(result, Loaded), "the response to a LoadRequest"
-        return result
+        with contextlib.ExitStack() as on_failure:
+            try:
+                worker = self._send_descriptors(on_failure)
+            except OSError as error:
+                raise PlannerError(str(error)) from error
+            await self._request(request)
+            on_failure.pop_all()
+        return worker
+
+    def _send_descriptors(self, on_failure: contextlib.ExitStack) -> WorkerProcess:
+        if self._forks is None:
+            raise PlannerError("the scheduler process is not running")
+        channel, theirs = socket.socketpair()
+        on_failure.enter_context(channel)
+        with theirs:
+            watched, lifeline = os.pipe()
+            on_failure.callback(os.close, lifeline)
+            try:
+                descriptors = [theirs.fileno(), watched]
+                socket.send_fds(self._forks[0], [b"w"], descriptors)
+            finally:
+                os.close(watched)
+        return WorkerProcess(channel=channel, lifeline=lifeline)
 
     async def _request(self, request: Request) -> object:
         if self._task is None:
@@ -147,7 +159,13 @@ class PlannerClient:
             argv = [sys.executable, "-m", "clusterd.planner", str(_CHANNEL)]
             if self._directory is not None:
                 argv.append(str(self._directory))
-            self.process.spawn(argv, [(os.POSIX_SPAWN_DUP2, theirs.fileno(), _CHANNEL)])
+            assert self._forks is not None, "the client is started"
+            # The event loop holds the low descriptors, so neither is overwritten.
+            actions = [
+                (os.POSIX_SPAWN_DUP2, self._forks[1].fileno(), FORK_CHANNEL),
+                (os.POSIX_SPAWN_DUP2, theirs.fileno(), _CHANNEL),
+            ]
+            self.process.spawn(argv, actions)
             channel = ours.dup()
         reader, self._writer = await asyncio.open_connection(sock=channel)
         self._was_tried.set()
@@ -186,3 +204,6 @@ class PlannerClient:
             self._writer.transport.abort()
             self._writer = None
         self.process.kill()
+        with contextlib.suppress(BlockingIOError):  # Drop the descriptors of forks.
+            while self._forks is not None:
+                self._forks[1].recv(1, socket.MSG_DONTWAIT)

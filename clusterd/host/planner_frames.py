@@ -17,6 +17,7 @@ from clusterd.model.agent import AgentMetadata
 from clusterd.model.cluster import ClusterState
 
 LENGTH = struct.Struct("!I")
+FORK_CHANNEL = 4
 LAYOUT_MARKER = b"\0layout\0"
 
 
@@ -35,7 +36,7 @@ class PlanRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadRequest:
-    """A request to parse a configuration with `config.loader.load`."""
+    """A request to parse a configuration; only daemons before 0.3.0 send it."""
 
     number: int
     text: str
@@ -46,15 +47,28 @@ class LoadRequest:
     stored: str = ""
 
 
-Request = PlanRequest | LoadRequest
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ForkRequest:
+    """A request to start a request worker, refused unless the planner runs `build`.
+
+    The worker's channel and lifeline are the next message on the planner's descriptor
+    `FORK_CHANNEL`.
+    """
+
+    number: int
+    build: str
+    niceness: int
+
+
+Request = PlanRequest | LoadRequest | ForkRequest
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlanAnswer:
     """The planner's response.
 
-    `result` is a `Transition` or the result of `config.loader.load`. If the planner
-    raised an exception, `result` is None and `fault` holds the traceback.
+    `result` is a `Transition`, the result of `config.loader.load`, or True for a fork.
+    After a failure, `result` is None and `fault` holds the cause.
     """
 
     number: int

@@ -1,6 +1,6 @@
 """Main loop of the planner process, which runs the scheduler for the daemon.
 
-It also parses configuration text on request.
+It also forks the request workers, and parses configurations for older daemons.
 
 Requests are framed as in `host.planner_frames`. A transition's input is saved after the
 response is sent, so that the disk does not delay it.
@@ -9,13 +9,17 @@ response is sent, so that the disk does not delay it.
 import contextlib
 import gc
 import os
+import signal
 import socket
 import traceback
 from pathlib import Path
 
 from clusterd.config.loader import Loaded, load
+from clusterd.host.build import LOADED_BUILD
 from clusterd.host.planner_frames import (
+    FORK_CHANNEL,
     LENGTH,
+    ForkRequest,
     LoadRequest,
     PlanAnswer,
     PlanRequest,
@@ -24,6 +28,7 @@ from clusterd.host.planner_frames import (
 from clusterd.model.transition import ActionKind, Transition
 from clusterd.planner.compatibility import read_request, response_frame
 from clusterd.planner.input_writer import InputWriter
+from clusterd.planner.worker import fork_worker
 from clusterd.policy.live.incremental import Planned, plan_incrementally
 from clusterd.policy.plan import plan
 
@@ -40,6 +45,7 @@ def serve(descriptor: int, directory: Path | None = None) -> None:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
     with contextlib.suppress(OSError):
         os.nice(NICENESS)
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # The kernel reaps the workers.
     gc.freeze()
     writer = InputWriter(directory) if directory is not None else None
     planned: Planned | None = None
@@ -60,6 +66,8 @@ def _handle_request(
 ) -> tuple[PlanAnswer, Planned | None]:
     """Handle a request, reusing the previous plan; an error discards that plan."""
     try:
+        if isinstance(request, ForkRequest):
+            return _fork(request, before), before
         if isinstance(request, LoadRequest):
             return PlanAnswer(number=request.number, result=_load(request)), before
         if _is_batch(request):  # Unlike any other input, so it is not worth caching.
@@ -69,6 +77,28 @@ def _handle_request(
         error = traceback.format_exc()
         return PlanAnswer(number=request.number, result=None, fault=error), None
     return PlanAnswer(number=request.number, result=planned.transition), planned
+
+
+def _fork(request: ForkRequest, planned: Planned | None) -> PlanAnswer:
+    with socket.socket(fileno=os.dup(FORK_CHANNEL)) as forks:
+        fault, descriptors = "", socket.recv_fds(forks, 1, 2)[1]
+    try:
+        if request.build != LOADED_BUILD:
+            fault = (
+                "the installed clusterd differs from the running daemon; run"
+                " `systemctl reload clusterd` on this node"
+            )
+        else:
+            channel, lifeline = descriptors
+            fork_worker(channel, lifeline, request.niceness, planned)
+    except OSError as error:
+        fault = str(error)
+    finally:
+        for each in descriptors:
+            os.close(each)
+    return PlanAnswer(
+        number=request.number, result=None if fault else True, fault=fault
+    )
 
 
 def _is_batch(request: PlanRequest) -> bool:

@@ -5,22 +5,30 @@ loop then plans and executes transitions until the cluster has converged.
 """
 
 import asyncio
+import subprocess
+import sys
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
+from pathlib import Path
 
+from clusterd.agents.metadata import parse_metadata
 from clusterd.api.backend import (
     BootstrapOptions,
     ClusterMembership,
+    InstalledAgents,
     IssuedToken,
     JoinOptions,
     Rotation,
     TokenOptions,
     UserCredentials,
+    WorkerProcess,
 )
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
+from clusterd.daemon.planner_client import PlannerClient
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits
@@ -118,6 +126,13 @@ VIP = AgentMetadata(
 )
 
 
+@cache
+def _shipped_metadata(name: AgentName) -> AgentMetadata:
+    file = Path(__file__).parents[2] / "resource_agents" / name.type
+    text = subprocess.check_output([sys.executable, file, "meta-data"], text=True)
+    return parse_metadata(text, name)
+
+
 @dataclass
 class FakeBackend:
     """Implements `api.backend.Backend`; tests control it through its fields."""
@@ -160,6 +175,8 @@ class FakeBackend:
     candidates: list[NodeName] = field(default_factory=list)
     """The nodes that were asked to take over as leader."""
     backups: FakeBackupSupport = field(default_factory=FakeBackupSupport)
+    planner: PlannerClient | None = None
+    """A real planner to fork request workers; without it, handlers run in place."""
     replicated: Replicated = field(default_factory=Replicated)
     _changed: asyncio.Event = field(default_factory=asyncio.Event)
     _numbers: int = 0
@@ -306,6 +323,17 @@ class FakeBackend:
         if self.is_working:
             asyncio.get_running_loop().call_soon(self.settle)
         return reply
+
+    def has_workers(self) -> bool:
+        return self.planner is not None
+
+    async def start_worker(self, niceness: int) -> WorkerProcess:
+        return await self.planner.fork(niceness)
+
+    async def describe_agents(self, names: Collection[AgentName]) -> InstalledAgents:
+        """Describe the shipped agents."""
+        found = {str(each): _shipped_metadata(each) for each in names}
+        return InstalledAgents(metadata=found, unusable={}, names=tuple(found))
 
     async def plan(self, state: ClusterState) -> Transition:
         if not self.is_planning:

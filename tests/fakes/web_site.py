@@ -10,7 +10,8 @@ from typing import TypeVar
 
 import httpx
 
-from clusterd.api.web_server import WebBudget, WebServer
+from clusterd.api.budget import Budget
+from clusterd.api.web_server import WebServer
 from clusterd.model.note import Note
 from clusterd.model.user import Role
 from clusterd.web.auth import csrf_token
@@ -21,7 +22,7 @@ from tests.fakes.user_tokens import add_token
 T = TypeVar("T")
 
 TIMEOUT = 60.0
-UNLIMITED = WebBudget(loop_burst=1e6, planner_burst=1e6)
+UNLIMITED = Budget(loop_share=0.1, loop_burst=1e6)
 
 
 class Site:

@@ -16,7 +16,7 @@ import pytest
 
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import WEB_REQUEST_BYTES
-from clusterd.api.web_server import WebBudget
+from clusterd.api.web_server import WEB_BUDGET
 from scripts.lab.cluster import API_SOCKET, DAEMON
 from scripts.lab.progress import Screen
 from scripts.lab.testbed import BALANCER, example_testbed
@@ -168,4 +168,4 @@ def test_flood_and_frozen_or_killed_web_process_cause_no_election_or_lease_loss(
         assert cluster.history(before["now_wall"]) == []
         assert leases.keys() == {"1"}
         assert testbed.is_healthy()
-        assert max(shares.values()) - shares["idle"] < 2 * WebBudget().loop_share
+        assert max(shares.values()) - shares["idle"] < 2 * WEB_BUDGET.loop_share

@@ -13,8 +13,9 @@ from typing import TypeVar, cast
 
 import pytest
 
-from clusterd.config.loader import Loaded, load
+from clusterd.config.loader import load
 from clusterd.daemon.planner_client import PlannerClient, PlannerError
+from clusterd.host.planner_frames import LoadRequest
 from clusterd.host.transition_store import TransitionStore, transition_digest
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
@@ -91,17 +92,29 @@ def test_planner_result_equals_an_in_process_plan() -> None:
     assert {each.kind for each in transition.actions} >= {ActionKind.PROBE}
 
 
-def test_planner_load_equals_an_in_process_load() -> None:
+def test_planner_load_for_an_older_daemon_equals_an_in_process_load() -> None:
     text = "resources:\n  vip: {agent: clusterd:Dummy, agnet: x}\n  db: {agent: a:B}\n"
 
-    async def work(client: PlannerClient) -> tuple[Loaded, Transition]:
-        return await client.load(text, "site.yaml"), await client.plan(STATE)
+    async def work(client: PlannerClient) -> tuple[object, Transition]:
+        request = LoadRequest(number=0, text=text, file="site.yaml")
+        return await client._request(request), await client.plan(STATE)
 
     loaded, transition = _with_planner(work)
 
     assert loaded == load(text, file="site.yaml", metadata=None)
     assert loaded.diagnostics
     assert transition == plan(STATE)
+
+
+def test_planner_of_another_build_forks_no_worker(monkeypatch) -> None:
+    monkeypatch.setattr("clusterd.daemon.planner_client.LOADED_BUILD", "0.0.1")
+
+    async def work(client: PlannerClient) -> Transition:
+        with pytest.raises(PlannerError, match="systemctl reload clusterd"):
+            await client.fork(0)
+        return await client.plan(STATE)
+
+    assert _with_planner(work) == plan(STATE)
 
 
 def test_transition_input_is_saved_but_a_preview_is_not(tmp_path: Path) -> None:

@@ -57,6 +57,7 @@ class Site:
         service = RemoteServer(
             self.backend, lambda _, error: self.faults.append(error), self.notes.append
         )
+        self.service = service
         self.context = remote_api_context(keys)
         await service.start("127.0.0.1", 0, self.context)
         # The first endpoint is down, so the client must try the next.
@@ -245,5 +246,17 @@ def test_expired_user_is_told_so_and_how_to_get_new_credentials(site: Site) -> N
         assert (error.code, error.exit) == ("E-EXPIRED", Exit.UNREACHABLE)
         assert "the certificate of user eve expired on" in error.text
         assert "clusterctl user create eve" in error.hint
+
+    site.run(scenario)
+
+
+def test_request_waits_while_the_socket_is_over_its_budget(tmp_path: Path) -> None:
+    site = Site(tmp_path)
+
+    async def scenario() -> None:
+        reader = site.client("bob", Role.READ)
+        site.service._budget.charge(1e6)
+        with pytest.raises(ApiError, match="did not answer"):
+            await asyncio.to_thread(reader.request, "health", {}, 1.0)
 
     site.run(scenario)

@@ -1,6 +1,5 @@
 """API methods to show, validate, compare and apply the configuration."""
 
-import asyncio
 from dataclasses import replace
 from typing import cast
 
@@ -109,7 +108,11 @@ def _find_version(number: int, state: Replicated) -> ConfigVersion:
 
 
 @methods.request(
-    "config-validate", Role.READ, args="text file?", result="ok diagnostics"
+    "config-validate",
+    Role.READ,
+    args="text file?",
+    result="ok diagnostics",
+    is_isolated=True,
 )
 async def validate_config(context: RequestContext) -> Json:
     """Validate a configuration against the agents installed on this node.
@@ -127,13 +130,14 @@ async def validate_config(context: RequestContext) -> Json:
     args="text? file? version? to_version? with_configuration?",
     result="ok base changes diagnostics summary protection?"
     " protection_changed? not_compared? configuration? api_load_balancers?",
+    is_isolated=True,
     web=Web.CLUSTER,
 )
 async def diff_config(context: RequestContext) -> Json:
     """Compare `text`, or a stored `version`, with the active configuration.
 
-    `summary` lists the actions that applying `text` would cause; it is null if the
-    planner did not respond. `with_configuration` also returns the parsed configuration,
+    `summary` lists the actions that applying `text` would cause; it is null if no
+    plan was computed. `with_configuration` also returns the parsed configuration,
     with the defaults from agent metadata. Role `read` gets masked parameter values.
     With `to_version`, `version` is compared with that stored version instead.
     """
@@ -185,6 +189,7 @@ def _without_source(loaded: Loaded) -> Loaded:
     Role.ADMIN,
     args="text file? if_version? adopt? message? dry_run? request_id?",
     result="version index changed",
+    is_isolated=True,
 )
 async def apply_config(context: RequestContext) -> Json:
     """Replace the configuration, or with `dry_run` only preview the result.
@@ -231,6 +236,10 @@ async def reload_agent_metadata(
 
     Return whether the configuration is valid with that metadata.
     """
+    return await context.isolated(_reload_agent_metadata, after)
+
+
+async def _reload_agent_metadata(context: RequestContext, after: str) -> bool:
     state = context.state()
     if not state.versions:
         return True
@@ -305,8 +314,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     members = backend.state().members
     nodes = frozenset(each.name for each in members)
     if loaded.configuration and (renames := match_members(loaded.configuration, nodes)):
-        # This visits the whole configuration, which must not delay heartbeats.
-        loaded = await asyncio.to_thread(with_member_names, loaded, text, file, renames)
+        loaded = with_member_names(loaded, text, file, renames)
     checked = check_patterns(loaded, text, file, nodes)
     checked = check_fencing(checked, text, file, backend.fence_traits(), nodes)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())

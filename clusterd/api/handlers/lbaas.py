@@ -9,7 +9,6 @@ import secrets
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import cast
-from weakref import WeakValueDictionary
 
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
 from clusterd.api.change import run_change
@@ -56,8 +55,6 @@ from clusterd.state.reply import Refusal
 
 methods = MethodGroup("Octavia API")
 
-_LOCKS: WeakValueDictionary[int, asyncio.Lock] = WeakValueDictionary()
-"""By backend. A node commits one change at a time, so only nodes compete."""
 _STATISTICS = {
     "active_connections": "sessions",
     "total_connections": "total_sessions",
@@ -79,6 +76,7 @@ _OPERATING = "operating_status"
     args="kind parent? query?",
     result="items previous next",
     web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def list_objects(context: RequestContext) -> Json:
     """List the Octavia objects of one `kind`, or those of the object `parent`.
@@ -103,7 +101,7 @@ async def list_objects(context: RequestContext) -> Json:
         items = [e for e in tree.items if e.kind is kind and parent in (None, e.parent)]
         if any(query.matches(view.document(each), _OPERATING) for each in items):
             wanted.append((tree, items))  # Only these proxies need to be asked.
-        await asyncio.sleep(0)  # Let heartbeats through.
+        await asyncio.sleep(0)  # A witness has no workers.
     lives = await asyncio.gather(*(_live(context, state, tree) for tree, _ in wanted))
     documents: list[Attributes] = []
     for (tree, items), live in zip(wanted, lives, strict=True):
@@ -118,6 +116,7 @@ async def list_objects(context: RequestContext) -> Json:
     args="kind id parent? query?",
     result="object",
     web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def show_object(context: RequestContext) -> Json:
     """Return one Octavia object, if it passes the filters in `query`."""
@@ -136,7 +135,12 @@ async def show_object(context: RequestContext) -> Json:
 
 
 @methods.request(
-    "lbaas-status", Role.READ, args="kind id", result="object", web=Web.LOAD_BALANCERS
+    "lbaas-status",
+    Role.READ,
+    args="kind id",
+    result="object",
+    web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def show_status(context: RequestContext) -> Json:
     """Return the statuses of an Octavia object and of its parts, as a tree."""
@@ -146,7 +150,12 @@ async def show_status(context: RequestContext) -> Json:
 
 
 @methods.request(
-    "lbaas-stats", Role.READ, args="kind id", result="object", web=Web.LOAD_BALANCERS
+    "lbaas-stats",
+    Role.READ,
+    args="kind id",
+    result="object",
+    web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def show_statistics(context: RequestContext) -> Json:
     """Return the traffic of a load balancer or listener since HAProxy's last reload."""
@@ -173,6 +182,7 @@ async def show_statistics(context: RequestContext) -> Json:
     args="kind body parent?",
     result="object",
     web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def create_object(context: RequestContext) -> Json:
     """Create an Octavia object from the attributes in `body`.
@@ -191,6 +201,7 @@ async def create_object(context: RequestContext) -> Json:
     args="kind id body parent?",
     result="object",
     web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def update_object(context: RequestContext) -> Json:
     """Change the attributes of an Octavia object that `body` names.
@@ -212,6 +223,7 @@ async def update_object(context: RequestContext) -> Json:
     args="kind id parent? cascade?",
     result="index",
     web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def delete_object(context: RequestContext) -> Json:
     """Delete an Octavia object; a load balancer with parts needs `cascade`."""
@@ -229,6 +241,7 @@ async def delete_object(context: RequestContext) -> Json:
     args="id members additive_only?",
     result="index",
     web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def set_members(context: RequestContext) -> Json:
     """Replace the members of the pool `id` in one commit, or only add and update."""
@@ -240,7 +253,12 @@ async def set_members(context: RequestContext) -> Json:
 
 
 @methods.request(
-    "lbaas-failover", Role.OPERATE, args="id", result="index", web=Web.LOAD_BALANCERS
+    "lbaas-failover",
+    Role.OPERATE,
+    args="id",
+    result="index",
+    web=Web.LOAD_BALANCERS,
+    is_isolated=True,
 )
 async def fail_over(context: RequestContext) -> Json:
     """Move the address of the Octavia load balancer `id` to another node.
@@ -267,7 +285,13 @@ async def fail_over(context: RequestContext) -> Json:
     return {"index": context.state().index}
 
 
-@methods.request("lb-export", PARAMETER_ROLE, args="balancer", result="name owner text")
+@methods.request(
+    "lb-export",
+    PARAMETER_ROLE,
+    args="balancer",
+    result="name owner text",
+    is_isolated=True,
+)
 async def export_load_balancer(context: RequestContext) -> Json:
     """Return a load balancer as YAML; `balancer` is its name or its Octavia id.
 
@@ -385,8 +409,7 @@ async def _commit(context: RequestContext, change: Callable[[Editor], Edit]) -> 
     context.refuse_on_witness("change load balancers")
     if context.state().format < FORMAT_2:
         raise not_finalized()
-    lock = _LOCKS.setdefault(id(backend), asyncio.Lock())
-    await context.await_read(lock.acquire(), "earlier changes did not finish")
+    await context.lock_edits()
     try:
         while True:
             state = _current_state(context)
@@ -407,7 +430,7 @@ async def _commit(context: RequestContext, change: Callable[[Editor], Edit]) -> 
             else:
                 return edit
     finally:
-        lock.release()
+        await context.unlock_edits()
 
 
 async def _checked_command(
@@ -445,8 +468,7 @@ async def _expand(
     context: RequestContext, state: Replicated, tree: ObjectTree
 ) -> Configuration:
     taken = taken_claims(state, tree.name)
-    # For hundreds of members, this would delay heartbeats.
-    text = await asyncio.to_thread(configuration_text, tree, state.configuration, taken)
+    text = configuration_text(tree, state.configuration, taken)
     loading = context.backend.load_configuration(text, tree.name)
     loaded = await context.await_read(loading, "the load balancer was not validated")
     if loaded.configuration is None:

@@ -101,7 +101,11 @@ async def _describe(
 
 
 @methods.request(
-    "lb-render", PARAMETER_ROLE, args="balancer node?", result="name node version text"
+    "lb-render",
+    PARAMETER_ROLE,
+    args="balancer node?",
+    result="name node version text",
+    is_isolated=True,
 )
 async def render_load_balancer(context: RequestContext) -> Json:
     """Return a load balancer's HAProxy configuration, by default that of its holder.

@@ -5,12 +5,13 @@ import json
 
 import pytest
 
+from clusterd.api.budget import CALL_OVERHEAD, CONNECTION_OVERHEAD, Budget
 from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import WEB_REQUEST_BYTES, WEB_REQUESTS_MAX
 from clusterd.api.registry import Web
 from clusterd.api.state_parts import join_state, scheduler_state, split_state
 from clusterd.api.time_budget import STEP_OVERHEAD, TimeBudget
-from clusterd.api.web_server import CONNECTION_OVERHEAD, WebBudget, WebServer
+from clusterd.api.web_server import WebServer
 from clusterd.model.user import Role, TokenScope
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data
@@ -18,7 +19,7 @@ from tests.fakes.backend import CONFIGURATION, FakeBackend
 from tests.fakes.lbaas import DECLARED, backend_with
 from tests.fakes.user_tokens import add_token
 
-UNLIMITED = WebBudget(loop_burst=1e6, planner_burst=1e6)
+UNLIMITED = Budget(loop_share=0.1, loop_burst=1e6)
 
 
 class Socket:
@@ -171,7 +172,7 @@ def test_request_beyond_the_limit_of_open_ones_is_refused(tmp_path):
 )
 def test_refused_request_is_charged_to_the_budget(tmp_path, data):
     share, burst = 1e-9, 1e6
-    socket = Socket(tmp_path, budget=WebBudget(loop_share=share, loop_burst=burst))
+    socket = Socket(tmp_path, budget=Budget(loop_share=share, loop_burst=burst))
 
     async def refused():
         return await outcome_of(await socket.open(data))
@@ -181,24 +182,17 @@ def test_refused_request_is_charged_to_the_budget(tmp_path, data):
     assert socket.server._budget.delay() * share > CONNECTION_OVERHEAD
 
 
-def test_planner_has_one_request_even_after_their_callers_timed_out(tmp_path):
-    class SlowPlanner(FakeBackend):
-        plans = 0
-
-        async def plan(self, state):
-            self.plans += 1
-            await asyncio.Event().wait()
-
-    socket = Socket(tmp_path, SlowPlanner.with_nodes("n1"))
+def test_health_is_charged_for_every_round_of_requests_to_the_nodes(tmp_path):
+    share, burst = 1e-9, 1e6
+    socket = Socket(tmp_path, budget=Budget(loop_share=share, loop_burst=burst))
     token = add_token(socket.backend, Role.READ)
+    socket.server._budget._cpu_clock = lambda: 0.0
 
-    async def plan_repeatedly():
-        while not socket.backend.plans:
-            await socket.outcome("plan", token, 0.01)
-        return {await socket.outcome("plan", token, 0.01) for _ in range(3)}
+    socket.run(lambda: socket.outcome("health", token))
 
-    assert socket.run(plan_repeatedly) == {"E-TIMEOUT"}
-    assert socket.backend.plans == 1
+    socket.server._budget.charge(burst)
+    rounds = 2  # Vitals and builds; there are no files to compare.
+    assert socket.server._budget.delay() * share > rounds * 3 * CALL_OVERHEAD
 
 
 def test_budget_charges_each_step_and_pauses_work_until_it_is_repaid():

@@ -1,0 +1,88 @@
+"""Load a configuration against what is installed on this node.
+
+The cost depends on the text, so a cluster member runs this only in a request worker.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from clusterd.api.backend import Backend
+from clusterd.api.remote_units import remote_unit_metadata, unchecked_unit_warning
+from clusterd.config.diagnostic import Code, Diagnostic, Severity
+from clusterd.config.late_diagnostics import locate_diagnostic
+from clusterd.config.live_bundles import expand_bundles
+from clusterd.config.loader import Loaded, load
+from clusterd.host.unit_boot import enabled_units
+from clusterd.model.agent import AgentMetadata
+from clusterd.model.configuration import Configuration
+
+AGENTS_PER_CALL = 64
+"""The daemon looks for the agents' files in its event loop."""
+
+
+async def load_with_agents(
+    backend: Backend, text: str, file: str, stored: str
+) -> Loaded:
+    """Parse a configuration and validate it against the metadata of its agents."""
+    plain = load(text, file=file, metadata=None)
+    metadata: dict[str, AgentMetadata] = {}
+    unusable: dict[str, str] = {}
+    installed: tuple[str, ...] = ()
+    for start in range(0, len(plain.agents), AGENTS_PER_CALL):
+        names = plain.agents[start : start + AGENTS_PER_CALL]
+        described = await backend.describe_agents(names)
+        metadata |= described.metadata
+        unusable |= described.unusable
+        installed = described.names
+    assumed: dict[str, AgentMetadata] = {}
+    if plain.configuration is not None:
+        known = {*metadata, *unusable}
+        missing = {each for each in plain.agents if str(each) not in known}
+        assumed = remote_unit_metadata(missing, plain.configuration, backend.state())
+    loaded = load(
+        text,
+        file=file,
+        metadata={**metadata, **assumed},
+        installed=installed,
+        unusable=unusable,
+        stored=stored,
+    )
+    warnings = (unchecked_unit_warning(each, text, file) for each in sorted(assumed))
+    loaded = replace(loaded, diagnostics=(*loaded.diagnostics, *warnings))
+    return _for_this_node(loaded, text, file)
+
+
+def load_without_agents(text: str, file: str, stored: str) -> Loaded:
+    """Parse a configuration on a node that has no cluster, and so runs no agents."""
+    loaded = load(text, file=file, metadata=None, stored=stored)
+    return _for_this_node(loaded, text, file)
+
+
+def _for_this_node(loaded: Loaded, text: str, file: str) -> Loaded:
+    """Check the units, and convert bundles into the resources that agents can run."""
+    if loaded.configuration is None:
+        return loaded
+    warnings = _enabled_unit_warnings(loaded.configuration, text, file)
+    return replace(
+        loaded,
+        configuration=expand_bundles(loaded.configuration),
+        diagnostics=(*loaded.diagnostics, *warnings),
+    )
+
+
+def _enabled_unit_warnings(
+    configuration: Configuration, text: str, file: str
+) -> Iterator[Diagnostic]:
+    """Yield a warning for each exclusive resource with a unit enabled here."""
+    for resource, units in enabled_units(configuration).items():
+        message = (
+            f"`{resource}` may start outside the cluster's control:"
+            f" systemd has {', '.join(units)} enabled on this node"
+        )
+        yield replace(
+            locate_diagnostic(message, text, file),
+            code=Code.ENABLED_UNIT,
+            severity=Severity.WARNING,
+            hint=f"run `systemctl disable {' '.join(units)}`;"
+            " `clusterctl cluster health` checks every node",
+        )

@@ -1,5 +1,8 @@
 """`clusterctl agent install`, `rollback` and `remove`: agents on all nodes."""
 
+import shutil
+import stat
+import tempfile
 from pathlib import Path
 from typing import Unpack
 
@@ -7,6 +10,7 @@ import click
 
 from clusterd.agents import fence
 from clusterd.agents.lint import Weight
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.agent_lint import lint_agent
 from clusterd.cli.agent_options import parameter_options
@@ -52,7 +56,8 @@ def install(
     """Lint an agent and install it on every node that may run it.
 
     Nodes that join or return later get it before they run resources. A new version is
-    used from the next action on, without a restart. The parameters are for the lint.
+    used from the next action on, without a restart. The parameters are for the lint,
+    whose findings are only warnings if the agent runs and its metadata can be read.
     Exits with 1 if a node cannot write the agent, and with 3 if an online node has not
     confirmed it.
 
@@ -113,13 +118,26 @@ def _parse_name(text: str) -> AgentName:
 def _lint(
     session: Session, source: Path, name: AgentName, params: dict[str, str]
 ) -> None:
-    """Print the hints; raises ApiError if there are errors."""
-    with agent_from_file(source.absolute(), name) as agent:
-        findings = lint_agent(agent, params, lifecycle=False)
-        if errors := [each.text for each in findings if each.weight is Weight.ERROR]:
-            text = f"{source} was not installed: {'; '.join(errors)}"
-            hint = f"clusterctl agent lint {agent.file}"
-            raise api_error("E-AGENT", text, hint, Exit.REFUSED)
-        read_metadata(agent)  # The lint does not run a fence agent.
+    """Print the findings; raises ApiError if the cluster could not use the agent."""
+    with tempfile.TemporaryDirectory(prefix="clusterd-install-") as directory:
+        file = source.absolute()
+        # The nodes get mode 755. Copy only if needed: the directory may be `noexec`.
+        if file.stat().st_mode & 0o122 != stat.S_IXUSR:
+            file = shutil.copyfile(source, Path(directory) / source.name)
+            file.chmod(0o755)
+        with agent_from_file(file, name) as agent:
+            findings = lint_agent(agent, params, lifecycle=False)
+            try:
+                read_metadata(agent)
+            except ApiError as error:
+                errors = [e.text for e in findings if e.weight is Weight.ERROR]
+                causes = "; ".join(errors) or error.fault.text
+                text = f"{source} was not installed: {causes}"
+                hint = (
+                    f"clusterctl agent lint {source.absolute()}; if it runs only on the"
+                    " nodes, use --no-lint"
+                )
+                raise api_error("E-AGENT", text, hint, Exit.REFUSED) from error
     for each in findings:
-        session.inform(f"hint: {each.text}")
+        level = "warning" if each.weight is Weight.ERROR else "hint"
+        session.inform(f"{level}: {each.text}")

@@ -72,6 +72,7 @@ def test_outcome_per_node_decides_the_exit_status(run, server):
         ("file install @big /etc/a", Exit.REFUSED, "256 KiB"),
         ("file rollback /etc/a", Exit.NOT_FOUND, "is not managed"),
         ("agent install @a.ini", Exit.REFUSED, "was not installed"),
+        ("agent install @a.ini", Exit.REFUSED, "--no-lint"),
         ("agent install @a.ini --name clusterd:VIP", Exit.USAGE, "reserved"),
         ("agent install @a.ini --name systemd:a", Exit.USAGE, "only OCF"),
     ],
@@ -114,3 +115,20 @@ def test_install_is_refused_until_the_upgrade_is_finalized(run, server):
 
     assert "finalized" in result.stderr
     assert server.backend.replicated.files == ()
+
+
+def test_agent_that_runs_is_installed_with_its_lint_errors_as_warnings(
+    run, server, tmp_path
+):
+    source = tmp_path / "cloudip.agent"
+    source.write_text(
+        '#!/bin/sh\n[ "$1" = meta-data ] || exit 6\n'
+        "echo '<resource-agent name=\"x\"><version>0.1</version></resource-agent>'\n"
+    )
+    source.chmod(0o664)
+
+    (result,) = run("agent install @cloudip.agent --name site:cloudip")
+
+    assert result.code == Exit.DONE, result.stderr
+    assert "warning: `<version>` must be 1.0 or 1.1" in result.stderr
+    assert len(server.backend.replicated.files) == 1

@@ -100,9 +100,17 @@ def no_cluster() -> RequestRefusedError:
     )
 
 
-def waiting_error(obstacle: Obstacle) -> RequestRefusedError:
-    """Return the error of a member whose daemon waits before it takes part."""
-    return request_error("E-WAITING", obstacle.text, obstacle.hint, Exit.NOT_SAFE)
+def waiting_error(
+    obstacle: Obstacle, *, may_abandon: bool = False
+) -> RequestRefusedError:
+    """Return the error of a member whose daemon waits before it takes part.
+
+    With `may_abandon`, the request shows that the operator may not want this cluster.
+    """
+    hint = obstacle.hint
+    if may_abandon:
+        hint += "; to abandon the cluster: clusterctl cluster leave --override quorum"
+    return request_error("E-WAITING", obstacle.text, hint, Exit.NOT_SAFE)
 
 
 def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedError:

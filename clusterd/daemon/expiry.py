@@ -14,6 +14,7 @@ from clusterd.net.certificate_checks import (
     certificate_ends,
     expiry_wall,
     split_certificates,
+    start_wall,
 )
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.errors import NetworkError
@@ -39,7 +40,10 @@ async def watch_expiry(
     trusted = load_credentials(paths.keys).trusted_cas
     longest = _REMOTE_INTERVAL if engine.identity.is_remote else _URGENT_INTERVAL
     while True:
-        left = min(map(expiry_wall, split_certificates(trusted))) - wall_time()
+        authorities = split_certificates(trusted)
+        left = min(map(expiry_wall, authorities)) - wall_time()
+        if wall_time() < max(map(start_wall, authorities)):
+            left = 0.0  # Not valid yet, which an extension also corrects.
         try:
             if left < _FETCH_BEFORE:
                 peers = (v for k, v in engine.addresses().items() if k != name)

@@ -33,6 +33,22 @@ class NodeIdentity:
     is_remote: bool = False
     """A remote member has no log; its `seeds` are the voters."""
 
+    @property
+    def token_option(self) -> str:
+        """The option of `cluster token` for this kind of member, with a space."""
+        return " --remote" if self.is_remote else " --witness" * self.is_witness
+
+
+def rejoin_hint(name: str, data: Path, token_option: str = "") -> str:
+    """Return how a member with unusable data becomes a member again."""
+    return (
+        f"rejoin the cluster: on another member, run `clusterctl node remove {name}`"
+        f" and `clusterctl cluster token{token_option}`; on this node, run"
+        f" `rm -r {data}`, start clusterd and run `clusterctl cluster join TOKEN`. If"
+        " there is no other member, run `clusterctl cluster init` and `clusterctl"
+        " cluster restore BACKUP` in place of the join"
+    )
+
 
 def load_identity(file: Path) -> NodeIdentity | None:
     """Read the identity file; return None if this machine is in no cluster.
@@ -47,8 +63,8 @@ def load_identity(file: Path) -> NodeIdentity | None:
         return _parse(json.loads(content))
     except (ValueError, KeyError, TypeError) as error:
         raise IdentityFileError(
-            f"{file} cannot be read ({error}); restore it from a backup, or remove the"
-            f" directory {file.parent} and join the cluster again"
+            f"{file} cannot be read ({error}); hint: restore this file from a backup,"
+            f" or {rejoin_hint('NAME', file.parent)}"
         ) from error
 
 

@@ -58,11 +58,12 @@ from clusterd.daemon.raft_storage import FIRST_RAFT_ID, create_log
 from clusterd.daemon.remote_membership import RemoteMembership
 from clusterd.daemon.retry_trigger import trigger_retries
 from clusterd.daemon.startup import Startup
+from clusterd.daemon.systemd import notify
+from clusterd.daemon.unusable_data import UnusableDataError, explaining_unusable_data
 from clusterd.daemon.witness import discard_keys
 from clusterd.host.clock import wall_time
+from clusterd.host.helper_shutdown import shut_down_helpers
 from clusterd.host.storage_errors import (
-    CorruptedLogError,
-    MissingLogError,
     StorageError,
     is_disk_full,
 )
@@ -97,34 +98,11 @@ from clusterd.state.apply import apply
 from clusterd.state.command import Found, Proposal
 from clusterd.state.formats import FORMAT
 from clusterd.state.local_view import CertificateEnds
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused, Reply
 from clusterd.state.vitals import VitalsResponse
 from clusterd.wire.codec import encode
-
-
-class LogLostError(Exception):
-    """This node's Raft log is corrupt or missing; the message says how to rejoin."""
-
-    def __init__(
-        self,
-        error: CorruptedLogError | MissingLogError,
-        identity: NodeIdentity,
-        data: Path,
-    ) -> None:
-        name = identity.name
-        is_missing = isinstance(error, MissingLogError)
-        mount = (
-            "if the data directory's file system is not mounted, mount it. Otherwise "
-            * is_missing
-        )
-        super().__init__(
-            f"{error.path}: {error.cause}; {name} may have lost acknowledged entries"
-            f" and must not vote; hint: {mount}rejoin the cluster to get a new copy of"
-            f" the Raft log: on another member, run `clusterctl node remove {name}`"
-            f" and `clusterctl cluster token`; on this node, run `rm -r {data}`, start"
-            " clusterd and run `clusterctl cluster join TOKEN`"
-        )
 
 
 class Lifecycle:
@@ -182,7 +160,7 @@ class Lifecycle:
         return self.engine
 
     async def start(self, remote: RemoteServer, *, was_disk_full: bool = False) -> None:
-        """Resume this node's membership, if it has one. Raises LogLostError.
+        """Resume this node's membership, if it has one. Raises UnusableDataError.
 
         `remote` listens whenever the node is a member, including after a later join.
         """
@@ -191,25 +169,21 @@ class Lifecycle:
         if identity is None:
             return
         startup = Startup(self._paths, identity, self._log, was_disk_full=was_disk_full)
-        try:
+        with explaining_unusable_data(identity, self._paths.data):
             if await startup.check():
                 await self._start_membership(identity, startup.links)
             else:
                 self.startup = startup
                 self._delayed_start = asyncio.create_task(self._start_later(startup))
-        except (CorruptedLogError, MissingLogError) as error:
-            raise LogLostError(error, identity, self._paths.data) from error
 
     async def _start_later(self, startup: Startup) -> None:
         identity = startup.identity
         try:
-            await startup.wait()
-            async with self._busy:
-                await self._start_membership(identity, startup.links)
-        except (CorruptedLogError, MissingLogError) as error:
-            lost = LogLostError(error, identity, self._paths.data)
-            self._on_stop(Stop(reason=str(lost), restart=False))
-        except (StorageError, NetworkError, OSError) as error:
+            with explaining_unusable_data(identity, self._paths.data):
+                await startup.wait()
+                async with self._busy:
+                    await self._start_membership(identity, startup.links)
+        except (UnusableDataError, StorageError, NetworkError, OSError) as error:
             self._on_stop(Stop(reason=str(error), restart=is_disk_full(error)))
         except Exception:  # noqa: BLE001  # A bug must not leave the node waiting.
             self._on_stop(Stop(reason=traceback.format_exc()))
@@ -412,6 +386,9 @@ class Lifecycle:
         With `is_alone` there is no quorum, so the removal is not committed.
         """
         async with self._busy:
+            if self.startup is not None:
+                await self._abandon(self.startup)
+                return Accepted(index=0)
             engine, remote = self.any_engine, self._remote_membership
             assert engine is not None, "only called inside a cluster"
             reply: Reply = Accepted(index=engine.state().index)
@@ -435,6 +412,13 @@ class Lifecycle:
 
         Raises RequestRefusedError.
         """
+        if self.startup is not None:
+            async with self._busy:
+                if (startup := self.startup) is not None:
+                    _require_only_member(startup)
+                    await self._abandon(startup)
+                    self._delete(_all_files(self._paths.secrets))
+                    return ()
         destruction, destroyed = self._destruction, self._destroyed
         assert destruction is not None, "only called inside a cluster"
         assert destroyed is not None, "created with the engine"
@@ -473,8 +457,23 @@ class Lifecycle:
         engine.stop_helpers()
         await self._stop_membership()
         self.engine = self.proxy_calls = self._remote_membership = None
+        self._delete_membership(engine.identity)
+
+    async def _abandon(self, startup: Startup) -> None:
+        """End the membership of a node that is waiting, and so has no engine."""
+        assert self._delayed_start is not None, "it is set together with `startup`"
+        self._delayed_start.cancel()
+        await asyncio.wait([self._delayed_start])
         paths = self._paths
-        if engine.identity.is_remote:
+        self._delete([paths.file_index])
+        self._delete_membership(startup.identity)
+        self.startup = None
+        notify("STATUS=")
+        await asyncio.to_thread(shut_down_helpers, paths.guard, paths.runner)
+
+    def _delete_membership(self, identity: NodeIdentity) -> None:
+        paths = self._paths
+        if identity.is_remote:
             self._delete(_all_files(paths.secrets))
         self._delete(_all_files(paths.transitions))
         self._delete([paths.address_overrides])
@@ -660,7 +659,7 @@ class Lifecycle:
 
     def _require_no_cluster(self) -> None:
         if self.startup is not None and self.startup.obstacle is not None:
-            raise waiting_error(self.startup.obstacle)
+            raise waiting_error(self.startup.obstacle, may_abandon=True)
         if self.any_engine is not None:
             cluster = self.any_engine.identity.cluster
             raise request_error(
@@ -692,6 +691,18 @@ class Lifecycle:
             fingerprint=tls.fingerprint(authority),
             members=members,
             is_remote=identity.is_remote,
+        )
+
+
+def _require_only_member(startup: Startup) -> None:
+    """Raise RequestRefusedError if other members would have to agree."""
+    own = startup.identity.name
+    known = {each.name for each in startup.stored_state().members}
+    if others := (known or {name for _, name, _ in startup.identity.seeds}) - {own}:
+        raise not_safe(
+            f"{own} is waiting to take part, and cannot destroy the cluster on"
+            f" {abbreviate(sorted(others))}",
+            "run on each node: clusterctl cluster leave --override quorum",
         )
 
 

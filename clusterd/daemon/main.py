@@ -23,10 +23,11 @@ from clusterd.daemon import journal
 from clusterd.daemon.api_backend import DaemonBackend
 from clusterd.daemon.http_server import HttpServer
 from clusterd.daemon.identity import IdentityFileError
-from clusterd.daemon.lifecycle import Lifecycle, LogLostError
+from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.reload import Reloader, ReloadRecord
 from clusterd.daemon.systemd import notify
+from clusterd.daemon.unusable_data import UnusableDataError
 from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.cgroups import create_resources_cgroup
 from clusterd.host.handover import Handover
@@ -45,6 +46,12 @@ class NotAWitnessError(Exception):
 CANNOT_RUN = 78
 """Exit status for errors that a restart cannot fix (EX_CONFIG in sysexits.h)."""
 MUST_RESTART = 1
+_NO_RESTART = Note(
+    name="not-restarting",
+    level=Level.NOTICE,
+    text="systemd does not restart clusterd after this error; when it is corrected, run"
+    " `systemctl start clusterd`",
+)
 _DISK_FULL = -1
 """No exit status: the daemon starts over, and waits for space."""
 FULL_DISK_PAUSE = 1.0
@@ -95,7 +102,7 @@ def _run(options: argparse.Namespace, handover: Handover) -> None:
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         sys.exit(asyncio.run(_serve_until_exit(paths, options, handover)))
     except (
-        *(IdentityFileError, LogLostError, StorageError, NetworkError, OSError),
+        *(IdentityFileError, UnusableDataError, StorageError, NetworkError, OSError),
         NotAWitnessError,
     ) as error:
         if is_disk_full(error):  # Too full even to wait with an API socket.
@@ -107,6 +114,7 @@ def _run(options: argparse.Namespace, handover: Handover) -> None:
             time.sleep(FULL_DISK_PAUSE)
             sys.exit(MUST_RESTART)
         journal.log(Note(name="cannot-run", level=Level.ERROR, text=str(error)))
+        journal.log(_NO_RESTART)
         sys.exit(CANNOT_RUN)
     except RequestRefusedError as refusal:  # A witness failed to join.
         journal.log(Note(name="not-joined", level=Level.ERROR, text=str(refusal)))
@@ -189,6 +197,8 @@ async def _serve(
         await lifecycle.stop()
     if api_socket := await reloader.hand_over():  # The successor has failed.
         return await _serve(paths, options, handover, terminated, api_socket)
+    if status == CANNOT_RUN:
+        journal.log(_NO_RESTART)
     return status
 
 
@@ -218,8 +228,8 @@ async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> N
         name, cluster = identity.name, identity.cluster
         raise NotAWitnessError(
             f"node {name} is a full member of cluster {cluster}, not a witness"
-            " (vote-only node); run `clusterctl cluster leave`, then start it as a"
-            " witness"
+            " (vote-only node); hint: start clusterd without `witness`, run `clusterctl"
+            " cluster leave`, then start it as a witness"
         )
 
 

@@ -13,7 +13,7 @@ from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.remote_storage import load_view, mirror_secrets, store_view
 from clusterd.host.clock import boot_time, wall_time
-from clusterd.host.storage_errors import is_disk_full
+from clusterd.host.storage_errors import is_disk_full, to_storage_error
 from clusterd.model.managed_file import ManagedFile
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
@@ -138,7 +138,7 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         except OSError as error:
             self._has_failed = True
             self.runtime.stop()
-            reason = f"cannot write {paths.view}: {error.strerror}"
+            reason = str(to_storage_error(paths.view, error))
             self._on_stop(
                 Stop(reason=reason, restart=False, is_disk_full=is_disk_full(error))
             )

@@ -10,6 +10,7 @@ import contextlib
 import math
 import random
 from collections.abc import Callable
+from dataclasses import replace
 
 from clusterd.daemon.address_overrides import AddressOverrides
 from clusterd.daemon.advertised_address import local_links
@@ -90,7 +91,7 @@ class Startup:
             self._log(Note(name="waiting", level=Level.ERROR, text=text))
             notify(f"STATUS={obstacle.text}")
         if obstacle is not None:
-            self.obstacle = obstacle
+            self.obstacle = replace(obstacle, cluster=self.identity.cluster)
         return obstacle is None
 
     async def wait(self) -> None:
@@ -99,7 +100,7 @@ class Startup:
         while not await self.check():
             is_full = self.obstacle is not None and self.obstacle.check == "disk"
             ends = certificate_ends(load_credentials(keys))
-            if not is_full and ends.ca_wall <= wall_time():
+            if not is_full and not ends.ca_start_wall <= wall_time() < ends.ca_wall:
                 peers = self.overrides.resolve(self.logged_addresses())
                 del peers[self.identity.name]
                 with contextlib.suppress(OSError):  # `check` reports a full disk.

@@ -1,4 +1,4 @@
-"""Extend the validity of the cluster CA, which is the way back after it has expired.
+"""Extend the validity of a cluster CA that has expired or is not valid yet.
 
 The extended certificate has the same name and key, so all certificates that the CA has
 issued verify against it. Only a holder of the CA key can sign one. A member can
@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from clusterd.net.addresses import join_service_address, links_of
-from clusterd.net.certificate_checks import expiry_wall, with_extended_ca
+from clusterd.net.certificate_checks import expiry_wall, start_wall, with_extended_ca
 from clusterd.net.certificate_files import (
     has_ca_key,
     load_ca,
@@ -22,14 +22,14 @@ from clusterd.net.certificate_files import (
 from clusterd.net.channels import CONNECT_DEADLINE
 from clusterd.net.errors import CertificateError, NetworkError
 from clusterd.net.join import fetch_chain
-from clusterd.net.tls import extend_ca
+from clusterd.net.tls import backdate_ca, extend_ca
 
 EXTENSION = datetime.timedelta(days=90)
 """Long enough to bring all members back and rotate the CA."""
 
 
 def extend_stored_ca(directory: Path, now_wall: float) -> float:
-    """Make the CA in `directory` valid for `EXTENSION` from now; return its new end.
+    """Make the CA in `directory` valid now, for `EXTENSION` or more; return its end.
 
     Raises CertificateError or OSError.
     """
@@ -41,13 +41,16 @@ def extend_stored_ca(directory: Path, now_wall: float) -> float:
         )
     authority = load_ca(directory)
     left = datetime.timedelta(seconds=expiry_wall(authority.certificate) - now_wall)
-    if left > EXTENSION:
+    if now_wall < start_wall(authority.certificate):  # Its clock was ahead.
+        extended = backdate_ca(authority, now_wall)
+    elif left > EXTENSION:
         raise CertificateError(
             f"the cluster CA is valid for another {left.days} days and needs no"
             " extension",
             "to replace it: clusterctl cluster key rotate",
         )
-    extended = extend_ca(authority, now_wall, EXTENSION)
+    else:
+        extended = extend_ca(authority, now_wall, EXTENSION)
     save_trusted_cas(directory, with_extended_ca(trusted, extended))
     return expiry_wall(extended)
 

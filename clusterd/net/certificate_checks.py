@@ -18,7 +18,12 @@ from clusterd.net.tls import (
     load_certificate,
     load_certificates,
 )
-from clusterd.state.local_view import EXTEND_HINT, CertificateEnds, renewal_hint
+from clusterd.state.local_view import (
+    BACKDATE_HINT,
+    EXTEND_HINT,
+    CertificateEnds,
+    renewal_hint,
+)
 
 
 def check_credentials(
@@ -43,7 +48,9 @@ def check_chain_dates(
 ) -> None:
     """Raise ValidityError unless a member's certificate and its CA are valid now."""
     member = certified_member(certificate)
-    check_dates(ca, "the cluster CA certificate", now_wall, EXTEND_HINT)
+    is_early = now_wall < ca.not_valid_before_utc.timestamp()
+    hint = BACKDATE_HINT if is_early else EXTEND_HINT
+    check_dates(ca, "the cluster CA certificate", now_wall, hint)
     check_dates(
         load_certificate(certificate),
         f"the certificate of `{member.name}`",
@@ -57,23 +64,32 @@ def expiry_wall(certificate: bytes) -> float:
     return load_certificate(certificate).not_valid_after_utc.timestamp()
 
 
+def start_wall(certificate: bytes) -> float:
+    """Return the Unix time from which a PEM certificate is valid."""
+    return load_certificate(certificate).not_valid_before_utc.timestamp()
+
+
 def split_certificates(pem: bytes) -> list[bytes]:
     """Return each certificate in this PEM. Raises CertificateError."""
     return [e.public_bytes(serialization.Encoding.PEM) for e in load_certificates(pem)]
 
 
 def certificate_ends(credentials: Credentials) -> CertificateEnds:
-    """Return until when the CA and the certificate that it issued are usable."""
-    ca = expiry_wall(issuing_ca(credentials))
-    own = expiry_wall(credentials.certificate)
-    return CertificateEnds(ca_wall=ca, node_wall=min(ca, own))
+    """Return when the CA and the certificate that it issued are usable."""
+    ca, own = issuing_ca(credentials), credentials.certificate
+    return CertificateEnds(
+        ca_wall=expiry_wall(ca),
+        node_wall=min(expiry_wall(ca), expiry_wall(own)),
+        ca_start_wall=start_wall(ca),
+        node_start_wall=start_wall(own),
+    )
 
 
 def with_extended_ca(trusted: bytes, offered: bytes) -> bytes:
     """Return the trusted CAs, with `offered` in place of one that it extends.
 
     `offered` need not come from a trusted source: it must be signed by the CA that it
-    replaces, and differ from it only by a later end.
+    replaces, and differ from it only by an earlier start or a later end.
     """
     new = load_certificate(offered)
 
@@ -83,8 +99,10 @@ def with_extended_ca(trusted: bytes, offered: bytes) -> bytes:
             and new.public_key() == old.public_key()
             and new.subject == old.subject
             and list(new.extensions) == list(old.extensions)
-            and new.not_valid_before_utc == old.not_valid_before_utc
-            and new.not_valid_after_utc > old.not_valid_after_utc
+            and new.not_valid_before_utc <= old.not_valid_before_utc
+            and new.not_valid_after_utc >= old.not_valid_after_utc
+            and (new.not_valid_after_utc - new.not_valid_before_utc)
+            > (old.not_valid_after_utc - old.not_valid_before_utc)
         )
 
     return b"".join(
@@ -188,7 +206,8 @@ def check_dates(
             f"{subject} is not valid before "
             f"{certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
             f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
-            "correct this machine's clock",
+            "correct this machine's clock if it is wrong; otherwise the certificate was"
+            f" issued by a clock that was ahead: {renewal}",
         )
 
 

@@ -15,6 +15,7 @@ from clusterd.net.errors import (
     CertificateError,
     FingerprintMismatchError,
     JoinRefusedError,
+    KeyModeError,
     NoReachableMemberError,
 )
 from clusterd.net.tls import (
@@ -163,7 +164,7 @@ def _read_private(path: Path) -> bytes:
     content = _read(path)
     mode = path.stat().st_mode & 0o777
     if mode & 0o077:
-        raise CertificateError(
+        raise KeyModeError(
             f"{path}: private key is accessible to other users (mode {mode:03o})",
             f"run `chmod 600 {path}`; if the key may have leaked, join the node to the"
             " cluster again",

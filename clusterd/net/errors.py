@@ -22,6 +22,10 @@ class CertificateError(NetworkError):
     """A certificate or key is expired, untrusted, unreadable or not private."""
 
 
+class KeyModeError(CertificateError):
+    """Other users can read a private key."""
+
+
 class ValidityError(CertificateError):
     """A certificate has expired or is not valid yet."""
 

@@ -83,6 +83,14 @@ def extend_ca(
     return _self_sign(old.subject, load_key(ca.key), created, age + lifetime)
 
 
+def backdate_ca(ca: CertificateAuthority, now_wall: float) -> bytes:
+    """Return a certificate for the same CA that is valid from now to the same end."""
+    old = load_certificate(ca.certificate)
+    left = old.not_valid_after_utc.timestamp() - int(now_wall)
+    lifetime = datetime.timedelta(seconds=left)
+    return _self_sign(old.subject, load_key(ca.key), now_wall, lifetime)
+
+
 def _self_sign(
     name: x509.Name,
     key: ec.EllipticCurvePrivateKey,

@@ -19,7 +19,7 @@ from clusterd.safety.lease import has_majority
 from clusterd.state.replicated import Replicated
 
 _REJOIN_HINT = (
-    "hint: on another member run `clusterctl node remove` and `clusterctl cluster"
+    "hint: on another member run `clusterctl node remove NAME` and `clusterctl cluster"
     " token`; on this node delete the data directory, start clusterd and run"
     " `clusterctl cluster join TOKEN`. The other members have the full Raft log"
 )

@@ -41,6 +41,10 @@ EXTEND_HINT = (
     " back, `clusterctl cluster key rotate`"
 )
 """The way back after the cluster CA has expired."""
+BACKDATE_HINT = (
+    "on one full member whose clock is right, run `clusterctl cluster key extend`"
+)
+"""The way back if the cluster CA was created while the clock was ahead."""
 
 
 def renewal_hint(node: NodeName, kind: MemberKind | None) -> str:
@@ -60,6 +64,9 @@ class CertificateEnds:
     ca_wall: float
     node_wall: float
     """Never later than `ca_wall`."""
+    ca_start_wall: float = 0.0
+    node_start_wall: float = 0.0
+    """With `ca_start_wall`, the times before which they are not valid."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,6 +79,7 @@ class Obstacle:
     """The health check that reports it."""
     text: str
     hint: str
+    cluster: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

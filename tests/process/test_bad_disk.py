@@ -112,7 +112,7 @@ def test_corrupt_identity_file_is_refused(node: LocalDaemon) -> None:
 
     assert status == CANNOT_RUN
     assert f"{node.data / 'node.json'} cannot be read" in output
-    assert "join the cluster again" in output
+    assert "clusterctl cluster join TOKEN" in output
 
 
 def test_identity_of_another_node_is_refused(node: LocalDaemon) -> None:

@@ -18,6 +18,7 @@ from clusterd.api.errors import (
     request_error,
     require_accepted,
     usage_error,
+    waiting_error,
 )
 from clusterd.api.handlers.config import reload_agent_metadata
 from clusterd.api.preconditions import (
@@ -98,11 +99,13 @@ async def leave(context: RequestContext) -> Json:
 
     Refused if the cluster would lose quorum or a resource its last eligible node,
     unless `override` lists `quorum` or `last-home`. A node that was already removed
-    only deletes its local data.
+    only deletes its local data. So does, with `quorum`, one whose daemon is waiting.
     """
     await _wait_for_election(context)
-    state, live = context.state(), context.backend.live()
-    overrides = context.arguments.texts("override")
+    live, overrides = context.backend.live(), context.arguments.texts("override")
+    if live.waiting is not None and "quorum" not in overrides:
+        raise waiting_error(live.waiting, may_abandon=True)
+    state = _state_to_abandon(context)
     if "quorum" not in overrides and not live.removal:
         if live.is_remote and not live.has_majority:
             hint = "to leave without notifying the cluster, use --override quorum"
@@ -156,14 +159,15 @@ async def recover(context: RequestContext) -> Json:
 async def destroy(context: RequestContext) -> Json:
     """Destroy the cluster; requires quorum and that all resources are stopped.
 
-    `missed` lists the members that did not confirm.
+    `missed` lists the members that did not confirm. A waiting daemon can destroy a
+    cluster of which it is the only member, and leaves its clone instances running.
     """
     await _wait_for_election(context)
-    state = context.state()
-    context.require_quorum()
-    refusal = destroy_refusal(state)
-    if refusal is not None:
-        raise from_refusal(refusal)
+    state = _state_to_abandon(context)
+    if context.backend.live().waiting is None:
+        context.require_quorum()
+        if (refusal := destroy_refusal(state)) is not None:
+            raise from_refusal(refusal)
     missed = await context.await_change(
         context.backend.cluster_destroy(context.request.author)
     )
@@ -331,6 +335,12 @@ async def _wait_for_election(context: RequestContext) -> None:
             await asyncio.sleep(_POLL_INTERVAL)
 
     await context.await_read(wait(), "no coordinator was elected")
+
+
+def _state_to_abandon(context: RequestContext) -> Replicated:
+    """Return the cluster state, or only the cluster's name while the daemon waits."""
+    waiting = context.backend.live().waiting
+    return context.state() if waiting is None else Replicated(cluster=waiting.cluster)
 
 
 def _may_join_again(context: RequestContext) -> bool:

@@ -117,13 +117,13 @@ async def list_names(context: RequestContext) -> Json:
 @methods.request("version", Role.READ, result="version build protocol node cluster")
 async def get_version(context: RequestContext) -> Json:
     """Return the daemon and protocol versions; works without a cluster."""
-    state = context.backend.state()
+    state, live = context.backend.state(), context.backend.live()
     return {
         "version": __version__,
         "build": LOADED_BUILD,
         "protocol": PROTOCOL,
-        "node": context.backend.live().node,
-        "cluster": state.cluster,
+        "node": live.node,
+        "cluster": state.cluster if live.waiting is None else live.waiting.cluster,
     }
 
 

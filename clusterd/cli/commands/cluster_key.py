@@ -1,4 +1,4 @@
-"""`clusterctl cluster key`: replace the cluster CA, or extend an expired one."""
+"""`clusterctl cluster key`: replace the cluster CA, or extend its validity."""
 
 import time
 from pathlib import Path
@@ -41,7 +41,7 @@ class ExtensionDocument(TypedDict):
 
 @click.group(cls=Group)
 def key() -> None:
-    """Rotate the cluster CA, or extend it after it has expired.
+    """Rotate the cluster CA, or extend it if it has expired or is not valid yet.
 
     Node certificates need no maintenance: each is renewed halfway through its lifetime.
     The CA is valid for ten years; rotate it before then.
@@ -95,18 +95,19 @@ def rotate(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
 @session_options()
 @direct_change("extend the cluster CA in {data}")
 def extend(session: Session, data: Path, *, yes: bool) -> None:
-    """Make an expired CA valid for another 90 days; needs no daemon.
+    """Make a CA valid that has expired or is not valid yet; needs no daemon.
 
     Run it as root on one full member. It changes only that machine's CA certificate,
-    and the other members fetch it from there. The CA key stays the same, so rotate the
-    CA once the cluster is back.
+    and the other members fetch it from there. An expired CA gets another 90 days with
+    the same key, so rotate it once the cluster is back. A CA that was created while the
+    clock was ahead becomes valid from now.
 
     Examples:
       clusterctl cluster key extend --yes
       clusterctl cluster key rotate --yes    when all members are online
     """
     # These load gRPC and the cryptography library, which would slow down `rotate`.
-    from clusterd.net.ca_extension import extend_stored_ca  # noqa: PLC0415
+    from clusterd.net.ca_extension import EXTENSION, extend_stored_ca  # noqa: PLC0415
     from clusterd.net.errors import CertificateError  # noqa: PLC0415
 
     source = click.get_current_context().get_parameter_source("data")
@@ -131,10 +132,10 @@ def extend(session: Session, data: Path, *, yes: bool) -> None:
         raise ApiError(Fault(code="E-KEYS", text=text)) from None
     text = f"the cluster CA is now valid until {_date(end)}"
     session.print_result(ExtensionDocument, {"expires_wall": end}, text)
-    session.inform(
-        "start clusterd wherever it is not running; when all members are online:"
-        " clusterctl cluster key rotate"
-    )
+    hint = "start clusterd wherever it is not running"
+    if end <= now_wall() + EXTENSION.total_seconds():
+        hint += "; when all members are online: clusterctl cluster key rotate"
+    session.inform(hint)
 
 
 def _date(wall: float) -> str:

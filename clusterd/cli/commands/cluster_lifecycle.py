@@ -146,13 +146,14 @@ def destroy(session: Session, *, yes: bool) -> None:
 
     Requires quorum, and all resources must be stopped. Each node also deletes its
     secrets and saved scheduler inputs. To keep the configuration and the secrets, run
-    `cluster backup` first.
+    `cluster backup` first. A daemon that is still waiting to take part can destroy only
+    a cluster without other members, and stops no clone instance.
 
     Examples:
       clusterctl cluster stop --wait
       clusterctl cluster destroy
     """
-    name = session.status()["cluster"]
+    name = _cluster_name(session)
     if not yes:
         session.confirm(
             f"The cluster will be deleted on all nodes. Type {name} to confirm",
@@ -173,3 +174,9 @@ def destroy(session: Session, *, yes: bool) -> None:
                 "Then delete the secrets on each unreachable node"
                 " (/etc/clusterd/secrets)."
             )
+
+
+def _cluster_name(session: Session) -> str:
+    """Return the cluster's name, which a waiting daemon gives only with its version."""
+    known = cast("dict[str, str]", session.query("version"))["cluster"]
+    return known or session.status()["cluster"]

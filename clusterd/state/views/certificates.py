@@ -11,6 +11,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.user import User
 from clusterd.state.documents import ProblemDocument, Severity
 from clusterd.state.local_view import (
+    BACKDATE_HINT,
     EXTEND_HINT,
     CertificateEnds,
     renewal_hint,
@@ -38,6 +39,7 @@ def certificate_problems(
     found = [*ca_findings(ends.ca_wall, now_wall)]
     if ends.node_wall < ends.ca_wall:
         found += node_findings(state, node, ends.node_wall, now_wall)
+    found += _early_findings(state, node, ends, now_wall)
     found += user_findings(state, "expiring", now_wall)
     return [
         {
@@ -50,6 +52,20 @@ def certificate_problems(
         }
         for severity, text, hint in found
     ]
+
+
+def _early_findings(
+    state: Replicated, node: NodeName, ends: CertificateEnds, now_wall: float
+) -> Iterator[Finding]:
+    """Report a certificate that is not valid yet: a clock is or was wrong."""
+    member, clock = state.member(node), f"correct the clock of {node} if it is wrong"
+    if now_wall < ends.ca_start_wall:
+        text = "the cluster CA is not valid yet: no member or user can connect"
+        yield "error", text, f"{clock}; otherwise {BACKDATE_HINT}"
+    elif now_wall < ends.node_start_wall:
+        hint = renewal_hint(node, None if member is None else member.kind)
+        text = f"the certificate of {node} is not valid yet"
+        yield "error", text, f"{clock}; otherwise {hint}"
 
 
 def ca_findings(end_wall: float, now_wall: float) -> Iterator[Finding]:

@@ -82,3 +82,22 @@ def test_extension_replaces_only_its_own_ca():
 )
 def test_anything_but_an_extension_is_ignored(offered):
     assert with_extended_ca(CA.certificate, offered) == CA.certificate
+
+
+def test_ca_from_a_clock_that_was_ahead_becomes_valid_now_with_the_same_end(tmp_path):
+    now = 1_800_000_000.0 - 30 * DAY
+    own = tls.issue_node_credentials(CA, N1, [], now)
+    save_ca(tmp_path, CA)
+    save_credentials(tmp_path, own)
+    with pytest.raises(
+        ValidityError, match=r"not valid before .* ahead: .* key extend"
+    ):
+        check_credentials(own, N1, now)
+
+    assert extend_stored_ca(tmp_path, now) == END
+
+    corrected = load_credentials(tmp_path)
+    check_credentials(corrected, N1, now)
+    assert (
+        with_extended_ca(corrected.trusted_cas, CA.certificate) == corrected.trusted_cas
+    )

@@ -7,6 +7,8 @@ import pytest
 from clusterd.model.user import Role, User
 from clusterd.state.command import SetUser
 from clusterd.state.local_view import CertificateEnds
+from clusterd.state.replicated import Replicated
+from clusterd.state.views.certificates import certificate_problems
 from clusterd.state.views.health import health_document
 from clusterd.state.views.status import status_document
 from clusterd.state.vitals import Vitals, VitalsResponse
@@ -82,3 +84,24 @@ def test_expired_user_is_listed_by_health_but_does_not_degrade_the_status():
 
     assert status == []
     assert "the certificate of user alice has expired" in text
+
+
+@pytest.mark.parametrize(
+    ("ca_start", "text", "fix"),
+    [
+        (DAY, "the cluster CA is not valid yet", "key extend"),
+        (-DAY, "the certificate of n1 is not valid yet", "reload"),
+    ],
+)
+def test_certificate_from_a_clock_that_was_ahead_is_an_error(ca_start, text, fix):
+    ends = CertificateEnds(
+        ca_wall=999 * DAY,
+        node_wall=700 * DAY,
+        ca_start_wall=ca_start,
+        node_start_wall=DAY,
+    )
+
+    (problem,) = certificate_problems(Replicated(), "n1", ends, 0.0)
+
+    assert problem["text"].startswith(text)
+    assert fix in problem["next"]

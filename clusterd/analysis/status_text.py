@@ -31,7 +31,7 @@ def is_silent(node: NodeDocument, document: StatusDocument) -> bool:
 
 def is_last_known(document: StatusDocument) -> bool:
     """Tell whether the states of nodes and resources may have changed since."""
-    return not document["quorum"]["has"]
+    return not document["quorum"]["has"] or document.get("last_known", False)
 
 
 def leaf_resources(resources: Iterable[ResourceDocument]) -> Iterable[ResourceDocument]:

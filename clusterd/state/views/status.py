@@ -108,7 +108,7 @@ def _status_document(
         "failures": [failure_document(each) for each in failed],
         "operations": operation_documents(replicated, now_wall),
         "protection": protection,
-        "last_known": not local.has_majority,
+        "last_known": local.is_last_known,
     }
 
 

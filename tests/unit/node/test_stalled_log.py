@@ -15,7 +15,7 @@ from clusterd.node.remote.messages import View
 from clusterd.raft.message import MessageKind
 from clusterd.safety.timing import FAST, REMOTE
 from clusterd.state.command import IssueToken, StartMove
-from clusterd.state.documents import ProblemDocument
+from clusterd.state.documents import ProblemDocument, StatusDocument
 from clusterd.state.views.status import status_document
 from tests.unit.node.harness import N1, N2, N3, VIP, WALL, World, three_with_vip
 from tests.unit.node.remote.site import R1, Site, compute_clone, placed
@@ -60,11 +60,15 @@ def _write(world: World) -> None:
 
 
 def _problems(world: World, node: NodeName) -> list[ProblemDocument]:
+    return _status(world, node)["problems"]
+
+
+def _status(world: World, node: NodeName) -> StatusDocument:
     machine = world.computers[node].machine
     assert machine is not None
     local = local_view(machine.facts(world.now), machine.state, machine.settings)
     local = replace(local, timing=world.timing.name, is_remote=node == R1)
-    return status_document(machine.state, local, WALL)["problems"]
+    return status_document(machine.state, local, WALL)
 
 
 @pytest.mark.parametrize("passes", [_no_inbound, _no_outbound, _only_small])
@@ -92,6 +96,7 @@ def test_member_without_log_is_evicted_and_stays_out_until_it_gets_it(
         assert (problem["severity"], problem["text"]) == ("error", "node n3 is offline")
         assert problem["cause"] == "its heartbeats arrive, but it gets no Raft log"
     assert _problems(world, N3)[0]["text"].startswith("this node (n3) gets no Raft log")
+    assert _status(world, N3)["last_known"]
 
     world.passes = lambda *_: True
     world.run(3.0)

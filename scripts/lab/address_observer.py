@@ -10,6 +10,7 @@ import socket
 import struct
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 PERIOD = 0.005
@@ -27,7 +28,7 @@ class AddressObserver:
     """Watches one IPv4 address on several hosts."""
 
     def __init__(self, address: str) -> None:
-        self._needle = socket.inet_aton(address)
+        self._address = address
         self._sockets: dict[str, socket.socket] = {}
         self._lock = threading.Lock()
         self._now: tuple[str, ...] = ()
@@ -76,7 +77,11 @@ class AddressObserver:
         before = _now()
         while not self._ended.wait(PERIOD):
             with self._lock:
-                holders = [n for n, s in self._sockets.items() if self._holds(s)]
+                holders = [
+                    n
+                    for n, s in self._sockets.items()
+                    if self._address in list_addresses(s)
+                ]
             now = _now()
             self._now = tuple(holders)
             if len(holders) > 1:
@@ -86,40 +91,32 @@ class AddressObserver:
                 self._vacancies.append((before, now))
             before = now
 
-    def _holds(self, channel: socket.socket) -> bool:
-        channel.send(_DUMP)
-        found = False
-        while True:
-            data = channel.recv(65536)
-            found = found or self._needle in data
-            if _is_last(data):
+
+def list_addresses(channel: socket.socket) -> set[str]:
+    """Return the IPv4 addresses in the network namespace of a netlink socket."""
+    channel.send(_DUMP)
+    found: set[str] = set()
+    while True:
+        data, offset = channel.recv(65536), 0
+        while offset < len(data):
+            length, kind = struct.unpack_from("=LH", data, offset)
+            if kind == _NLMSG_DONE:
                 return found
+            # After nlmsghdr and ifaddrmsg, the first attribute is IFA_ADDRESS.
+            if data[offset + 16] == socket.AF_INET:
+                found.add(socket.inet_ntoa(data[offset + 28 : offset + 32]))
+            offset += (length + 3) & ~3
 
 
 def _total(spans: list[tuple[float, float]], since: float) -> float:
     return sum(end - max(start, since) for start, end in spans if end > since)
 
 
-def _is_last(data: bytes) -> bool:
-    offset = 0
-    while offset + 16 <= len(data):
-        length, kind = struct.unpack_from("=LH", data, offset)
-        if kind == _NLMSG_DONE:
-            return True
-        offset += (length + 3) & ~3
-    return False
-
-
 def socket_in(pid: int, family: int, kind: int, protocol: int) -> socket.socket:
     """Return a socket in the network namespace of process `pid`."""
-    found: list[socket.socket] = []
     # setns affects only the calling thread, so use a temporary one.
-    thread = threading.Thread(
-        target=lambda: found.append(_socket_in(pid, family, kind, protocol))
-    )
-    thread.start()
-    thread.join()
-    return found[0]
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(_socket_in, pid, family, kind, protocol).result()
 
 
 def _socket_in(pid: int, family: int, kind: int, protocol: int) -> socket.socket:

@@ -112,6 +112,11 @@ class Rack:
         self._cleanup.close()
 
     @property
+    def switch_pid(self) -> int:
+        """A process in the namespaces of the switch."""
+        return self._switch.pid
+
+    @property
     def on_switch(self) -> tuple[str, ...]:
         """The command prefix that enters the namespaces of the switch."""
         return ("nsenter", f"--target={self._switch.pid}", "--net", "--mount")
@@ -189,13 +194,21 @@ class Host:
         """Drop all frames at the switch, also after a reset; the carrier stays up."""
         with self._lock:
             self._is_cut_off = True
-            self._link("set", self.name, "nomaster")
+            if self.pid is not None:
+                self._link("set", self.name, "nomaster")
 
     def reconnect(self) -> None:
         """End `cut_off`."""
         with self._lock:
             self._is_cut_off = False
-            self._link("set", self.name, "master", "br0")
+            if self.pid is not None:
+                self._link("set", self.name, "master", "br0")
+
+    def set_carrier(self, *, is_up: bool) -> None:
+        """Plug in or pull the cable, until the next boot."""
+        with self._lock:
+            if self.pid is not None:
+                self._link("set", self.name, "up" if is_up else "down")
 
     def run(self, *command: object, timeout: float = 60.0) -> str:
         """Run a command in the host's namespaces and cgroup; return its output."""

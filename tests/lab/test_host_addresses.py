@@ -7,7 +7,7 @@ from signal import SIGCONT, SIGKILL, SIGSTOP
 import pytest
 
 from scripts.lab.cluster import Cluster
-from scripts.lab.storm.faults import GUARD
+from scripts.lab.faults import GUARD
 from scripts.lab.topology import NETWORK, lab
 
 pytestmark = [

@@ -9,8 +9,8 @@ import pytest
 
 from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import DAEMON, Cluster
+from scripts.lab.faults import BY_NAME, GUARD, RUNNER
 from scripts.lab.host import Host
-from scripts.lab.storm.faults import BY_NAME, GUARD, RUNNER
 from scripts.lab.topology import lab
 from tests.lab.arp import ArpObserver
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from scripts.lab.storm.faults import BY_NAME, Fault
+from scripts.lab.faults import BY_NAME, Fault
 from tests.lab.observed_cluster import (
     TIMEOUT,
     ObservedCluster,

@@ -5,7 +5,7 @@ from signal import SIGCONT, SIGKILL, SIGSTOP
 import pytest
 
 from scripts.lab.cluster import DAEMON, Cluster
-from scripts.lab.storm.faults import GUARD, RUNNER
+from scripts.lab.faults import GUARD, RUNNER
 from scripts.lab.topology import lab
 
 pytestmark = pytest.mark.lab

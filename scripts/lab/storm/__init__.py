@@ -1,1 +1,1 @@
-"""The storm: inject random, overlapping faults into a lab cluster."""
+"""The storm: administrative commands combined with faults, on the Debian package."""

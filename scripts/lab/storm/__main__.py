@@ -1,201 +1,155 @@
-"""Inject rounds of random faults into a lab cluster and check each round."""
+"""Combine administrative commands with faults on a cluster of the Debian package."""
 
 import argparse
-import random
+import os
+import shutil
+import signal
+import subprocess
 import sys
-import time
+import tempfile
+from collections.abc import Callable, Collection
+from pathlib import Path
 
 from clusterd.safety.timing import PROFILES
-from scripts.lab import privileges
-from scripts.lab.demo.trial import SLACK
-from scripts.lab.host import LabError
-from scripts.lab.power_switch import PowerSwitch
-from scripts.lab.probe import REQUEST_TIMEOUT as REQUEST_LIMIT
-from scripts.lab.progress import Row, Screen
-from scripts.lab.storm.faults import BY_NAME
-from scripts.lab.storm.results import Round, outages, wrongly_fenced, wrongly_lost
-from scripts.lab.storm.schedule import Injection, draw, on_all_nodes
-from scripts.lab.storm.write_checker import WriteChecker
-from scripts.lab.testbed import (
-    RECOVERY_TIMEOUT,
-    LabTestbed,
-    boot_now,
-    example_testbed,
-    power_switch,
-    wall_now,
-)
-from scripts.lab.traffic import outage
-
-HEAD = ("round", "outage", "healed after", "faults", "violations")
+from scripts.lab.cluster import ROOT
+from scripts.lab.rack import cgroup2_root
+from scripts.lab.storm.campaign import Campaign, Options
+from scripts.lab.storm.commands import COMMANDS
+from scripts.lab.storm.faults import FAULTS
+from scripts.lab.storm.schedule import ROLES, Placement
+from scripts.lab.storm.workload import VOTERS
 
 
 def main() -> int:
-    """Run the rounds; return 0 only if no invariant was violated."""
+    """Run the rounds; return 0 only if all of them pass."""
+    parser = _parser()
+    given = parser.parse_args()
+    if given.package and not given.package.is_file():
+        parser.error(f"--package: {given.package} is not a file")
+    if os.geteuid() != 0 or cgroup2_root() is None:
+        sys.exit("the storm boots hosts with systemd, which needs root and cgroup v2")
+    if not all(map(shutil.which, ("systemctl", "dbus-daemon"))):
+        sys.exit("the storm needs systemd and dbus\nhint: scripts/prepare dev")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    rounds = range(1, 2 if given.siege else given.rounds + 1)
+    with tempfile.TemporaryDirectory(prefix="clusterd-deb-") as scratch:
+        options = Options(
+            package=(given.package or _build_package(scratch)).resolve(),
+            is_package_kept=given.package is not None,
+            seed=given.seed,
+            rounds=given.round or rounds,
+            commands=given.commands,
+            faults=given.faults,
+            placement=given.placement,
+            siege=given.siege,
+            timing=given.timing,
+            has_fencing=given.fencing,
+            keeps_going=given.keep_going,
+            timeout=given.timeout,
+            logs=given.logs,
+        )
+        return Campaign(options).run()
+
+
+def _build_package(directory: str) -> Path:
+    sys.stdout.write("building the package\n")
+    command = [str(ROOT / "scripts/deb"), "--output", directory]
+    done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode:
+        sys.exit(done.returncode)
+    return Path(done.stdout.strip())
+
+
+def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="scripts/storm", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=10)
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument(
+    add = parser.add_argument
+    add("--rounds", type=_positive, default=10, help="number of rounds (default: 10)")
+    add("--seed", type=int, default=1, help="seed of the schedule (default: 1)")
+    add(
+        "--round",
+        type=_positive,
+        action="append",
+        metavar="N",
+        help="run only round N of the seed; repeatable",
+    )
+    add(
+        "--package",
+        type=Path,
+        metavar="FILE",
+        help="Debian package to install (default: build one from this checkout)",
+    )
+    add(
+        "--keep-going",
+        action="store_true",
+        help="after a failed round, continue on a new cluster",
+    )
+    add(
+        "--commands",
+        type=_names_from(COMMANDS),
+        default=tuple(COMMANDS),
+        metavar="A,B",
+        help=f"commands to choose from: {', '.join(COMMANDS)}",
+    )
+    add(
         "--faults",
         "--blows",
+        type=_names_from(FAULTS),
+        default=tuple(FAULTS),
         metavar="A,B",
-        help=f"faults to choose from: {', '.join(BY_NAME)}",
+        help=f"faults to choose from: {', '.join(FAULTS)}",
     )
-    parser.add_argument(
+    add(
+        "--placement",
+        type=_placement,
+        default="n1,n2,n3,n2",
+        metavar="NODES",
+        help=f"first nodes of {', '.join(ROLES)} (default: n1,n2,n3,n2)",
+    )
+    add(
         "--siege",
-        type=float,
+        type=_positive,
         metavar="SECONDS",
-        help="instead, starve all nodes of CPU for this long",
+        help="instead of random rounds, starve all nodes of CPU for this long",
     )
-    parser.add_argument(
-        "--timing", choices=PROFILES, default="", help="timing profile of the cluster"
+    add("--timing", choices=PROFILES, default="", help="timing profile of the cluster")
+    add("--fencing", action="store_true", help="configure a fence device")
+    add(
+        "--timeout",
+        type=_positive,
+        default=90,
+        metavar="SECONDS",
+        help="time that the cluster gets for each recovery (default: 90)",
     )
-    parser.add_argument(
-        "--fencing", action="store_true", help="configure a fence device"
+    add(
+        "--logs",
+        type=Path,
+        default=Path(tempfile.gettempdir()),
+        metavar="DIR",
+        help="directory for the logs of failed rounds (default: %(default)s)",
     )
-    options = parser.parse_args()
-    names = options.faults.split(",") if options.faults else list(BY_NAME)
-    if unknown := set(names) - set(BY_NAME):
-        parser.error(f"unknown fault: {', '.join(sorted(unknown))}")
-    faults = [BY_NAME[each] for each in names]
-    privileges.ensure("scripts.lab.storm", sys.argv[1:])
-    rounds: list[Round] = []
-    rng = random.Random(options.seed)  # noqa: S311
-    screen = Screen(HEAD, on_stderr=False)
-    with (
-        screen,
-        example_testbed(screen, keep=False, timing=options.timing) as testbed,
-        power_switch(testbed, is_known=options.fencing) as switch,
-    ):
-        checker = WriteChecker(testbed.cluster)
-        try:
-            nodes = [each.name for each in testbed.lab.nodes]
-            schedule = (
-                [on_all_nodes(BY_NAME["cpu-starved"], nodes, options.siege)]
-                if options.siege
-                else (draw(rng, faults, nodes) for _ in range(options.rounds))
-            )
-            for number, injections in enumerate(schedule, start=1):
-                rounds.append(run_round(testbed, switch, checker, number, injections))
-                screen.add(_row(rounds[-1]))
-                if rounds[-1].violations:
-                    break  # The next round would begin with a broken cluster.
-        finally:
-            checker.stop()
-    for name, count, middle, worst in outages(rounds):
-        screen.say(f"{name:16} {count:4}  median {middle:6.2f} s  worst {worst:6.2f} s")
-    screen.say(f"acknowledged writes: {checker.acknowledged}")
-    if options.fencing:
-        screen.say(f"nodes fenced: {len(switch.log)}")
-    screen.say(
-        "FAILED: invariant violated" if rounds[-1].violations else "no violations"
-    )
-    return 1 if rounds[-1].violations else 0
+    return parser
 
 
-def run_round(
-    testbed: LabTestbed,
-    switch: PowerSwitch,
-    checker: WriteChecker,
-    number: int,
-    injections: tuple[Injection, ...],
-) -> Round:
-    """Run one fault schedule, wait for convergence, and check the invariants."""
-    wall, start = wall_now(), boot_now()
-    testbed.injected_at = start
-    violations = []
-    switched_before = len(switch.log)
-    healed = recovered = start
-    testbed.screen.doing(f"round {number}: {_names(injections)}")
-    try:
-        _run_schedule(testbed, switch, injections, start)
-        healed = boot_now()
-        testbed.cluster.wait(
-            "convergence",
-            lambda: _is_back(testbed, switch),
-            RECOVERY_TIMEOUT,
-        )
-        recovered = boot_now()
-        testbed.cluster.ctl(testbed.lab.nodes[0], "cleanup", "--yes", "--no-wait")
-        testbed.cluster.wait(
-            "cleanup of the failures",
-            lambda: testbed.is_converged() and not _failures(testbed),
-            RECOVERY_TIMEOUT,
-        )
-    except LabError as failure:
-        violations.append(str(failure))
-    time.sleep(REQUEST_LIMIT + SLACK)  # Wait for the last request's timeout.
-    doubles = testbed.holders.overlap_seconds(start)
-    if doubles:
-        violations.append(f"two holders for {doubles:.3f} s")
-    if not violations:  # Otherwise no node may be able to respond.
-        violations += [
-            f"acknowledged write {name} was lost" for name in checker.audit()
-        ]
-    fenced = [node for _, _, node in switch.log[switched_before:]]
-    innocent = wrongly_fenced(fenced, injections)
-    violations += [f"{node} was fenced for no reason" for node in innocent]
-    history = testbed.cluster.history(wall)
-    lost = wrongly_lost(history, injections, len(testbed.lab.nodes))
-    violations += [f"{node} was declared lost for no reason" for node in lost]
-    return Round(
-        number=number,
-        injections=injections,
-        outage_s=outage(testbed.traffic.since(start)).seconds,
-        healed_s=recovered - healed,
-        violations=tuple(violations),
-    )
+def _positive(text: str) -> int:
+    if not text.isdigit() or not int(text):
+        raise argparse.ArgumentTypeError(f"{text} is not a positive integer")
+    return int(text)
 
 
-def _is_back(testbed: LabTestbed, switch: PowerSwitch) -> bool:
-    """Power on fenced nodes, and tell whether the cluster has converged."""
-    for node in testbed.lab.nodes:
-        with switch.lock:
-            if not node.is_up:
-                BY_NAME["power-cut"].heal(testbed, node)
-    return testbed.is_converged()
+def _names_from(known: Collection[str]) -> Callable[[str], tuple[str, ...]]:
+    def parse(text: str) -> tuple[str, ...]:
+        if unknown := [each for each in text.split(",") if each not in known]:
+            raise argparse.ArgumentTypeError(f"unknown name: {', '.join(unknown)}")
+        return tuple(text.split(","))
+
+    return parse
 
 
-def _failures(testbed: LabTestbed) -> int:
-    status = testbed.cluster.status()
-    return len(status["failures"]) if status is not None else 0
-
-
-def _run_schedule(
-    testbed: LabTestbed,
-    switch: PowerSwitch,
-    injections: tuple[Injection, ...],
-    start: float,
-) -> None:
-    """Inject and heal each fault at its scheduled time."""
-    begins = [(each.begin, each, each.fault.inject) for each in injections]
-    ends = [(each.end, each, each.fault.heal) for each in injections]
-    for at, injection, act in sorted([*begins, *ends], key=lambda each: each[0]):
-        time.sleep(max(0.0, start + at - boot_now()))
-        node = testbed.lab.node(injection.node)
-        with switch.lock:
-            # A power cut has already ended any other fault of the node.
-            if node.is_up or injection.fault.name == "power-cut":
-                act(testbed, node)
-
-
-def _names(injections: tuple[Injection, ...]) -> str:
-    return ", ".join(
-        f"{each.node} {each.fault.name} {each.begin:.1f}-{each.end:.1f} s"
-        for each in injections
-    )
-
-
-def _row(played: Round) -> Row:
-    return Row(
-        cells=(
-            str(played.number),
-            f"{played.outage_s:.2f} s",
-            f"{played.healed_s:.2f} s",
-            _names(played.injections).replace(", ", "\n"),
-            "\n".join(played.violations),
-        ),
-        is_bad=bool(played.violations),
-    )
+def _placement(text: str) -> Placement:
+    nodes = _names_from(VOTERS)(text)
+    if len(nodes) != len(ROLES):
+        raise argparse.ArgumentTypeError(f"give one voter each for {', '.join(ROLES)}")
+    return dict(zip(ROLES, nodes, strict=True))
 
 
 if __name__ == "__main__":

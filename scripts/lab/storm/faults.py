@@ -1,170 +1,179 @@
-"""The storm's faults, each with its injection and repair."""
+"""The faults of the storm; injecting one returns the function that heals it."""
 
+import contextlib
+import os
 import signal
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Protocol
+from enum import Enum, auto
 
-from scripts.lab.address_observer import AddressObserver
-from scripts.lab.cluster import DAEMON, Cluster
-from scripts.lab.demo.faults import API, HAPROXY
-from scripts.lab.host import Host
+from scripts.lab.host import LabError
+from scripts.lab.rack import NETWORK, Host
+from scripts.lab.storm.observer import list_processes
 
-GUARD, RUNNER = "clusterd.guard", "clusterd.runner"
-HOGS = 8
-_LOSSES = """
-table inet storm {{
-    chain {hook} {{
-        type filter hook {hook} priority -300;
-        iifname != "lo" oifname != "lo" {which} drop
-    }}
-}}
+Heal = Callable[[], None]
+Inject = Callable[[Host, Host], Heal]
+"""Takes the host, and the peer for a fault of one link."""
+
+_PEERS = f"{NETWORK}.101-{NETWORK}.199"
+_FILTER = """
+add table inet storm
+add chain inet storm {hook} {{ type filter hook {hook} priority -300; }}
+add rule inet storm {hook} iifname != "lo" oifname != "lo" {match} drop
 """
-_HOG = "import os, time; t = time.monotonic() + 900\nwhile time.monotonic() < t: pass"
+_HOGS = 6
+_PEER_PORT = 7447
 
 
-class Target(Protocol):
-    """The cluster that faults are injected into, such as a `LabTestbed`."""
+class Reach(Enum):
+    """What a fault may do to the membership of its node."""
 
-    cluster: Cluster
-    holders: AddressObserver
+    NONE = auto()
+    """The node must stay online."""
+    SILENCES = auto()
+    """The node may be declared lost."""
+    LINK = auto()
+    """The node or its peer may be declared lost."""
+    ISOLATES = auto()
+    """While it lasts, the node's resources must run elsewhere."""
 
-    def watch(self, node: Host) -> None:
-        """Observe a node that has just booted."""
 
-
-Act = Callable[[Target, Host], None]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class Fault:
-    """One node fault. `silences`: the cluster may declare the node lost."""
+    """A fault. If `is_instant`, the cluster must repair it; `role` fixes the target."""
 
-    name: str
-    inject: Act
-    heal: Act
-    silences: bool = True
-
-
-def _nothing(_: Target, __: Host) -> None:
-    """Do nothing; the cluster repairs this fault itself."""
+    inject: Inject
+    reach: Reach
+    is_instant: bool = False
+    role: str = ""
 
 
-def _signalled(number: signal.Signals, pattern: str) -> Act:
-    def act(_: Target, node: Host) -> None:
-        pids = node.pids(pattern)
-        if pids:  # Another fault may have just killed it.
-            node.run(["kill", f"-{number.name}", *map(str, pids)], check=False)
-
-    return act
-
-
-def _cut_power(target: Target, node: Host) -> None:
-    target.holders.unwatch(node.name)
-    node.power_cut()
+def _run(host: Host, *command: object) -> None:
+    """Run a command, unless fencing has switched the host off."""
+    try:
+        host.run(*command)
+    except LabError:
+        if host.pid is not None:
+            raise
 
 
-def _power_on(target: Target, node: Host) -> None:
-    node.boot()
-    target.watch(node)
-    target.cluster.start(node)
+def _pids(host: Host, program: str) -> list[int]:
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        if host.pid is not None:
+            return [e.pid for e in list_processes(host.pid) if e.program == program]
+    return []
 
 
-def _fill_disk(_: Target, node: Host) -> None:
-    """Make every further write of the daemon fail."""
-    for pid in node.pids(DAEMON):
-        node.run(["prlimit", "--fsize=0", f"--pid={pid}"], check=False)
+def _send(host: Host, number: signal.Signals, pids: list[int]) -> None:
+    """Signal processes by the PIDs that they have on `host`, if they still exist."""
+    for pid in pids:
+        with (
+            contextlib.suppress(FileNotFoundError, ProcessLookupError),
+            contextlib.ExitStack() as stack,
+        ):
+            # A descriptor of /proc/PID serves as a pidfd, across PID namespaces.
+            descriptor = os.open(host.path(f"/proc/{pid}"), os.O_DIRECTORY)
+            stack.callback(os.close, descriptor)
+            signal.pidfd_send_signal(descriptor, number)
 
 
-def _start_daemon(target: Target, node: Host) -> None:
-    target.cluster.start(node)
+def _kill(program: str) -> Inject:
+    def inject(host: Host, _: Host) -> Heal:
+        _send(host, signal.SIGKILL, _pids(host, program))
+        return lambda: None
+
+    return inject
 
 
-def _restart_daemon(target: Target, node: Host) -> None:
-    _signalled(signal.SIGKILL, DAEMON)(target, node)  # It survives if it wrote nothing.
-    target.cluster.start(node)
+def _freeze(program: str) -> Inject:
+    def inject(host: Host, _: Host) -> Heal:
+        pids = _pids(host, program)
+        _send(host, signal.SIGSTOP, pids)
+        return lambda: _send(host, signal.SIGCONT, pids)
+
+    return inject
 
 
-def _lossy(hook: str, which: str) -> Act:
-    def act(target: Target, node: Host) -> None:
-        rules = target.cluster.lab.directory / f"{node.name}.nft"
-        rules.write_text(_LOSSES.format(hook=hook, which=which))
-        node.run(["nft", "-f", str(rules)])
-
-    return act
+def _cut_power(host: Host, _: Host) -> Heal:
+    host.power_off()
+    return host.power_on
 
 
-def _end_losses(_: Target, node: Host) -> None:
-    node.run(["nft", "delete", "table", "inet", "storm"], check=False)
+def _black_hole(host: Host, _: Host) -> Heal:
+    host.cut_off()
+    return host.reconnect
 
 
-def _hog(target: Target, node: Host) -> None:
-    for _ in range(HOGS):
-        node.spawn(["python3", "-c", _HOG], target.cluster.log_of(node))
+def _pull_cable(host: Host, _: Host) -> Heal:
+    host.set_carrier(is_up=False)
+    return lambda: host.set_carrier(is_up=True)
 
 
-FAULTS = (
-    Fault(name="power-cut", inject=_cut_power, heal=_power_on),
-    Fault(
-        name="cable-pulled",
-        inject=lambda _, node: node.pull_cable(),
-        heal=lambda _, node: node.plug_cable(),
+def _drop(hook: str, match: str) -> Inject:
+    def inject(host: Host, peer: Host) -> Heal:
+        rule = match.format(peer=peer.address, peers=_PEERS)
+        _run(host, "nft", _FILTER.format(hook=hook, match=rule))
+        return lambda: _run(
+            host, "nft", "add table inet storm; delete table inet storm"
+        )
+
+    return inject
+
+
+def _refuse_connections(host: Host, peer: Host) -> Heal:
+    """Drop connection attempts to the peer port, and close the accepted connections."""
+    match = f"tcp dport {_PEER_PORT} tcp flags & (syn | ack) == syn"
+    heal = _drop("input", match)(host, peer)
+    # Needs CONFIG_INET_DIAG_DESTROY; without it, they stay open.
+    _run(host, "ss", "--kill", "--tcp", f"sport = :{_PEER_PORT}")
+    return heal
+
+
+def _stop_daemon(host: Host, _: Host) -> Heal:
+    _run(host, "systemctl", "stop", "--no-block", "clusterd")
+    return lambda: _run(host, "systemctl", "start", "--no-block", "clusterd")
+
+
+def _fail_writes(host: Host, _: Host) -> Heal:
+    """Make every further write of the daemon fail, as on a full disk."""
+    for pid in _pids(host, "daemon"):
+        with contextlib.suppress(LabError):  # The daemon may have been replaced.
+            host.run("prlimit", "--fsize=0", f"--pid={pid}")
+    return lambda: _run(host, "systemctl", "restart", "--no-block", "clusterd")
+
+
+def _starve(host: Host, _: Host) -> Heal:
+    loops = "while :; do :; done & " * _HOGS + "wait"
+    _run(host, "systemd-run", "--unit=storm-load", "--collect", "sh", "-c", loops)
+    return lambda: _run(host, "systemctl", "stop", "storm-load")
+
+
+FAULTS = {
+    "power-cut": Fault(_cut_power, Reach.ISOLATES),
+    "cable-pulled": Fault(_pull_cable, Reach.ISOLATES),
+    "black-hole": Fault(_black_hole, Reach.ISOLATES),
+    "drop-incoming": Fault(_drop("input", "ip saddr {peers}"), Reach.ISOLATES),
+    "drop-outgoing": Fault(_drop("output", "ip daddr {peers}"), Reach.ISOLATES),
+    "drop-from-peer": Fault(_drop("input", "ip saddr {peer}"), Reach.LINK),
+    "drop-to-peer": Fault(_drop("output", "ip daddr {peer}"), Reach.LINK),
+    "no-new-connections": Fault(_refuse_connections, Reach.SILENCES),
+    "packet-loss": Fault(
+        _drop("input", "ip saddr {peers} numgen random mod 100 < 20"), Reach.SILENCES
     ),
-    Fault(
-        name="black-hole",
-        inject=lambda _, node: node.black_hole(),
-        heal=lambda _, node: node.end_black_hole(),
+    "daemon-killed": Fault(_kill("daemon"), Reach.SILENCES, is_instant=True),
+    "daemon-frozen": Fault(_freeze("daemon"), Reach.ISOLATES),
+    "daemon-stopped": Fault(_stop_daemon, Reach.ISOLATES),
+    "disk-full": Fault(_fail_writes, Reach.SILENCES, role="voter"),
+    "planner-killed": Fault(
+        _kill("planner"), Reach.NONE, is_instant=True, role="coordinator"
     ),
-    Fault(name="deaf", inject=_lossy("input", ""), heal=_end_losses),
-    Fault(name="mute", inject=_lossy("output", ""), heal=_end_losses),
-    Fault(
-        name="packets-lost",
-        inject=_lossy("input", "numgen random mod 100 < 20"),
-        heal=_end_losses,
-    ),
-    Fault(
-        name="daemon-stopped",
-        inject=_signalled(signal.SIGSTOP, DAEMON),
-        heal=_signalled(signal.SIGCONT, DAEMON),
-    ),
-    Fault(
-        name="daemon-killed",
-        inject=_signalled(signal.SIGKILL, DAEMON),
-        heal=_start_daemon,
-    ),
-    Fault(name="disk-full", inject=_fill_disk, heal=_restart_daemon),
-    Fault(
-        name="guard-stopped",
-        inject=_signalled(signal.SIGSTOP, GUARD),
-        heal=_signalled(signal.SIGCONT, GUARD),
-    ),
-    Fault(name="guard-killed", inject=_signalled(signal.SIGKILL, GUARD), heal=_nothing),
-    Fault(
-        name="runner-stopped",
-        inject=_signalled(signal.SIGSTOP, RUNNER),
-        heal=_signalled(signal.SIGCONT, RUNNER),
-    ),
-    Fault(
-        name="runner-killed", inject=_signalled(signal.SIGKILL, RUNNER), heal=_nothing
-    ),
-    Fault(
-        name="haproxy-killed",
-        inject=_signalled(signal.SIGKILL, HAPROXY),
-        heal=_nothing,
-        silences=False,
-    ),
-    Fault(
-        name="api-killed",
-        inject=_signalled(signal.SIGKILL, API),
-        heal=_nothing,
-        silences=False,
-    ),
-    Fault(
-        name="cpu-starved",
-        inject=_hog,
-        heal=_signalled(signal.SIGKILL, "time.monotonic"),
-        silences=False,
-    ),
-)
-
-BY_NAME = {each.name: each for each in FAULTS}
+    "planner-frozen": Fault(_freeze("planner"), Reach.NONE, role="coordinator"),
+    "runner-killed": Fault(_kill("runner"), Reach.SILENCES, is_instant=True),
+    "runner-frozen": Fault(_freeze("runner"), Reach.SILENCES),
+    "guard-killed": Fault(_kill("guard"), Reach.SILENCES, is_instant=True),
+    "guard-frozen": Fault(_freeze("guard"), Reach.SILENCES),
+    "haproxy-killed": Fault(_kill("haproxy"), Reach.NONE, is_instant=True, role="web"),
+    "app-killed": Fault(_kill("app"), Reach.NONE, is_instant=True, role="office"),
+    "page-killed": Fault(_kill("page"), Reach.NONE, is_instant=True),
+    "cpu-starved": Fault(_starve, Reach.NONE),
+}

@@ -1,49 +1,136 @@
-"""Generate the fault schedule of a storm round from a seed."""
+"""Draw the command and the faults of a round from the seed and the round's number."""
 
 import random
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from scripts.lab.storm.faults import Fault
+from scripts.lab.storm.commands import COMMANDS
+from scripts.lab.storm.faults import FAULTS, Reach
+from scripts.lab.storm.workload import NODES, VOTERS
 
-AT_ONCE = 3
-SPREAD = 2.0
-"""Seconds within which all faults of a round begin."""
-DURATION = (0.5, 8.0)
+ROLES = ("coordinator", "office", "web", "dbs")
+"""The coordinator, and the nodes of the group, the load balancer and the promoted
+instance. The roles `voter` and `any` stand for a random node."""
+Placement = Mapping[str, str]
+"""The node of each of `ROLES`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Injection:
-    """One fault on one node, with its start and end in seconds into the round."""
+    """One fault on one node.
 
-    fault: Fault
+    `delay` counts from the moment when the command connects to its daemon; if it is
+    negative, the fault comes before the command. Without a `duration`, the fault
+    lasts until the cluster has recovered from it.
+    """
+
+    fault: str
     node: str
-    begin: float
-    end: float
+    peer: str
+    delay: float
+    duration: float | None
+
+    def __str__(self) -> str:
+        """Describe it for a report."""
+        fault = FAULTS[self.fault]
+        peer = f" ({self.peer})" if fault.reach is Reach.LINK else ""
+        time = "before" if self.delay < 0 else f"at {self.delay:.2f} s"
+        length = ", lasting" if self.duration is None else f" for {self.duration:.1f} s"
+        return (
+            f"{self.node} {self.fault}{peer} {time}{'' if fault.is_instant else length}"
+        )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Plan:
+    """A round: `command` concerns `node` and `other`, and is typed on `client`.
+
+    `position`, from 0 to 1, selects the step that the faults hit.
+    """
+
+    command: str
+    node: str
+    other: str
+    client: str
+    position: float
+    injections: tuple[Injection, ...]
 
 
 def draw(
-    rng: random.Random, faults: Sequence[Fault], nodes: Sequence[str]
-) -> tuple[Injection, ...]:
-    """Return one to three faults on different nodes, the first at time 0."""
-    count = rng.choice((1, 1, 2, 2, AT_ONCE))
-    struck = rng.sample(list(nodes), min(count, len(nodes)))
-    injections = []
-    for target, node in enumerate(struck):
-        begin = rng.uniform(0.0, SPREAD) if target else 0.0
+    seed: int,
+    number: int,
+    placement: Placement,
+    commands: Sequence[str],
+    faults: Sequence[str],
+) -> Plan:
+    """Return a round. The placement decides only which nodes have the drawn roles."""
+    rng = random.Random(f"{seed}/{number}")  # noqa: S311
+
+    def pick(nodes: Sequence[str]) -> str:
+        return nodes[int(rng.random() * len(nodes))]
+
+    def node_of(role: str) -> str:
+        return placement.get(role, pick(NODES if role == "any" else VOTERS))
+
+    command = rng.choice(commands)
+    node = node_of(COMMANDS[command].subject)
+    other = pick([each for each in VOTERS if each != node])
+    client, position = pick(VOTERS), rng.random()
+    names = [rng.choice(faults) for _ in range(rng.choice((1, 1, 1, 2)))]
+    # Faults with a fixed role choose their nodes first.
+    names.sort(key=lambda name: not FAULTS[name].role)
+    # A fault can last only while a majority works.
+    may_last = sum(FAULTS[name].reach is not Reach.NONE for name in names) < 2
+    injections: list[Injection] = []
+    for name in names:
+        fault = FAULTS[name]
+        targets = (node, node, node, other, node_of("coordinator"), node_of("any"))
+        target = node_of(fault.role) if fault.role else rng.choice(targets)
+        spare = pick([e for e in VOTERS if e not in (i.node for i in injections)])
+        if any(each.node == target for each in injections):
+            target = spare
+        delay = -1.0 if rng.random() < 0.25 else 2.0 * rng.random() ** 2
+        duration = 0.0 if fault.is_instant else rng.uniform(0.3, 5.0)
+        lasts = rng.random() < 0.5 and may_last and not fault.is_instant
         injections.append(
             Injection(
-                fault=rng.choice(faults),
-                node=node,
-                begin=begin,
-                end=begin + rng.uniform(*DURATION),
+                fault=name,
+                node=target,
+                peer=pick([each for each in VOTERS if each != target]),
+                delay=delay,
+                duration=None if lasts else duration,
             )
         )
-    return tuple(injections)
+    return Plan(
+        command=command,
+        node=node,
+        other=other,
+        client=client,
+        position=position,
+        injections=tuple(injections),
+    )
 
 
-def on_all_nodes(
-    fault: Fault, nodes: Sequence[str], seconds: float
-) -> tuple[Injection, ...]:
-    """Return a schedule with the same fault on every node for `seconds`."""
-    return tuple(Injection(fault=fault, node=e, begin=0.0, end=seconds) for e in nodes)
+def siege(seconds: float) -> Plan:
+    """Return a round that starves all nodes of CPU time."""
+    injections = tuple(
+        Injection(fault="cpu-starved", node=e, peer=e, delay=-1.0, duration=seconds)
+        for e in NODES
+    )
+    first, second, _ = VOTERS
+    return Plan(
+        command="attribute",
+        node=first,
+        other=second,
+        client=first,
+        position=0.0,
+        injections=injections,
+    )
+
+
+def silenced_nodes(injections: Sequence[Injection]) -> set[str]:
+    """Return the nodes that the cluster may declare lost."""
+    return {
+        *(e.node for e in injections if FAULTS[e.fault].reach is not Reach.NONE),
+        *(e.peer for e in injections if FAULTS[e.fault].reach is Reach.LINK),
+    }

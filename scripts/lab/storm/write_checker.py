@@ -2,17 +2,24 @@
 
 import itertools
 import threading
-from typing import cast
+from collections.abc import Mapping
+from typing import Protocol, cast
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Json
 from clusterd.state.documents import AttributeDocument
-from scripts.lab.cluster import Cluster
 
 PREFIX = "write-"
 PERIOD = 0.2
 UNAUDITED_MAX = 300
 """Writes after which the writer waits for an audit, to bound the state's size."""
+
+
+class Api(Protocol):
+    """The API of a cluster."""
+
+    def request(self, method: str, args: Mapping[str, Json] | None = None) -> Json:
+        """Send a request to any node that responds. Raises ApiError."""
 
 
 class WriteChecker:
@@ -21,7 +28,7 @@ class WriteChecker:
     Each write has a unique name, so that a later one cannot hide a lost one.
     """
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Api) -> None:
         """Start the writer thread."""
         self._cluster = cluster
         self.acknowledged = 0

@@ -1,63 +1,267 @@
-"""The storm's checks have neither false positives nor false negatives."""
+"""The storm's checks report each kind of violation, and accept a correct cluster."""
 
-from clusterd.state.documents import HistoryDocument
-from scripts.lab.storm.faults import BY_NAME
-from scripts.lab.storm.results import Round, outages, wrongly_fenced, wrongly_lost
-from scripts.lab.storm.schedule import Injection
+from dataclasses import replace
+
+import pytest
+
+from scripts.lab.storm import checks
+from scripts.lab.storm.commands import Step
+from scripts.lab.storm.sightings import HostView, Process, Response, held_twice
+from scripts.lab.storm.workload import (
+    MANAGED_FILE,
+    command_of,
+    first_configuration,
+    with_changes,
+)
+
+VIP, WEB, DATABASE = "203.0.113.20", "203.0.113.40", "/run/storm/first"
+APP = Process(program="app", label="first", pid=20)
+PAGE = Process(program="page", label="first", pid=30, secret="TOKEN=first")  # noqa: S106
+FILES = {MANAGED_FILE: "first", checks.SECRET_FILE: "TOKEN=first"}
+STATE = {
+    "version": 1,
+    "config": first_configuration(),
+    "holds": {},
+    "file": "first",
+    "secrets": {"TOKEN=first"},
+}
+VOTER = HostView(
+    processes=(PAGE,),
+    databases={DATABASE: "unpromoted"},
+    listeners=frozenset({f"{WEB}:80"}),
+    files=FILES,
+)
+CORRECT = {
+    "n1": replace(VOTER, addresses=frozenset({VIP}), processes=(PAGE, APP)),
+    "n2": replace(VOTER, addresses=frozenset({WEB})),
+    "n3": replace(VOTER, databases={DATABASE: "promoted"}),
+    "n4": HostView(processes=(PAGE,), files=FILES),
+}
 
 
-def injection(name: str, node: str) -> Injection:
-    """Return a fault injection that lasts one second."""
-    return Injection(fault=BY_NAME[name], node=node, begin=0.0, end=1.0)
+def hosts(name, **changes):
+    """Return the correct hosts, with changes on one."""
+    return {**CORRECT, name: replace(CORRECT[name], **changes)}
 
 
-def node_lost(node: str) -> HistoryDocument:
-    """Return the history entry for a lost node."""
-    return {
-        "index": 1,
-        "at_wall": 0.0,
-        "kind": "node-lost",
-        "text": "",
-        "node": node,
-        "resource": "",
-        "author": "",
-        "cause": "",
-        "transition": "",
-        "duration": 0.0,
+def resource_violations(views, changes=None, impaired=()):
+    expected = checks.expectations(with_changes(STATE, changes or {}))
+    return checks.check_resources(expected, views, impaired)
+
+
+def test_correct_hosts_pass_all_checks():
+    assert held_twice(CORRECT, CORRECT) == []
+    assert resource_violations(CORRECT) == []
+    assert checks.check_files(STATE, CORRECT) == []
+    assert checks.check_processes(CORRECT) == []
+
+
+@pytest.mark.parametrize(
+    ("views", "what"),
+    [
+        (hosts("n3", addresses={VIP}), f"address {VIP} on n1 and n3"),
+        (hosts("n4", processes=(APP,)), "process app on n1 (pid 20) and n4 (pid 20)"),
+        (
+            hosts("n1", processes=(APP, replace(APP, pid=21, label="v2"))),
+            "process app on n1 (pid 20) and n1 (pid 21)",
+        ),
+        (
+            hosts("n1", databases={"/new": "promoted"}),
+            f"the promoted role on n1 (/new) and n3 ({DATABASE})",
+        ),
+    ],
+)
+def test_exclusive_activity_in_two_places_is_reported(views, what):
+    assert held_twice(views, views) == [f"ran twice: {what}"]
+
+
+def test_move_during_one_sample_is_no_duplicate():
+    during = hosts("n3", addresses={VIP})
+    after = {**during, "n1": VOTER}
+
+    assert held_twice(during, after) == []
+
+
+def test_old_address_beside_the_new_one_is_left_behind():
+    views = hosts("n1", addresses={VIP, "203.0.113.21"})
+
+    found = resource_violations(
+        views, {"config/resources/vip/params/ip": "203.0.113.21"}
+    )
+
+    assert found == [f"left behind: address {VIP} on n1"]
+
+
+def test_process_with_old_parameters_is_reported():
+    change = {"config/resources/app/params/command": command_of("app", "v2")}
+
+    assert resource_violations(CORRECT, change) == [
+        "not in effect: process app v2 is on no host",
+        "left behind: process app first on n1",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("change", "violation"),
+    [
+        ({"holds/standby n4": True}, "process page first on n4"),
+        ({"holds/ban pages n2": True}, "process page first on n2"),
+        ({"config/clones/dbs/meta/target-role": "stopped"}, "the promoted role on n3"),
+        ({"config/load-balancers": None}, f"listener {WEB}:80 on n1"),
+        ({"config/resources/app": None}, "process app first on n1"),
+    ],
+)
+def test_activity_that_the_state_forbids_is_left_behind(change, violation):
+    assert f"left behind: {violation}" in resource_violations(CORRECT, change)
+
+
+def test_split_group_is_reported():
+    views = {
+        **hosts("n1", processes=(PAGE,)),
+        "n2": replace(CORRECT["n2"], processes=(PAGE, APP)),
     }
 
-
-def test_loss_of_a_node_that_stayed_reachable_is_a_violation() -> None:
-    injections = [injection("haproxy-killed", "n1"), injection("power-cut", "n2")]
-
-    assert wrongly_lost([node_lost("n1"), node_lost("n2")], injections, 3) == ["n1"]
+    assert resource_violations(views) == ["not in effect: office is not on one host"]
 
 
-def test_loss_of_a_healthy_node_is_allowed_without_a_majority() -> None:
-    injections = [injection("power-cut", "n1"), injection("black-hole", "n2")]
+def test_missing_clone_instance_is_allowed_only_on_an_impaired_host():
+    views = hosts("n4", processes=())
 
-    assert wrongly_lost([node_lost("n3")], injections, 3) == []
-
-
-def test_fencing_the_last_healthy_node_is_a_violation() -> None:
-    injections = [injection("power-cut", "n1"), injection("black-hole", "n2")]
-
-    assert wrongly_fenced(["n2", "n3"], injections) == ["n3"]
+    assert resource_violations(views) == [
+        "not in effect: process page first is not on n4"
+    ]
+    assert resource_violations(views, impaired={"n4"}) == []
 
 
-def test_outage_per_fault_counts_only_rounds_with_that_fault_alone() -> None:
+def test_role_of_an_absent_host_must_be_taken_over():
+    views = {name: view for name, view in CORRECT.items() if name != "n3"}
 
-    def played(outage: float, *injections: Injection) -> Round:
-        return Round(
-            number=1,
-            injections=injections,
-            outage_s=outage,
-            healed_s=0.0,
-            violations=(),
-        )
+    assert resource_violations(views, impaired={"n3"}) == [
+        "not in effect: the promoted role is on no host"
+    ]
 
-    cut, mute = injection("power-cut", "n1"), injection("mute", "n2")
 
-    rows = outages([played(1.0, cut), played(3.0, cut), played(9.0, cut, mute)])
+@pytest.mark.parametrize(
+    ("now", "is_acknowledged", "violations"),
+    [
+        ({"a": 2, "b": 2}, True, []),
+        ({"a": 2, "b": 2}, False, []),
+        ({"a": 1, "b": 1}, False, []),
+        ({"a": 2, "b": 1}, False, ["change is partial: b is 1, not 2"]),
+        ({"a": 2, "b": 1}, True, ["acknowledged change is lost: b is 1, not 2"]),
+    ],
+)
+def test_commit_is_whole_or_unacknowledged(now, is_acknowledged, violations):
+    found = checks.check_commit(
+        {"a": 1, "b": 1}, now, {"a": 2, "b": 2}, is_acknowledged=is_acknowledged
+    )
 
-    assert rows == [("power-cut", 2, 2.0, 3.0), ("all rounds", 3, 3.0, 9.0)]
+    assert found == violations
+
+
+def test_old_secret_stray_file_and_other_ca_are_reported():
+    files = {**FILES, checks.SECRET_FILE: "old", "/etc/storm/.tmp": ""}
+
+    secret, stray, authority = checks.check_files(
+        STATE, hosts("n2", files=files, ca="other")
+    )
+
+    assert "on n2 is 'old', not 'TOKEN=first'" in secret
+    assert stray == "left behind: /etc/storm/.tmp on n2"
+    assert "different CAs" in authority
+
+
+@pytest.mark.parametrize(
+    ("processes", "violation"),
+    [
+        ([Process(program="runner", pid=e) for e in (5, 6)], "2 runner processes"),
+        ([Process(program="guard", pid=5, state="T")], "pid 5 (guard, T)"),
+        ([Process(program="sleep infinity", pid=5)], "pid 5 (sleep infinity, S)"),
+    ],
+)
+def test_stray_process_is_left_behind(processes, violation):
+    found = checks.check_processes(hosts("n4", processes=tuple(processes)))
+
+    assert found == [f"left behind: {violation} on n4"]
+
+
+def test_restart_must_replace_the_process_on_every_host():
+    step = Step(line="resource restart pages", restarts=("page",))
+    now = {name: HostView(processes=(replace(PAGE, started=9),)) for name in CORRECT}
+
+    assert checks.check_effects(step, CORRECT, now, STATE) == []
+    assert checks.check_effects(step, CORRECT, {**now, "n2": VOTER}, STATE) == [
+        "not in effect: page on n2 was not restarted"
+    ]
+
+
+def test_move_must_reach_its_destination():
+    assert checks.check_move("dbs", "n3", STATE, CORRECT) == []
+    assert checks.check_move("dbs", "n1", STATE, CORRECT) == [
+        "not in effect: dbs has not moved to n1"
+    ]
+
+
+def test_responses_must_come_from_exactly_the_wanted_members():
+    first, second = Response("n1", "v1"), Response("n2", "v1")
+
+    assert checks.check_responses("web", [first, second], [first, second]) == []
+    assert checks.check_responses("web", [first, None], [first]) == [
+        "not served: a request to web failed"
+    ]
+    assert checks.check_responses("web", [first], [second]) == [
+        f"not in effect: web sent {first}",
+        "not served: web sends no request to n2",
+    ]
+
+
+def test_status_must_show_each_resource_where_it_runs():
+    expected = [e for e in checks.expectations(STATE) if e.resource == "app"]
+
+    def violations(node):
+        app = {
+            "name": "app",
+            "kind": "primitive",
+            "agent": "clusterd:Process",
+            "state": "started",
+            "role": "",
+            "nodes": [node],
+            "members": [],
+        }
+        status = {"node": "n3", "resources": [{"kind": "group", "members": [app]}]}
+        return checks.check_status(status, expected, CORRECT)
+
+    assert violations("n1") == []
+    assert violations("n2") == [
+        "status on n3: app is shown on ['n2'], but is on ['n1']"
+    ]
+
+
+def test_status_must_show_a_stable_cluster_with_all_nodes():
+    status = {
+        "node": "n1",
+        "activity": "recovering",
+        "quorum": {"has": True},
+        "config": {"version": 1},
+        "nodes": [
+            {"name": "n1", "state": "online", "lease": {"valid": True}},
+            {"name": "n2", "state": "lost", "lease": None},
+        ],
+    }
+
+    assert checks.check_nodes(status, STATE) == [
+        "status on n1: the cluster is not stable",
+        "status on n1: n2 is lost",
+    ]
+
+
+def test_loss_of_a_node_that_stayed_reachable_is_a_violation():
+    assert checks.check_losses(["n1", "n2"], [], {"n2", "n4"}) == [
+        "n1 was declared lost for no reason"
+    ]
+
+
+def test_without_a_majority_a_healthy_node_may_be_lost_but_not_fenced():
+    assert checks.check_losses(["n3"], ["n2", "n3"], {"n1", "n2"}) == [
+        "n3 was fenced for no reason"
+    ]

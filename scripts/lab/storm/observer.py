@@ -1,0 +1,175 @@
+"""Observe the storm's hosts from outside: netlink, /proc, files and HTTP requests.
+
+Nothing here comes from clusterd.
+"""
+
+import contextlib
+import hashlib
+import socket
+import struct
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+from scripts.lab.address_observer import list_addresses, socket_in
+from scripts.lab.rack import NETWORK, Host, Rack
+from scripts.lab.storm.sightings import HostView, Process, Response, held_twice
+from scripts.lab.storm.workload import DATABASES, HEADER, MANAGED_FILE, SERVICE
+
+PERIOD = 0.025
+REQUEST_TIMEOUT = 1.0
+_SECRETS = "/etc/clusterd/secrets"
+_CA = "/var/lib/clusterd/tls/ca.crt"
+_HELPERS = ("guard", "runner", "planner")
+_LISTEN = "0A"
+
+
+class Observer:
+    """Keeps looking for anything exclusive that is in two places at once."""
+
+    def __init__(self, rack: Rack) -> None:
+        self._rack = rack
+        self._duplicates: set[str] = set()
+        self._sockets: dict[str, tuple[int, socket.socket]] = {}
+        self._lock = threading.Lock()
+        self._ended = threading.Event()
+        self._thread = threading.Thread(target=self._watch, daemon=True)
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Stop the thread and close the sockets."""
+        self._ended.set()
+        self._thread.join()
+        for _, channel in self._sockets.values():
+            channel.close()
+
+    def duplicates(self) -> list[str]:
+        """Describe everything that has ever been seen twice."""
+        if not self._thread.is_alive():
+            raise RuntimeError("the observer has stopped")
+        return sorted(self._duplicates)
+
+    def view(self, *, in_full: bool = True) -> dict[str, HostView]:
+        """Return what is on each host that has power.
+
+        Without `in_full`, only what can be exclusive is filled in.
+        """
+        views = {}
+        with self._lock:
+            for host in self._rack.hosts:
+                # A host can lose power at any moment.
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                    if (pid := host.pid) is not None:
+                        views[host.name] = self._view(host, pid, in_full=in_full)
+        return views
+
+    def request(self, address: str, port: int) -> Response | None:
+        """Send an HTTP request from the switch; return None unless it succeeds."""
+        client = socket_in(self._rack.switch_pid, socket.AF_INET, socket.SOCK_STREAM, 0)
+        with contextlib.suppress(OSError), client:
+            client.settimeout(REQUEST_TIMEOUT)
+            client.connect((address, port))
+            client.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            text = b"".join(iter(lambda: client.recv(4096), b"")).decode()
+            head, _, body = text.partition("\r\n\r\n")
+            if head.split(" ")[1:2] == ["200"] and " " in body:
+                host, label = body.split()
+                header = head.lower().partition(f"{HEADER.lower()}: ")[2]
+                return Response(host, label, header.partition("\r\n")[0])
+        return None
+
+    def _watch(self) -> None:
+        while not self._ended.wait(PERIOD):
+            first = self.view(in_full=False)
+            if held_twice(first, first):
+                self._duplicates.update(held_twice(first, self.view(in_full=False)))
+
+    def _view(self, host: Host, pid: int, *, in_full: bool) -> HostView:
+        root = Path(f"/proc/{pid}/root")
+        addresses = frozenset(
+            each
+            for each in list_addresses(self._netlink(host.name, pid))
+            if each.startswith(NETWORK) and each != host.address
+        )
+        processes = tuple(list_processes(pid, in_full=in_full))
+        databases = _read_files(root, DATABASES)
+        if not in_full:
+            return HostView(addresses, processes, databases)
+        files = _read_files(root, str(Path(MANAGED_FILE).parent))
+        authority = _read_files(root, str(Path(_CA).parent)).get(_CA, "")
+        return HostView(
+            addresses,
+            processes,
+            databases,
+            listeners=frozenset(_listeners(pid, host.address)),
+            files=files | _read_files(root, _SECRETS),
+            ca=hashlib.sha256(authority.encode()).hexdigest()[:12],
+        )
+
+    def _netlink(self, name: str, pid: int) -> socket.socket:
+        if name in self._sockets and self._sockets[name][0] != pid:
+            self._sockets.pop(name)[1].close()
+        if name not in self._sockets:
+            kind = (socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE)
+            self._sockets[name] = (pid, socket_in(pid, *kind))
+        return self._sockets[name][1]
+
+
+def list_processes(init: int, *, in_full: bool = True) -> Iterator[Process]:
+    """List a host's processes; without `in_full`, only the storm's services."""
+    for entry in Path(f"/proc/{init}/root", "proc").iterdir():
+        if not entry.name.isdigit():
+            continue
+        try:
+            line = (entry / "cmdline").read_bytes().replace(b"\0", b" ")
+            program, label = _identify(line.decode(errors="replace").strip())
+            if not (in_full or label):
+                continue
+            fields = (entry / "stat").read_text().rpartition(") ")[2].split()
+            environment = (entry / "environ").read_bytes() if label else b""
+        except (FileNotFoundError, ProcessLookupError):
+            continue
+        tokens = [e for e in environment.split(b"\0") if e.startswith(b"TOKEN=")]
+        yield Process(
+            program=program,
+            label=label,
+            pid=int(entry.name),
+            parent=int(fields[1]),
+            started=int(fields[19]),
+            state=fields[0],
+            secret=b"".join(tokens).decode(),
+        )
+
+
+def _identify(line: str) -> tuple[str, str]:
+    """Return a short name for a command line, and the label of a storm service."""
+    if line.startswith(SERVICE):
+        program, label, *_ = line.removeprefix(SERVICE).split()
+        return program, label
+    words = line.split()
+    for helper in _HELPERS:
+        if f"clusterd.{helper}" in words:
+            return helper, ""
+    if "--cgroup" in words and any("clusterd" in each for each in words):
+        return "daemon", ""
+    if words and words[0].endswith("haproxy"):
+        return "haproxy", ""
+    return line, ""
+
+
+def _read_files(root: Path, directory: str) -> dict[str, str]:
+    found = {}
+    for file in (root / directory.lstrip("/")).glob("*"):
+        with contextlib.suppress(FileNotFoundError, IsADirectoryError):
+            found[f"{directory}/{file.name}"] = file.read_text().strip()
+    return found
+
+
+def _listeners(pid: int, own_address: str) -> Iterator[str]:
+    """List the TCP listeners that are bound to a virtual address."""
+    for line in Path(f"/proc/{pid}/net/tcp").read_text().splitlines()[1:]:
+        _, local, _, state, *_ = line.split()
+        number, port = (int(each, 16) for each in local.split(":"))
+        address = socket.inet_ntoa(struct.pack("=L", number))
+        if state == _LISTEN and address.startswith(NETWORK) and address != own_address:
+            yield f"{address}:{port}"

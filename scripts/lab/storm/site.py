@@ -1,0 +1,212 @@
+"""The storm's cluster: the Debian package on hosts with systemd."""
+
+import base64
+import contextlib
+import json
+import shlex
+import shutil
+import subprocess
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import cast
+
+import yaml
+
+from clusterd.api.client import ApiError, LocalClient
+from clusterd.api.protocol import Fault, Json
+from scripts.lab import power_switch
+from scripts.lab.host import LabError
+from scripts.lab.rack import NETWORK, Host, Rack, call
+from scripts.lab.storm import workload
+from scripts.lab.storm.commands import INPUT
+from scripts.lab.storm.observer import Observer
+from scripts.lab.storm.workload import NODES, REMOTE, VOTERS, Tree
+
+_SOCKET = "/run/clusterd/api.sock"
+_INSTALL = """
+rm -f /usr/sbin/policy-rc.d
+dpkg --install --no-triggers --force-unsafe-io /lab/clusterd.deb
+"""
+"""Without triggers: man-db's takes longer than all the rest."""
+_FIRST_SECRET = f"TOKEN={workload.FIRST_LABEL}"
+_COMMAND_TIMEOUT = 120.0
+
+
+class Site:
+    """Three voters and a remote member, with their observer and power switch."""
+
+    def __init__(self, rack: Rack, observer: Observer) -> None:
+        self.rack = rack
+        self.observer = observer
+        self.hosts = {each.name: each for each in rack.hosts}
+        self.fenced: list[str] = []
+        self.impaired: set[str] = set()
+        """The nodes that have a fault now; requests avoid them."""
+        self._committed: tuple[int, Tree] = (0, {})
+        self.secrets = {_FIRST_SECRET}
+        """The values that the secret may have on a host. It is not in the log, so a
+        `secret set` that fails may have reached only some nodes, and is repeated."""
+
+    def start_command(self, node: str, line: str, text: str) -> subprocess.Popen[str]:
+        """Start `clusterctl` on a node, with `text` as its input file and stdin."""
+        file = self.rack.shared / Path(INPUT).name
+        file.write_text(text)
+        enter = self.hosts[node].login_command()
+        with file.open() as stdin:
+            return subprocess.Popen(
+                [*enter, "/usr/bin/clusterctl", *shlex.split(line)],
+                env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"},
+                stdin=stdin,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                text=True,
+                start_new_session=True,
+            )
+
+    def ctl(self, line: str, text: str = "", node: str = VOTERS[0]) -> str:
+        """Run a `clusterctl` command that must succeed, and return its output."""
+        process = self.start_command(node, line, text)
+        output = process.communicate(timeout=_COMMAND_TIMEOUT)[0]
+        if process.returncode:
+            raise LabError(f"clusterctl {line}: exit {process.returncode}: {output}")
+        return output
+
+    def ask(self, node: str, method: str, **args: Json) -> Tree:
+        """Send an API request to one node. Raises ApiError."""
+        client = LocalClient(str(self.hosts[node].path(_SOCKET)))
+        return cast("Tree", client.request(method, args))
+
+    def request(self, method: str, args: Mapping[str, Json] | None = None) -> Json:
+        """Send an API request to the first healthy voter that answers."""
+        refusal = ApiError(Fault(code="E-UNREACHABLE", text="no voter is healthy"))
+        for node in VOTERS:
+            try:
+                if node not in self.impaired:
+                    return self.ask(node, method, **(args or {}))
+            except ApiError as error:
+                refusal = error
+        raise refusal
+
+    def read(self, method: str, **args: Json) -> Tree:
+        """Return a document from the first healthy voter that answers."""
+        return cast("Tree", self.request(method, args))
+
+    def committed(self) -> Tree:
+        """Return what administrators have set, in the form of `Step.changes`."""
+        status = self.read("status")
+        # Only after a commit, because each of these requests is logged.
+        if self._committed[0] != status["index"]:
+            self._committed = (status["index"], self._read_committed(status))
+        return {**self._committed[1], "secrets": self.secrets}
+
+    def _read_committed(self, status: Tree) -> Tree:
+        config = self.read("config-show")
+        file = self.read("file-get", name=workload.MANAGED_FILE)
+        attributes: Tree = {}
+        for each in self.read("attributes", kind="permanent")["attributes"]:
+            attributes.setdefault(each["node"], {})[each["name"]] = each["value"]
+        return {
+            "version": config["version"],
+            "config": yaml.load(config["text"], yaml.CSafeLoader),
+            "holds": {_hold_name(each): True for each in status["holds"]},
+            "file": base64.b64decode(file["content"]).decode(),
+            "attributes": attributes,
+            "timing": status["timing"],
+        }
+
+    def switch_power(self, _feed: str, action: str, node: str) -> int:
+        """Execute a request of the fence agent."""
+        if action == "status" and self.hosts[node].pid is None:
+            return power_switch.OFF
+        if action == "off":
+            self.fenced.append(node)
+            self.hosts[node].power_off()
+        return power_switch.DONE
+
+    def install(self, package: Path) -> None:
+        """Boot the hosts and install the package on them."""
+        shared = self.rack.shared
+        shutil.copy(package, shared / "clusterd.deb")
+        files = {
+            workload.SERVICE.split()[-1]: Path(__file__).with_name("service.py"),
+            "/usr/sbin/fence_lab": power_switch.AGENT,
+        }
+        for path, source in files.items():
+            target = shared / f"image{path}"
+            target.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(source, target)
+        (shared / "install").write_text(
+            f"echo 'd {workload.DATABASES}' >/etc/tmpfiles.d/storm.conf\n"
+        )
+        call(
+            *self.rack.on_switch,
+            "ip",
+            "address",
+            "add",
+            f"{NETWORK}.1/24",
+            "dev",
+            "br0",
+        )
+        with ThreadPoolExecutor() as pool:
+            for host in self.rack.hosts:
+                host.power_on()
+            list(pool.map(_install_package, self.rack.hosts))
+
+    def form(self, *, timing: str, has_fencing: bool) -> None:
+        """Create the cluster and apply the first configuration."""
+        address = self.hosts[VOTERS[0]].address
+        option = f"--timing={timing}" if timing else ""
+        self.ctl(f"cluster init --cluster=storm --address={address} {option}")
+        for node in NODES[1:]:
+            option = "--remote" if node == REMOTE else ""
+            token = json.loads(self.ctl(f"cluster token -o json {option}"))["token"]
+            self.ctl(f"cluster join {token}", node=node)
+        self.ctl(f"wait {REMOTE} --for online")
+        self.ctl(f"secret set {workload.SECRET}", _FIRST_SECRET)
+        config = workload.first_configuration()
+        if has_fencing:
+            config["cluster"]["properties"] = {"fencing-action": "off"}
+            config["resources"]["power"] = {
+                "agent": "fence:fence_lab",
+                "params": {
+                    "switch": "/lab/power",
+                    "feed": "mains",
+                    "pcmk_host_list": " ".join(NODES),
+                },
+            }
+        self.ctl(f"config apply {INPUT} --yes", yaml.safe_dump(config, sort_keys=False))
+        self.ctl(
+            f"file install {INPUT} {workload.MANAGED_FILE} --resource page",
+            workload.FIRST_LABEL,
+        )
+
+
+def _install_package(host: Host) -> None:
+    host.await_boot()
+    host.run("setsid", "--wait", "sh", "-ec", _INSTALL, timeout=300.0)
+
+
+def _hold_name(hold: Tree) -> str:
+    # A drained server is POOL/NODE:PORT.
+    server = hold.get("server", "").rpartition("/")[2].partition(":")[0]
+    return " ".join(
+        filter(None, (hold["kind"], hold["resource"], server or hold["node"]))
+    )
+
+
+@contextlib.contextmanager
+def running_site(
+    directory: Path, package: Path, *, timing: str, has_fencing: bool
+) -> Iterator[Site]:
+    """Provide a new cluster. Afterwards `directory` has the journals of its hosts."""
+    with contextlib.ExitStack() as stack:
+        rack = stack.enter_context(Rack(directory, hosts=len(NODES)))
+        observer = Observer(rack)
+        stack.callback(observer.stop)
+        site = Site(rack, observer)
+        server = power_switch.FenceServer(rack.shared / "power", site.switch_power)
+        stack.callback(server.stop)
+        site.install(package)
+        site.form(timing=timing, has_fencing=has_fencing)
+        yield site

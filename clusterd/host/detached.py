@@ -114,7 +114,7 @@ class DetachedSupervisor(Supervisor):
         self._watch(0)
 
     def _watch(self, pid: int) -> None:
-        if pid != self.pid:
+        if pid != self.pid or not pid:
             self.pid = pid
             self.detector.reset()
         if pid:
@@ -154,6 +154,7 @@ class DetachedSupervisor(Supervisor):
         code = os.waitstatus_to_exitcode(status)
         self._note("died", f"{self._description} exited with status {code}")
         if code > 0:
+            self._victim = 0  # It may have survived, out of our reach.
             holders = filter(self._holds_lock, procfs.lock_holders(self._lock))
             self._watch(next(holders, 0))
 

@@ -183,7 +183,8 @@ class RunnerClient:
         """Return the runs in progress. Raises ConnectionError."""
         if not self.build:
             raise ConnectionError
-        self._listed = listed = asyncio.get_running_loop().create_future()
+        listed: asyncio.Future[tuple[str, ...]]
+        listed = self._listed = asyncio.get_running_loop().create_future()
 
         def resolve(hello: protocol.Hello) -> None:
             if not listed.done():

@@ -76,7 +76,7 @@ class Supervisor:
             raise OSError(errno.EAGAIN, text)
         self.pid = os.posix_spawn(
             argv[0],
-            argv,
+            list(argv),
             os.environ,
             file_actions=[(os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0), *actions],
             setsid=is_detached,

@@ -97,10 +97,9 @@ class ResourceHost:
                 self._runner.on_lost(self._now)
             case AgentExited():
                 event = self.operations.with_corrected_time(event)
-            case Noticed(instance=instance) if self.lease.is_over(
-                self._now
-            ) and self.lease.is_leased(instance):
-                return []  # The guard stopped it; this is not a resource failure.
+            case Noticed(instance=instance):
+                if self.lease.is_over(self._now) and self.lease.is_leased(instance):
+                    return []  # The guard stopped it; this is not a resource failure.
         return self.feed_executor(event)
 
     def on_guard(self, event: GuardInput) -> None:

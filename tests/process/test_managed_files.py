@@ -65,13 +65,13 @@ class Host(LocalDaemon):
         file = self.root / f"{self.name}.calls"
         return file.read_text().splitlines() if file.exists() else []
 
-    def install(self, version: str) -> dict[str, str]:
+    def install(self, version: str, *options: str) -> dict[str, str]:
         """Install the agent and its file; return the file's state on each node."""
         agent, file = self.root / "App", self.root / "app.ini"
         agent.write_text(AGENT.replace("@VERSION@", version))
         agent.chmod(0o755)
         file.write_text(version)
-        self.must("agent", "install", str(agent))
+        self.must("agent", "install", str(agent), *options)
         path = str(self.root / "etc/app.ini")
         done = self.must("file", "install", str(file), path, "-o", "json")
         return {e["node"]: e["state"] for e in json.loads(done.stdout)["nodes"]}
@@ -81,6 +81,11 @@ class Host(LocalDaemon):
         checks = request(self, "health")["checks"]
         texts = [e["text"] for e in checks if e["check"] == "files" and e["next"]]
         return [each.replace(str(self.root), "") for each in texts]
+
+    def is_online_with_lease(self) -> bool:
+        """Check the lease too: after a restart, `online` may be out of date."""
+        own = next(e for e in request(self, "status")["nodes"] if e["lease"])
+        return own["state"] == "online" and own["lease"]["valid"]
 
     def configure(self) -> None:
         """Run a clone of the agent on all full members and the compute nodes."""
@@ -179,14 +184,14 @@ def test_health_reports_differences_and_a_failed_write_is_retried():
         n1.wait("two votes", lambda: n1.status()["quorum"]["votes"] == 2)
 
         def copy_by_hand(node):
+            (node.etc / "app.ini").write_text(node.name)  # The agent triggers a start.
             agent = node.agent("App", AGENT.replace("@VERSION@", node.name))
             agent.parent.rename(node.agents / "local")
-            (node.etc / "app.ini").write_text(node.name)
 
         copy_by_hand(n1)
         n1.configure()
         n1.wait_for_start("n1")
-        n1.wait("the failed probe", lambda: "n2" in n1.ctl("status").stdout)
+        n1.wait("the failed probe", lambda: "failed on n2" in n1.log)
         copy_by_hand(n2)
         n2.wait_for_start("n2")  # Without a cleanup.
         groups = "(used by apps) differs: one version on n1; another version on n2"
@@ -195,7 +200,7 @@ def test_health_reports_differences_and_a_failed_write_is_retried():
             f"agent ocf:local:App {groups}",
         ]
 
-        n1.install("v1")
+        n1.install("v1", "--no-lint")
         assert n1.findings() == []
         path, file = str(n1.root / "etc/app.ini"), n2.etc / "app.ini"
         file.write_text("edit")
@@ -203,7 +208,8 @@ def test_health_reports_differences_and_a_failed_write_is_retried():
         n2.start()
         edited = ["file /etc/app.ini was changed on n2: its content differs"]
         n1.wait("the edit", lambda: n1.findings() == edited)
-        n1.wait("n2", lambda: all(e["state"] == "online" for e in n1.status()["nodes"]))
+        for each in (n1, n2):  # Without a quorum, both may have lost their leases.
+            each.wait("a lease", each.is_online_with_lease)
         n1.must("wait")
         assert "local file saved as" in n1.must("file", "sync", path).stdout
 
@@ -217,10 +223,11 @@ def test_health_reports_differences_and_a_failed_write_is_retried():
         special = '</actions><special tag="clusterd-release">stop</special>'
         agent = n1.root / "App"
         agent.write_text(AGENT.replace("</actions>", special))
-        n1.must("agent", "install", str(agent), "--request-id", "x")
+        n1.must("agent", "install", str(agent), "--no-lint", "--request-id", "x")
         assert "'declared_release': 'stop'" in str(request(n1, "state"))
         agent.write_text(AGENT.replace('name="config"', 'name="other"'))
-        assert "is not valid" in n1.must("agent", "install", str(agent)).stderr
+        done = n1.must("agent", "install", str(agent), "--no-lint")
+        assert "is not valid" in done.stderr
 
         n1.must("agent", "rollback", "local:App")
         n1.must("cluster", "stop", "--yes", "--wait")

@@ -69,12 +69,13 @@ class StageResult:
 
 
 def read_journal(file: Path) -> Results:
-    """Return the last result of each test in a journal of `tests/journal.py`."""
+    """Return each test's result in a journal of `tests/journal.py`."""
     results: Results = {}
     for line in file.read_text().splitlines() if file.exists() else ():
         with contextlib.suppress(ValueError):  # An empty or partial line.
             test, outcome, reason = json.loads(line)
-            results[test] = (outcome, reason)
+            if results.get(test, ("",))[0] != "failed":  # xdist repeats a crashed test.
+                results[test] = (outcome, reason)
     return results
 
 

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from scripts.run_tests import read_journal
+
 ROOT = Path(__file__).resolve().parents[2]
 PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
 SETTINGS = "[pytest]\nmarkers =\n lab\n long\n process\n"
@@ -97,6 +99,13 @@ def test_long_run_resumes_until_the_sources_change(project: Path) -> None:
     (project / "test_x.py").write_text(INTERRUPTED.replace("raise OSError", "pass"))
     assert run(project, "--lab", "--long")[0] == 0
     assert len(take_calls(project)) == 4
+
+
+def test_journal_keeps_a_failure_and_ignores_a_partial_line(tmp_path: Path) -> None:
+    journal = tmp_path / "journal"
+    journal.write_text('["a", "failed", ""]\n["b", "pas\n["a", "passed", ""]')
+
+    assert read_journal(journal) == {"a": ("failed", "")}
 
 
 def test_no_skips_fails_every_skip_that_is_not_allowed(project: Path) -> None:

@@ -26,7 +26,8 @@ def cleanup(
 ) -> int:
     """Clear the failures of RESOURCE, or of all resources, and probe again.
 
-    The cluster then retries what had failed.
+    The cluster then retries what had failed. RESOURCE may also be a removed resource
+    whose stop has failed.
 
     Examples:
       clusterctl cleanup                   all resources on all nodes

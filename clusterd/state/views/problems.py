@@ -31,6 +31,7 @@ from clusterd.state.views.failures import (
 )
 from clusterd.state.views.load_balancers import balancer_problems
 from clusterd.state.views.nodes import node_problems, stall_hint
+from clusterd.state.views.removed import removed_problems
 from clusterd.state.views.resources import lacks_promoted, presence_by_node
 from clusterd.state.views.rollouts import rollout_problems
 
@@ -66,6 +67,7 @@ def problems(
         *node_problems(state, local),
         *restart_loops(state),
         *_resources(state, resources, failed),
+        *removed_problems(state),
         *_refused_reloads(state),
     ]
     found += _other_failures(state, failed, {e["what"]: e["cause"] for e in found})
@@ -404,7 +406,7 @@ def _other_failures(
     """
     for name, found in failed.items():
         top = state.configuration.top_of(name)
-        if top is not None and _is_reported(top, failed, reported):
+        if name in reported if top is None else _is_reported(top, failed, reported):
             continue
         counted = [each for each in found if not _is_unusable_node(each)]
         if not counted:

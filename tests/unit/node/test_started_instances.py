@@ -4,10 +4,13 @@ from dataclasses import dataclass
 
 import pytest
 
+from clusterd.api.handlers.resources import cleanup
+from clusterd.api.protocol import Request
 from clusterd.executor.inputs import AgentExited, RunnerAttached, RunnerLost
 from clusterd.model.membership import MemberState
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.state.command import CleanUp, ClearHold, Restart, SetHold, StartMove
+from clusterd.state.views.removed import removed_problems
 from tests.unit.node.configured import apply, calls, loaded
 from tests.unit.node.harness import N1, N2, N3, three
 
@@ -364,6 +367,23 @@ def test_failed_stop_of_a_removed_resource_blocks_nothing_else():
     site.fails = lambda *_: False
     site.request(CleanUp(resource="x", node=None))
     assert [each.ip for each in site.everywhere()] == ["y"]
+
+
+def test_failed_stop_of_a_removed_resource_is_an_error_until_it_is_given_up():
+    site = Site(GROUP)
+    site.fails = lambda _node, run: (run.action, run.instance) == ("stop", "b")
+    site.apply(EMPTY)
+
+    for _ in range(2):
+        state = site.world.state(N1)
+        (problem,) = removed_problems(state)
+        assert problem["text"].endswith(f"may still be running on {site.host()}")
+        assert problem["cause"].endswith("; the stop of a waits for it")
+        request = Request(verb="cleanup", args={"resource": "b"})
+        site.request(*cleanup(request, state, 0.0).commands)
+
+    assert not list(removed_problems(site.world.state(N1)))
+    assert [each.name for each in site.everywhere()] == ["b"]
 
 
 def test_no_promotion_is_planned_beside_an_instance_that_may_be_promoted():

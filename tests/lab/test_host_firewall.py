@@ -1,4 +1,6 @@
-"""A node that can connect, but cannot be connected to, does not stay online."""
+"""A node whose firewall passes heartbeats but not the log does not stay online."""
+
+from collections.abc import Callable
 
 import pytest
 
@@ -20,13 +22,43 @@ table inet host {
     }
 }
 """
+ONLY_SMALL = """\
+table inet host {
+    chain in {
+        type filter hook input priority 10; policy accept;
+        iif != lo meta length > 1200 drop
+    }
+}
+"""
+
+
+def _restart_daemon(cluster: Cluster, node: Host) -> None:
+    """End the connections that the firewall still passes as established."""
+    cluster.ctl(node, "node", "reload", "--process", "daemon", check=False)
+
+
+def _commit_large_entry(cluster: Cluster, _: Host) -> None:
+    file = as_file(cluster.lab.directory, ONE_VIP + "# padding\n" * 500)
+    words = ("config", "apply", str(file), "--yes", "--no-wait")
+    cluster.ctl(cluster.lab.nodes[0], *words)
 
 
 def _says(cluster: Cluster, node: Host, text: str) -> bool:
     return text in cluster.ctl(node, "status", check=False).stdout
 
 
-def test_address_leaves_a_node_whose_firewall_blocks_the_log() -> None:
+@pytest.mark.parametrize(
+    ("firewall", "provoke"),
+    [
+        pytest.param(DEFAULT_DENY, _restart_daemon, id="no inbound connections"),
+        pytest.param(
+            ONLY_SMALL, _commit_large_entry, id="small packets", marks=pytest.mark.long
+        ),
+    ],
+)
+def test_address_leaves_a_node_whose_firewall_blocks_the_log(
+    firewall: str, provoke: Callable[[Cluster, Host], None]
+) -> None:
     with lab() as built:
         cluster = Cluster(built)
         cluster.start_all()
@@ -38,11 +70,11 @@ def test_address_leaves_a_node_whose_firewall_blocks_the_log() -> None:
         for node in built.nodes:
             assert node.pid is not None
             seen.watch(node.name, node.pid)
-        rules = built.directory / "default-deny.nft"
-        rules.write_text(DEFAULT_DENY)
+        rules = built.directory / "firewall.nft"
+        rules.write_text(firewall)
 
         closed.run(["nft", "-f", str(rules)])
-        cluster.ctl(closed, "node", "reload", "--process", "daemon", check=False)
+        provoke(cluster, closed)
 
         cluster.wait(
             "the address elsewhere",
@@ -55,7 +87,6 @@ def test_address_leaves_a_node_whose_firewall_blocks_the_log() -> None:
         ):
             cluster.wait(text, lambda n=node, t=text: _says(cluster, n, t), TIMEOUT)
         assert _says(cluster, first, f"node {closed.name} is offline")
-
         closed.run(["nft", "delete", "table", "inet", "host"])
 
         cluster.wait("healthy", lambda: cluster.is_healthy(cluster.status()), TIMEOUT)

@@ -9,8 +9,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from clusterd import __version__
-from clusterd.config.diagnostic import Code, Diagnostic, Severity
-from clusterd.config.late_diagnostics import locate_diagnostic
 from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
@@ -80,28 +78,6 @@ async def serve(engine: AnyEngine, paths: Paths, request: bytes) -> bytes:
     if engine.state().format < FORMAT_3:
         vitals = replace(vitals, task_limit=None)
     return encode(vitals, Vitals)
-
-
-async def enabled_unit_warnings(
-    configuration: Configuration, text: str, file: str
-) -> list[Diagnostic]:
-    """Return a warning for each exclusive resource with a unit enabled here."""
-    enabled = await asyncio.to_thread(enabled_units, configuration)
-    return [
-        replace(
-            locate_diagnostic(
-                f"`{resource}` may start outside the cluster's control:"
-                f" systemd has {', '.join(units)} enabled on this node",
-                text,
-                file,
-            ),
-            code=Code.ENABLED_UNIT,
-            severity=Severity.WARNING,
-            hint=f"run `systemctl disable {' '.join(units)}`;"
-            " `clusterctl cluster health` checks every node",
-        )
-        for resource, units in enabled.items()
-    ]
 
 
 def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:

@@ -15,12 +15,11 @@ from clusterd.api.old_cluster import old_cluster_checks
 from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.api.registry import Emit, MethodGroup, Web
-from clusterd.api.state_parts import scheduler_state, split_state
+from clusterd.api.state_parts import join_state, scheduler_state, split_state
 from clusterd.api.status_reader import STEP_PAUSE, read_status
 from clusterd.host.build import LOADED_BUILD
 from clusterd.model.user import Role
 from clusterd.state.builds import build_checks
-from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
 from clusterd.state.views.health import (
     health_document,
@@ -28,7 +27,6 @@ from clusterd.state.views.health import (
     waiting_health_document,
 )
 from clusterd.state.views.status import history_since
-from clusterd.wire.codec import to_data
 
 methods = MethodGroup("Status")
 
@@ -48,7 +46,11 @@ async def get_state(context: RequestContext) -> Json:
 
     Join tokens and user tokens appear only as digests, and managed files are left out.
     """
-    return cast("Json", to_data(replace(context.state(), files=()), Replicated))
+    parts = []
+    for part in split_state(replace(context.state(), files=())):
+        parts.append(part)
+        await asyncio.sleep(0)  # Let heartbeats through.
+    return join_state(parts)
 
 
 @methods.stream(
@@ -72,6 +74,7 @@ async def stream_scheduler_state(context: RequestContext, emit: Emit) -> Json:
     Role.READ,
     args="resource?",
     result="index summary actions placements recheck_wall",
+    is_isolated=True,
     web=Web.CLUSTER,
 )
 async def get_plan(context: RequestContext) -> Json:

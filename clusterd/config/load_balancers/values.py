@@ -204,7 +204,7 @@ def read_regex(text: str) -> str:
     try:
         with warnings.catch_warnings(action="ignore"):  # About `[[:alpha:]]`.
             # As bytes, like HAProxy. Each range of Unicode characters would also take
-            # milliseconds to compile, and the daemon's event loop calls this.
+            # milliseconds to compile.
             re.compile(text.encode())
     except (re.error, OverflowError, RecursionError) as error:
         raise InvalidValueError(

@@ -143,3 +143,11 @@ def test_clients_do_not_import_the_handlers():
     output = subprocess.check_output([sys.executable, "-c", program], cwd=ROOT)
 
     assert not {b"clusterd.api.handlers", b"clusterd.api.registry"} & {*output.split()}
+
+
+def test_methods_that_parse_or_plan_are_isolated() -> None:
+    costly = {name for name in METHODS if name.startswith("lbaas-")}
+    costly |= {"config-validate", "config-diff", "config-apply", "plan"}
+    costly |= {"lb-render", "lb-export"}
+
+    assert {name for name, each in METHODS.items() if each.is_isolated} == costly

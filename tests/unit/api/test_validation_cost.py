@@ -4,7 +4,11 @@ import socket
 
 import pytest
 
+from clusterd.api.arguments import ITEMS_MAX
+from clusterd.api.close_match import closest_match
 from clusterd.config.report import SHOWN_MAX
+from clusterd.state.replicated import Replicated
+from clusterd.wire.codec import from_data
 from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
 from tests.unit.api.test_server import Served
@@ -74,3 +78,22 @@ def test_silent_daemon_is_an_error_and_an_absent_one_is_not(tmp_path):
     assert (unanswered.code, unanswered.stdout) == (8, "")
     assert "did not answer" in unanswered.stderr
     assert (absent.code, absent.stdout) == (0, f"{file}: valid\n")
+
+
+def test_long_list_argument_is_refused(served):
+    fault = served.fault("standby", 120, nodes=["n1"] * (ITEMS_MAX + 1))
+
+    assert (fault.code, served.backend.state().status.holds) == ("E-USAGE", ())
+
+
+@pytest.mark.parametrize("typo", ["xolume-1234-db", "volume-1234-dx"])
+def test_suggestion_is_found_among_many_names(typo):
+    known = [f"volume-{number}-db" for number in range(1000, 3000)]
+
+    assert closest_match(typo, known) == "volume-1234-db"
+
+
+def test_state_is_encoded_in_parts_without_loss(tmp_path):
+    served = Served(FakeBackend.with_nodes("n1", "n2"), tmp_path)
+
+    assert from_data(Replicated, ask(served, "state")) == served.backend.state()

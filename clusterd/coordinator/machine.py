@@ -61,7 +61,7 @@ from clusterd.state.replicated import Replicated
 PROPOSAL_RETRY = 1.0
 """Seconds after which an uncommitted membership command is proposed again."""
 DISCARDS_MAX = 2
-"""Consecutive outdated plans after which reports of remote members discard no more."""
+"""Consecutive outdated plans after which less trusted senders discard no more."""
 LOGGED_CHANGES_MAX = 50
 MAIN_PLAN_PRIORITY = 2.0
 """Seconds for which a busy main plan keeps batches of remote members from planning."""
@@ -82,7 +82,7 @@ class CoordinatorMachine:
         self._planning: int | None = None
         self._discards = 0
         self._must_discard = False
-        """Something other than a remote member's report has outdated the request."""
+        """A command that cannot wait has outdated the request."""
         self._serial = 0
         self._progress: TransitionProgress | None = None
         self._proposed: dict[tuple[str, str], float] = {}
@@ -191,7 +191,9 @@ class CoordinatorMachine:
         self._dirty |= self._rollouts.needs_plan(is_idle=is_idle)
         if self._needs_new_plan(command, context):
             self._dirty = True
-            self._must_discard |= not is_remote_report(command, context.state)
+            may_wait = properties_of(command).replan is Replan.EVENTUALLY
+            may_wait = may_wait or is_remote_report(command, context.state)
+            self._must_discard |= not may_wait
         self._must_discard |= isinstance(command, SetRollouts) and self._dirty
         return effects
 
@@ -224,13 +226,15 @@ class CoordinatorMachine:
     def _may_begin_outdated(self, transition: Transition, context: Context) -> bool:
         """Tell whether to dispatch a plan's first actions before planning again.
 
-        A remote member that reports during every plan would otherwise stop all
-        failovers. The result is the same as if its reports had arrived a little later.
+        A remote member or a user of the load balancer API would otherwise stop all
+        failovers with a command during every plan. The result is the same as if those
+        commands had arrived a little later.
         """
         return (
             self._discards > DISCARDS_MAX
             and not self._must_discard
-            and bool(transition.actions and context.state.remotes)
+            and bool(transition.actions)
+            and bool(context.state.remotes or context.state.api_balancers)
         )
 
     def _batch_planned(
@@ -336,7 +340,7 @@ class CoordinatorMachine:
         """Tell whether a committed command makes a new plan necessary."""
         replan = properties_of(command).replan
         if replan is not Replan.CONDITIONAL:
-            return replan is Replan.ALWAYS
+            return replan is not Replan.NEVER
         match command:
             case Intend():
                 return not all(

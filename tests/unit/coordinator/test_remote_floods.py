@@ -1,9 +1,11 @@
-"""A remote member that reports without pause must not hold up the full members."""
+"""Less trusted senders must not hold up a failover by sending without pause."""
 
 import pytest
 
 from clusterd.coordinator.effects import Plan
+from clusterd.model.api_balancer import ApiBalancer
 from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName
 from clusterd.model.result import ExitCode
 from clusterd.model.transition import Transition
@@ -13,6 +15,7 @@ from clusterd.state.command import (
     RedeemLoginCode,
     RemoveUser,
     RevokeUserToken,
+    SetApiBalancer,
     SetAttributes,
 )
 from tests.unit.coordinator.site import Site
@@ -73,6 +76,28 @@ def test_report_during_every_plan_does_not_prevent_a_failover(
         return plan(request.state)
 
     site.planner = slow_planner
+    site.lose(N2)
+    site.release()
+    while not site.places("vip") and len(site.requests) < 20:
+        assert site.step()
+
+    assert site.places("vip")
+
+
+def test_load_balancer_edit_during_every_plan_does_not_prevent_a_failover() -> None:
+    site = settled(TEXT, remotes=0)
+
+    def slow_planner(request: Plan) -> Transition:
+        state = site.log.state
+        revision = max((each.revision for each in state.api_balancers), default=0)
+        record = ApiBalancer(name="lb", objects=(), revision=revision)
+        edit = SetApiBalancer(
+            record=record, expansion=Configuration(), version=state.version
+        )
+        site.commit(edit)
+        return plan(request.state)
+
+    site.planner, site.requests = slow_planner, []
     site.lose(N2)
     site.release()
     while not site.places("vip") and len(site.requests) < 20:

@@ -27,6 +27,7 @@ from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.reload import Reloader, ReloadRecord
 from clusterd.daemon.systemd import notify
+from clusterd.daemon.unit_options import adopt_unit_options
 from clusterd.daemon.unusable_data import UnusableDataError
 from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.cgroups import create_resources_cgroup
@@ -79,6 +80,7 @@ def main() -> None:
     if sys.argv[1:2] and sys.argv[1] in SUBCOMMANDS:
         # A separate program: it imports the CLI, which the daemon must not load.
         runpy.run_module("clusterd.installer", run_name="__main__")
+    adopt_unit_options(_parse_arguments)
     options = _parse_arguments(sys.argv[1:])
     with Handover() as handover:
         handover.wait()

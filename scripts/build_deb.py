@@ -141,6 +141,11 @@ def _write_control(stage: Path, version: str, architecture: str) -> None:
             libc=platform.libc_ver()[1],
         )
     )
+    (control / "conffiles").write_text(
+        "".join(
+            f"/{e.relative_to(stage)}\n" for e in files if stage / "etc" in e.parents
+        )
+    )
     (control / "md5sums").write_text(
         "".join(f"{_md5(each)}  {each.relative_to(stage)}\n" for each in files)
     )

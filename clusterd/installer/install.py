@@ -12,11 +12,19 @@ from clusterd.host.package_data import PackageData
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.installer.errors import InstallerError
 from clusterd.installer.manifest import Manifest
-from clusterd.installer.service import DAEMON, DRAIN, WEB, daemon_interpreter, systemctl
+from clusterd.installer.service import (
+    DAEMON,
+    DRAIN,
+    WEB,
+    daemon_interpreter,
+    is_masked,
+    systemctl,
+)
 from clusterd.installer.system_files import (
     COMMANDS,
     DEBIAN_PREFIX,
     LOCAL,
+    NEEDRESTART,
     scripts_directory,
     system_files,
     unit_files,
@@ -48,6 +56,7 @@ def install(
     if data.prefix == DEBIAN_PREFIX:
         # dpkg has installed the files. Earlier copies in /etc would override them.
         manifest.forget(COMMANDS)
+        manifest.forget(NEEDRESTART.parent)
         if removed := manifest.remove(unit_files(data, LOCAL), {}):
             report(f"removed {removed} files of an earlier installation")
     else:
@@ -55,7 +64,9 @@ def install(
         changed = manifest.install(files, force=force) + manifest.remove({}, files)
         what = "commands, systemd units, manual pages and shell completion"
         report(f"installed {what}" if changed else f"{what}: nothing to change")
-    units = (DAEMON, DRAIN, WEB) if web else (DAEMON, DRAIN)
+    units = _unmasked((DAEMON, DRAIN, WEB) if web else (DAEMON, DRAIN), root, report)
+    if not units:
+        return
     if root != ROOT or not is_systemd_running():
         systemctl(f"--root={root}", "enable", "--force", *units)
         report(f"enabled {', '.join(units)}; they start when this system boots")
@@ -66,6 +77,18 @@ def install(
         report(f"warning: {each}")
     if start:
         _start(units, report)
+
+
+def _unmasked(
+    units: tuple[str, ...], root: Path, report: Callable[[str], None]
+) -> tuple[str, ...]:
+    masked = [each for each in units if is_masked(each, root)]
+    for each in masked:
+        report(
+            f"{each} is masked, so it was neither enabled nor started; to use it, run"
+            f" `systemctl unmask {each}` and `clusterd install`"
+        )
+    return tuple(each for each in units if each not in masked)
 
 
 def check_target(data: PackageData, root: Path) -> None:
@@ -88,6 +111,8 @@ def check_target(data: PackageData, root: Path) -> None:
 def _start(units: tuple[str, ...], report: Callable[[str], None]) -> None:
     running = daemon_interpreter()
     systemctl("start", *units)
+    if DAEMON not in units:
+        return
     if running is None:
         report("clusterd is running")
     elif running.parent == Path(sys.executable).parent:

@@ -14,6 +14,7 @@ from clusterd.installer.errors import InstallerError
 from clusterd.installer.system_files import COMMANDS, LOCAL, Entry, File, Link
 
 MANIFEST = LOCAL.share / "clusterd/installed.json"
+_MASK = Link(Path("/dev/null")).fingerprint
 
 _COPIED_BY_HAND = {
     "clusterd.service": (
@@ -57,6 +58,8 @@ class Manifest:
         for name, entry in files.items():
             path = self._root / name
             found = _fingerprint(path)
+            if found == _MASK:  # Not an edit, so `force` leaves it too.
+                continue
             if found != entry.fingerprint:
                 if found is not None and not self._is_unedited(name, found):
                     if not force:
@@ -85,7 +88,7 @@ class Manifest:
                 self._recorded.setdefault(name, known[name].fingerprint)
             if self._remove_if_unedited(name, known.get(name)):
                 removed += 1
-            elif _fingerprint(self._root / name) is not None:
+            elif _fingerprint(self._root / name) not in (None, _MASK):
                 self._report(f"kept {self._root / name}: it was edited")
         self._save()
         return removed

@@ -1,5 +1,6 @@
 """Control clusterd's units through `systemctl`."""
 
+import os
 import subprocess
 from pathlib import Path
 
@@ -26,6 +27,12 @@ def systemctl(*words: str) -> str:
             "journalctl -u 'clusterd*' -n 20",
         )
     return done.stdout.strip()
+
+
+def is_masked(unit: str, root: Path) -> bool:
+    """Tell whether `systemctl mask` has disabled a unit below `root`."""
+    links = (root / each / "systemd/system" / unit for each in ("etc", "run"))
+    return any(e.is_symlink() and e.readlink() == Path(os.devnull) for e in links)
 
 
 def unit_property(unit: str, name: str) -> str:

@@ -14,6 +14,12 @@ COMMANDS = Path("usr/bin")
 """Where the units expect the commands. Paths here are relative to the root."""
 DEBIAN_PREFIX = Path("/usr/lib/clusterd")
 """Where the Debian package installs the program."""
+NEEDRESTART = Path("etc/needrestart/conf.d/clusterd.conf")
+_NEEDRESTART_EXCEPTION = b"""\
+# A restart of clusterd makes this node's resources fail over. To load updated
+# libraries without that, run `clusterctl node reload`.
+$nrconf{override_rc}{qr(^clusterd\\.service$)} = 0;
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +84,7 @@ def unit_files(data: PackageData, layout: Layout) -> dict[Path, Entry]:
 
 def system_files(data: PackageData, layout: Layout, scripts: Path) -> dict[Path, Entry]:
     """Return all files by destination; the commands link to those in `scripts`."""
-    files = unit_files(data, layout)
+    files = unit_files(data, layout) | {NEEDRESTART: File(_NEEDRESTART_EXCEPTION)}
     if scripts != "/" / COMMANDS:
         files |= {COMMANDS / name: Link(scripts / name) for name in command_names()}
     manuals = layout.share / "man/man1"

@@ -222,3 +222,16 @@ def test_dpkg_sorts_versions_as_pip_does() -> None:
 
     for older, newer in zip(versions, versions[1:], strict=False):  # noqa: RUF007
         subprocess.run(["dpkg", "--compare-versions", older, "lt", newer], check=True)
+
+
+@pytest.mark.parametrize("force", [False, True])
+def test_masked_unit_is_reported_and_stays_masked(machine: Machine, *, force: bool):
+    machine.unit.parent.mkdir(parents=True)
+    machine.unit.symlink_to("/dev/null")
+
+    report = machine.install(force=force)
+
+    assert "clusterd.service is masked" in report
+    assert "enabled clusterd-drain.service;" in report
+    assert "edited" not in report + machine.uninstall()
+    assert machine.unit.readlink() == Path("/dev/null")

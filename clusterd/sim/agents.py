@@ -38,6 +38,8 @@ class Behavior(Enum):
     """Stop fails and has no effect."""
     STOP_HANGING = "hanging in stop"
     """Stop never returns and has no effect."""
+    STUCK = "failing to demote and stop"
+    """Neither has an effect."""
     LYING = "lying"
     """Start and monitor report success without an effect.
 
@@ -94,6 +96,8 @@ class Agents:
         if behavior is Behavior.HANGING:
             return Script(effect_at=effect_at, ends_at=None)
         if behavior is Behavior.STOP_FAILING and action == "stop":
+            return Script(effect_at=None, ends_at=took, fails=True)
+        if behavior is Behavior.STUCK and action in ("demote", "stop"):
             return Script(effect_at=None, ends_at=took, fails=True)
         if behavior is Behavior.STOP_HANGING and action == "stop":
             return Script(effect_at=None, ends_at=None)

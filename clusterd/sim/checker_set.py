@@ -3,6 +3,7 @@
 import traceback
 from collections.abc import Callable, Mapping
 
+from clusterd.executor.effects import RunAgent
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Release
@@ -32,8 +33,10 @@ from clusterd.sim.environment import NodeView
 from clusterd.sim.eviction_checker import EvictionChecker
 from clusterd.sim.exemptions import Exemptions
 from clusterd.sim.ground_truth import GroundTruth
+from clusterd.sim.instance_checker import InstanceChecker
+from clusterd.sim.refusal_checker import RefusalChecker
 from clusterd.sim.view_checker import check_view
-from clusterd.state.command import Command, Evict, single_commands
+from clusterd.state.command import Command, Evict, Intend, single_commands
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 
@@ -64,6 +67,8 @@ class CheckerSet:
             truth, {**exclusive, **promoted_roles}, self._exemptions
         )
         self.acknowledged = Acknowledged(self.log)
+        self.instances = InstanceChecker(truth)
+        self._refusals = RefusalChecker()
         self._seen: dict[NodeName, tuple[Machine, int]] = {}
         truth.watch(self._appeared)
 
@@ -105,6 +110,10 @@ class CheckerSet:
             if machine.state.index != unsaved:  # A crash may still undo it.
                 self.log.reached(node.name, machine.state)
 
+    def acting(self, node: NodeName, request: RunAgent) -> None:
+        """Check an agent that is about to act or look. Raises InvariantError."""
+        self.instances.acting(node, request)
+
     def planner_failed(self, node: NodeView, error: Exception) -> None:
         """Report a planner exception as a violation."""
         where = traceback.extract_tb(error.__traceback__)[-1]
@@ -135,6 +144,7 @@ class CheckerSet:
     def answered(self, node: NodeName, command: Command, reply: Reply) -> None:
         """Check a reply to a client."""
         self.acknowledged.answered(node, command, reply)
+        self.instances.answered(command, reply)
 
     def _saved(
         self, node: NodeView, machine: NodeMachine, entries: tuple[Entry, ...]
@@ -166,6 +176,9 @@ class CheckerSet:
             for command in single_commands(proposal.command):
                 self._exemptions.committed(command, state)
                 self._proof.committed(command)
+                self.instances.committed(command, state)
+                if isinstance(command, Intend):
+                    self._refusals.committed(command, state)
                 self.evictions += isinstance(command, Evict)
 
     def _appeared(self, name: ResourceName, node: NodeName) -> None:

@@ -4,7 +4,7 @@ A `Computer` has the disk, the kernel and the helper processes. Each boot create
 `sim.host.Host`, its operating system.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TypeAlias, assert_never
 
@@ -50,6 +50,7 @@ from clusterd.node.interface import Machine
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.policy.plan import plan
+from clusterd.safety.supervision import HangDetector, HangLimits
 from clusterd.safety.timing import BOUNDS, Timing, remote_timing
 from clusterd.sim.clocks import Clock
 from clusterd.sim.daemon import Daemon
@@ -57,6 +58,7 @@ from clusterd.sim.disk import Disk
 from clusterd.sim.environment import Environment, NodeView, Observer
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.fault import Heal
+from clusterd.sim.freezer import Freezer
 from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.guard import Guard
 from clusterd.sim.guard_link import CONNECT_EVERY, GuardLink
@@ -86,6 +88,14 @@ def _run_planner(
         answer = PlanFailed(correlation_id=request.correlation_id, error=str(error))
         return delay + PLAN_FAILURE_DELAY, answer
     return delay, Planned(correlation_id=request.correlation_id, transition=transition)
+
+
+@dataclass(frozen=True, slots=True)
+class Planner:
+    """One planner process, and the correlation IDs that it has yet to answer."""
+
+    process: Freezer = field(default_factory=Freezer)
+    requests: list[int] = field(default_factory=list)
 
 
 GUARD_STARTUP = (0.05, 0.3)
@@ -162,6 +172,7 @@ class Computer:
         self.host: Host | None = None
         self.guard: Guard | None = None
         self.runner: Runner | None = None
+        self.planner = Planner()
         self._guard_link: GuardLink | None = None
         self._runner_link: Daemon | None = None
 
@@ -225,6 +236,7 @@ class Computer:
             end_resource=self._end_with_lease,
             on_failed_stop=self._on_failed_stop,
             log=self.log,
+            on_agent=partial(env.observer.acting, self.name),
         )
         watchdog = Watchdog(loop, self.clock, env.watchdog, self._reset)
         guard = self.guard = Guard(host, watchdog, env.guard)
@@ -280,7 +292,7 @@ class Computer:
             else env.build(settings, env.codec, self.disk.restored(), rng, now)
         )
         daemon = Daemon(machine, env.loop, self.clock, self._perform, self._stepped)
-        self.daemon = daemon
+        self.daemon, self.planner = daemon, Planner()
         daemon.start()
         if settings.is_witness:  # A witness has no guard or runner.
             daemon.feed(RunnerAttached(boot=f"{self.name}-{self._boots}.{instance}"))
@@ -294,6 +306,7 @@ class Computer:
         if self.daemon is not None:
             self.daemon.end()
             self.daemon = self._guard_link = None
+            self.planner = Planner()
             self.disk.crash()
 
     def pause(self) -> None:
@@ -358,6 +371,25 @@ class Computer:
         daemon = self.daemon
         if daemon is not None:
             self._env.loop.after(0.1, lambda: self._attach_runner(daemon))
+
+    def miss_runner(self) -> None:
+        """Report the runner as silent, and attach it again when it responds."""
+        if self.daemon is not None and self._runner_link is self.daemon:
+            self.feed(RunnerLost(is_connected=True))
+            self._attach_runner(self.daemon)
+
+    def restart_planner(self) -> None:
+        """Kill the planner, which fails its open requests, and start a new one."""
+        old, self.planner = self.planner, Planner()
+        old.process.kill()
+        for each in old.requests:
+            failed = PlanFailed(correlation_id=each, error="the planner was killed")
+            if self.daemon is not None:
+                self.loop.after(PLAN_FAILURE_DELAY, partial(self.daemon.feed, failed))
+
+    def new_detector(self, limits: HangLimits) -> HangDetector:
+        """Return the daemon's detector for a helper that hangs."""
+        return self._env.detector(limits)
 
     def kill_service(self, name: ResourceName) -> None:
         """Make a resource on this machine die."""
@@ -490,10 +522,16 @@ class Computer:
                 assert_never(effect)
 
     def _plan(self, request: RequestPlan) -> None:
-        daemon = self.daemon
+        daemon, planner = self.daemon, self.planner
         delay, answer = _run_planner(request, self, self.observer, self._rng)
-        if daemon is not None:
-            self.loop.after(delay, lambda: daemon.feed(answer))
+
+        def respond() -> None:
+            planner.requests.remove(request.correlation_id)
+            if daemon is not None:
+                daemon.feed(answer)
+
+        planner.requests.append(request.correlation_id)
+        self.loop.after(delay, lambda: planner.process.do(respond))
 
     def log(self, text: str) -> None:
         """Add a line about this machine to the trace."""

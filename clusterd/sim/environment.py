@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
+from clusterd.executor.effects import RunAgent
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.random_source import RandomSource
 from clusterd.model.resource import Release
@@ -18,6 +19,7 @@ from clusterd.node.machine import NodeMachine
 from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.raft.machine import Restored
+from clusterd.safety.supervision import HangDetector
 from clusterd.sim.agents import Agents, Kind
 from clusterd.sim.disk import Disk
 from clusterd.sim.event_loop import EventLoop
@@ -65,6 +67,10 @@ class Observer(Protocol):
         """Check one step. Raises InvariantError."""
         ...
 
+    def acting(self, node: NodeName, request: RunAgent) -> None:
+        """Check an agent that is about to act or look. Raises InvariantError."""
+        ...
+
     def planner_failed(self, node: NodeView, error: Exception) -> None:
         """Report a planner exception. Raises InvariantError."""
         ...
@@ -107,6 +113,7 @@ class Environment:
     build: NodeFactory
     build_remote: type[RemoteMachine]
     guard: GuardBuild
+    detector: type[HangDetector]
     kinds: Mapping[ResourceName, Kind]
     watchdog: int
     """As in `scenario`."""

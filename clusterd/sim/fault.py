@@ -14,3 +14,5 @@ class Fault:
     heal: Heal
     at_least: float = 0.0
     """The minimum duration in seconds for the fault to have an effect."""
+    lasts: Callable[[], bool] = bool
+    """Whether it goes on beyond its time, because only the product can end it."""

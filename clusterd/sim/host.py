@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+from clusterd.executor.effects import RunAgent
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.sim.agents import Agents, Kind
 from clusterd.sim.clocks import Clock
@@ -33,6 +34,8 @@ class Host:
     """Called when a stop of the teardown fails or times out."""
     log: Callable[[str], None]
     """Add a line to the trace."""
+    on_agent: Callable[[RunAgent], None] = lambda _: None
+    """Called just before an agent of the runner acts, or a monitor looks."""
     records: MemoryStopRecords = field(default_factory=MemoryStopRecords)
     kernel: Freezer = field(default_factory=Freezer)
     """Frozen while the whole machine is paused, and killed with its power."""

@@ -8,6 +8,7 @@ from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
 from clusterd.sim import mutants_raft as raft
+from clusterd.sim import mutants_recovery as recovery
 from clusterd.sim import mutants_remote as remote
 from clusterd.sim.agents import Kind
 from clusterd.sim.disk import DiskBehavior
@@ -15,6 +16,7 @@ from clusterd.sim.environment import NodeFactory
 from clusterd.sim.guard import GuardBuild
 from clusterd.sim.run import Product
 from clusterd.sim.scenario import Focus, Scenario, Theme
+from clusterd.state.formats import FORMAT
 
 
 def _in_log(build: NodeFactory) -> Product:
@@ -84,6 +86,22 @@ def _with_remotes(product: Product) -> Product:
     )
 
 
+def _in_focus(product: Product, focus: Focus, theme: Theme = Theme.LEASES) -> Product:
+    """Return a mutant that one kind of fault shows, unless a reset hides it."""
+
+    def needs(scenario: Scenario) -> bool:
+        is_plain = _relies_on_lease(scenario) and not scenario.watchdog
+        return is_plain and scenario.format == FORMAT and scenario.witness is None
+
+    return replace(product, theme=theme, focus=focus, needs=needs)
+
+
+def _around_probe(build: NodeFactory, theme: Theme = Theme.LEASES) -> Product:
+    return _in_focus(Product(build=build), Focus.CHANGE_AROUND_PROBE, theme)
+
+
+_WAITS_FOR_EVER = Product(detector=recovery.WaitsForEver)
+
 MUTANTS: Final = {
     # Leases: holder, guard, voters, coordinator.
     "waits-too-short": _in_leases(node.WaitsTooShort),
@@ -151,6 +169,25 @@ MUTANTS: Final = {
         Product(build_remote=remote.TrustsOneVoter, focus=Focus.REMOTE_IN_MINORITY)
     ),
     "sends-all-resources": _with_remotes(Product(build=remote.SendsAllResources)),
+    # Stalled logs, probes, blocked resources and hung helpers.
+    "overlooks-stalls": _in_focus(
+        Product(build=recovery.OverlooksStalls), Focus.STALLED_LOG
+    ),
+    "admits-without-log": _in_focus(
+        Product(build=recovery.AdmitsWithoutLog), Focus.STALLED_LOG
+    ),
+    "probes-with-new-parameters": _around_probe(recovery.ProbesWithNewParameters),
+    "forgets-restart-in-probe": _around_probe(recovery.ForgetsRestartInProbe),
+    "renumbers-in-probe": _around_probe(recovery.RenumbersInProbe, Theme.SERVICES),
+    "plans-beside-failed-stop": _in_focus(
+        Product(build=recovery.PlansBesideFailedStop), Focus.BLOCKED_MOVE
+    ),
+    "ignores-failed-plan": _in_focus(
+        Product(build=recovery.IgnoresFailedPlan), Focus.HUNG_PLANNER
+    ),
+    "waits-for-hung-planner": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_PLANNER),
+    "waits-for-hung-runner": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_RUNNER),
+    "waits-for-hung-guard": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_GUARD),
     # The status.
     "remembers-its-leader": _in_log(node.RemembersItsLeader),
     "overlooks-deaths": Product(

@@ -3,19 +3,21 @@
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.safety.timing import REMOTE
 from clusterd.sim.agents import Agents, Behavior
+from clusterd.sim.change_faults import ChangeFaults
 from clusterd.sim.computer import Computer
 from clusterd.sim.daemon import Daemon
 from clusterd.sim.election_faults import LeaderFaults, restart, restart_often
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.fault import Fault
 from clusterd.sim.fault_sequences import FaultSequences
+from clusterd.sim.ground_truth import promoted_role
+from clusterd.sim.hangs import hang_guard, hang_planner, hang_runner, stop_runner
 from clusterd.sim.host_faults import (
     freeze_guard,
     freeze_machine,
-    freeze_runner,
     full_disk,
     slow_disk,
 )
@@ -23,11 +25,25 @@ from clusterd.sim.lease_faults import LeaseFaults
 from clusterd.sim.network import Conditions, Network, between
 from clusterd.sim.node_replacement import NodeReplacement
 from clusterd.sim.partition_faults import PartitionFaults
+from clusterd.sim.promotable_clone import DB
 from clusterd.sim.rng import SeededRandom
-from clusterd.sim.scenario import Focus, Scenario, Theme
+from clusterd.sim.scenario import VIP, Focus, Scenario, Theme
+from clusterd.sim.stall_faults import StalledMember
 from clusterd.sim.timing_changes import cut_during_change
 from clusterd.sim.trace import Trace
 from clusterd.sim.workload import Workload
+
+COMBINATION_SHARE = 0.35
+"""The fraction of faults drawn from `_COMBINATIONS`, in the seeds that have them."""
+_COMBINATIONS = (
+    (4, Focus.STALLED_LOG),
+    (10, Focus.CHANGE_AROUND_PROBE),
+    (2, Focus.BLOCKED_MOVE),
+    (2, Focus.HUNG_PLANNER),
+    (1, Focus.HUNG_RUNNER),
+    (2, Focus.HUNG_GUARD),
+)
+_BAD_BEHAVIORS = [e for e in Behavior if e not in (Behavior.NORMAL, Behavior.STUCK)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -107,14 +123,27 @@ class Nemesis:
         if number in self._scenario.omitted.faults:
             return
         self._rng = SeededRandom(self._scenario.seed, f"nemesis-{number}")
-        fault = self._draw()
+        # Its own stream, so that the other faults are the same with and without them.
+        combinations = SeededRandom(self._scenario.seed, f"combination-{number}")
+        if self._scenario.has_combinations and combinations.chance(COMBINATION_SHARE):
+            is_log = self._scenario.theme is Theme.LOG
+            focus = combinations.weighted(_COMBINATIONS)
+            fault = self._focused(Focus.STALLED_LOG if is_log else focus)
+        else:
+            fault = self._draw()
         self._open[number] = fault
         self._log(fault.text)
         # Log-uniform, so that durations near the lease time are common.
         shortest, longest = self._length
         length = shortest * (longest / shortest) ** self._rng.between(0.0, 1.0)
         length = max(length, fault.at_least)
-        self._targets.loop.after(length, lambda: self._heal(number))
+        self._targets.loop.after(length, lambda: self._expire(number))
+
+    def _expire(self, number: int) -> None:
+        if number in self._open and self._open[number].lasts():
+            self._targets.loop.after(1.0, lambda: self._expire(number))
+        else:
+            self._heal(number)
 
     def _heal(self, number: int) -> None:
         fault = self._open.pop(number, None)
@@ -128,10 +157,18 @@ class Nemesis:
 
     def _focused(self, focus: Focus) -> Fault:
         targets, scenario = self._targets, self._scenario
-        if focus is Focus.TIMING_CHANGE:
-            return self._cut_during_change()
-        if focus is Focus.REMOTE_IN_MINORITY:
-            return self._strand_remotes()
+        direct: dict[Focus, Callable[[], Fault]] = {
+            Focus.TIMING_CHANGE: self._cut_during_change,
+            Focus.REMOTE_IN_MINORITY: self._strand_remotes,
+            Focus.STALLED_LOG: self._stall_log,
+            Focus.CHANGE_AROUND_PROBE: self._change_around_probe,
+            Focus.BLOCKED_MOVE: self._block_in_move,
+            Focus.HUNG_PLANNER: lambda: hang_planner(self._full_victim()),
+            Focus.HUNG_RUNNER: lambda: hang_runner(self._victim()),
+            Focus.HUNG_GUARD: lambda: hang_guard(self._victim(), scenario.watchdog),
+        }
+        if focus in direct:
+            return direct[focus]()
         if focus is Focus.STUCK_DISK:
             sequences = FaultSequences(
                 targets.loop, targets.network, targets.computers, scenario.timing
@@ -268,6 +305,13 @@ class Nemesis:
 
         return Fault(text=f"{cut.text}, and restarts often", heal=heal)
 
+    def _stall_log(self) -> Fault:
+        targets = self._targets
+        member = StalledMember(
+            self._victim(), targets.computers, lambda: len(self._open) == 1, self._rng
+        )
+        return member.begin(targets.network)
+
     def _leader_faults(self) -> Fault:
         targets, loss = self._targets, self._scenario.timing.loss
         return LeaderFaults(
@@ -403,9 +447,7 @@ class Nemesis:
         return Fault(text=f"guard of {victim.name} killed{when}", heal=heal)
 
     def _freeze_runner(self) -> Fault:
-        victim = self._victim()
-        heal = freeze_runner(victim)
-        return Fault(text=f"runner of {victim.name} stopped", heal=heal)
+        return stop_runner(self._victim())
 
     def _freeze_machine(self) -> Fault:
         victim = self._victim()
@@ -466,6 +508,23 @@ class Nemesis:
 
     # The resources.
 
+    def _change_around_probe(self) -> Fault:
+        faults = self._change_faults(self._rng.pick(self._scenario.primitives))
+        return faults.change_around_probe(self._targets.network)
+
+    def _block_in_move(self) -> Fault:
+        name = promoted_role(DB) if self._scenario.has_database else VIP
+        return self._change_faults(name).block_in_move(self._targets.agents)
+
+    def _change_faults(self, name: ResourceName) -> ChangeFaults:
+        """Return the faults of a node that runs `name`, or of any if none does."""
+        computers = self._targets.computers
+        where = next(iter(computers.values())).truth.where(name)
+        one = self._rng.pick(where or list(computers))
+        others = [each for each in computers if each != one]
+        workload = self._targets.workload
+        return ChangeFaults(self._scenario, workload, computers[one], others, self._rng)
+
     def _service_dies(self) -> Fault:
         victim = self._victim()
         name = self._rng.pick(self._scenario.primitives)
@@ -475,9 +534,7 @@ class Nemesis:
     def _bad_agent(self) -> Fault:
         node = self._victim().name
         name = self._rng.pick(self._scenario.primitives)
-        behavior = self._rng.pick(
-            tuple(each for each in Behavior if each is not Behavior.NORMAL)
-        )
+        behavior = self._rng.pick(_BAD_BEHAVIORS)
         agents = self._targets.agents
         agents.set_behavior(node, name, behavior)
         return Fault(

@@ -49,6 +49,8 @@ class Network:
         self._instances: dict[Link, str] = {}
         """The newest daemon instance seen on each link."""
         self._last_messages: dict[tuple[Link, MessageKind], RaftReceived] = {}
+        self.filters: list[Callable[[NodeName, NodeName, Input], bool]] = []
+        """Each tells whether to drop a message from the first node to the second."""
         self.normal = Conditions(delay_min=0.0002 * pace, delay_max=0.002 * pace)
         self.conditions = self.normal
 
@@ -57,6 +59,8 @@ class Network:
         if isinstance(event, RaftReceived):
             self._last_messages[(sender, to), event.message.kind] = event
         if self._cuts.get((sender, to)) or self._blocked.get((sender, to)):
+            return
+        if self.filters and any(drops(sender, to, event) for drops in self.filters):
             return
         conditions = self.conditions
         if conditions.loss and self._rng.chance(conditions.loss):

@@ -12,6 +12,7 @@ from clusterd.node.inputs import Input, LinkReceived, RaftReceived, RemoteReceiv
 from clusterd.node.machine import NodeMachine
 from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
+from clusterd.safety.supervision import HangDetector
 from clusterd.safety.timing import REMOTE
 from clusterd.sim.agents import Agents
 from clusterd.sim.bootstrap import (
@@ -92,6 +93,7 @@ class Product:
     build: NodeFactory = NodeMachine
     disk: DiskBehavior | None = None
     guard: GuardBuild = REAL_GUARD
+    detector: type[HangDetector] = HangDetector
     nodes: int = 0
     """The cluster size that the mutant needs; 0 for any."""
     theme: Theme | None = None
@@ -246,6 +248,7 @@ class Run:
             machines, self._checkers.log, self._checkers.acknowledged, self._codec
         )
         self._workload.config_history.check()
+        self._checkers.instances.check_end(next(iter(machines.values())).state)
 
     def _bootstrap(self) -> None:
         scenario = self._scenario
@@ -284,6 +287,7 @@ class Run:
             build=self._product.build,
             build_remote=self._product.build_remote,
             guard=self._product.guard,
+            detector=self._product.detector,
             kinds=scenario.kinds,
             watchdog=scenario.watchdog,
             observer=self._checkers,
@@ -370,6 +374,7 @@ def _describe(scenario: Scenario) -> str:
         f" snapshot every {scenario.snapshot_every}, without quorum"
         f" {scenario.policy.value}, watchdog {scenario.watchdog} s,"
         f" format {scenario.format}"
+        f"{', combined faults' if scenario.has_combinations else ''}"
         + "".join([f", {n} is a {scenario.kinds[n].value}" for n in scenario.apps])
     )
 

@@ -151,11 +151,14 @@ class Runner:
 
         def act() -> None:
             if run.result is None and self._is_mine(run) and not run.is_dead:
+                host.on_agent(request)
                 status[0] = max(status[0], self._act(request, name))
 
         def leave() -> None:
             if run.is_dead or run.result is not None or not self._is_mine(run):
                 return
+            if request.action == "monitor":
+                host.on_agent(request)
             seen = self._final_status(request, name, status[0])
             is_lie = script.lies and seen != ExitCode.PROMOTED.value
             self._end(run, status=0 if is_lie else seen)

@@ -64,6 +64,12 @@ class Focus(Enum):
     DYING_APP = "dying app"
     REMOTE_IN_MINORITY = "remote in minority"
     TIMING_CHANGE = "timing change"
+    STALLED_LOG = "stalled log"
+    CHANGE_AROUND_PROBE = "change around a probe"
+    BLOCKED_MOVE = "blocked move"
+    HUNG_PLANNER = "hung planner"
+    HUNG_RUNNER = "hung runner"
+    HUNG_GUARD = "hung guard"
 
 
 STOP_TIMEOUTS = (1.0, 4.0, 8.0)
@@ -163,6 +169,8 @@ class Scenario:
     faster: Timing | None = None
     """The profile that an operator switches to and from; None if it never changes."""
     focus: Focus | None = None
+    has_combinations: bool = False
+    """Some faults stall a log, hang a helper or come with a change (`Nemesis`)."""
     omitted: Omissions = NO_OMISSIONS
     remotes: tuple[NodeName, ...] = ()
     """The remote members, which are not in `nodes`."""
@@ -297,6 +305,7 @@ def _draw_full_members(seed: int, nodes: int, theme: Theme | None) -> Scenario:
         format=log_format,
         witness=votes.pick(names[1:]) if has_witness else None,
         faster=faster if log_format >= FORMAT_2 else None,
+        has_combinations=SeededRandom(seed, "combinations").chance(0.5),
     )
 
 
@@ -388,6 +397,31 @@ def with_role(
         for each in wanted.resources
     )
     return replace(wanted, resources=changed)
+
+
+def with_mark(wanted: Configuration, name: ResourceName, mark: str) -> Configuration:
+    """Return the configuration with another parameter for a primitive."""
+
+    def change(each: Resource) -> Resource:
+        if isinstance(each, Clone) and each.child.name == name:
+            return replace(each, child=replace(each.child, params={"mark": mark}))
+        return replace(each, params={"mark": mark}) if each.name == name else each
+
+    return replace(wanted, resources=tuple(map(change, wanted.resources)))
+
+
+def without(wanted: Configuration, name: ResourceName) -> Configuration:
+    """Return the configuration without an app and its constraints."""
+    references = ("resource", "with_resource", "first", "then")
+    return replace(
+        wanted,
+        resources=tuple(each for each in wanted.resources if each.name != name),
+        constraints=tuple(
+            each
+            for each in wanted.constraints
+            if all(getattr(each, field, None) != name for field in references)
+        ),
+    )
 
 
 def with_new_protection(

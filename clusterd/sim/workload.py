@@ -21,8 +21,10 @@ from clusterd.sim.scenario import (
     Scenario,
     Theme,
     configuration,
+    with_mark,
     with_new_protection,
     with_role,
+    without,
 )
 from clusterd.sim.trace import Trace
 from clusterd.state.command import (
@@ -35,6 +37,7 @@ from clusterd.state.command import (
     Finalize,
     Forget,
     RemoveMember,
+    Restart,
     SetHold,
     StartMove,
 )
@@ -209,6 +212,24 @@ class Workload:
         self._computers[node].feed(
             ClientRequest(correlation_id=self._count, command=command)
         )
+
+    def change_parameter(self, node: NodeName, name: ResourceName) -> None:
+        """Give a primitive a parameter that it has never had."""
+        self.configuration = with_mark(self.configuration, name, f"v{self._count}")
+        self.submit(node, self._configure(self.configuration))
+
+    def restart(self, node: NodeName, name: ResourceName) -> None:
+        """Request the restart of a primitive's instances."""
+        top = self.configuration.top_of(name)
+        request = Restart(
+            resource=top.name if top else name, author=f"user-{self._count}"
+        )
+        self.submit(node, request)
+
+    def delete(self, node: NodeName, name: ResourceName) -> None:
+        """Delete an app, until an operator replaces the whole configuration."""
+        self.configuration = without(self.configuration, name)
+        self.submit(node, self._configure(self.configuration))
 
     def answered(self, answer: Respond) -> None:
         """Process a reply."""

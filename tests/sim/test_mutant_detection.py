@@ -37,6 +37,21 @@ def _first_conviction(name: str) -> RunResult | None:
         ("guard-forgets-starving", {"at-most-one"}),
         ("confirms-timing-at-once", {"at-most-one"}),
         ("sends-all-resources", {"view-is-private"}),
+        ("overlooks-stalls", {"no-log-no-lease"}),
+        pytest.param("admits-without-log", {"no-log-no-lease"}, marks=pytest.mark.long),
+        ("probes-with-new-parameters", {"keeps-its-parameters"}),
+        ("forgets-restart-in-probe", {"restart-happens"}),
+        ("renumbers-in-probe", {"keeps-its-number"}),
+        ("plans-beside-failed-stop", {"refusal-ends"}),
+        *(
+            pytest.param(each, {"comes-to-rest"}, marks=pytest.mark.long)
+            for each in (
+                "ignores-failed-plan",
+                "waits-for-hung-planner",
+                "waits-for-hung-runner",
+                "waits-for-hung-guard",
+            )
+        ),
     ],
 )
 def test_mutant_violates_the_expected_invariant(mutant: str, laws: set[str]) -> None:

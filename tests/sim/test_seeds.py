@@ -17,7 +17,7 @@ so those bugs also have unit tests.
 """
 
 
-def _some(seeds: Sequence[int], now: int) -> list[object]:
+def _some(seeds: Sequence[object], now: int) -> list[object]:
     """Mark all seeds after the first `now` as `long`."""
     later = [pytest.param(each, marks=pytest.mark.long) for each in seeds[now:]]
     return [*seeds[:now], *later]
@@ -41,6 +41,31 @@ def test_cluster_keeps_all_invariants_and_converges(seed: int) -> None:
 def test_returned_node_is_not_fenced_or_reset(seed: int) -> None:
     """These seeds once found a fencing committed late and an unlogged watchdog."""
     assert _play(seed).violation is None
+
+
+@pytest.mark.sim
+@pytest.mark.parametrize(
+    "focus",
+    _some(
+        [
+            Focus.CHANGE_AROUND_PROBE,
+            Focus.STALLED_LOG,
+            Focus.BLOCKED_MOVE,
+            Focus.HUNG_PLANNER,
+            Focus.HUNG_RUNNER,
+            Focus.HUNG_GUARD,
+        ],
+        1,
+    ),
+)
+def test_one_kind_of_combined_fault_keeps_all_invariants(focus: Focus) -> None:
+    """The mutants of each kind fail in such a scenario."""
+    scenario = draw(7, 3, Theme.LEASES, has_remotes=False)
+
+    result = run_scenario(replace(scenario, focus=focus, has_combinations=False))
+
+    assert result.violation is None, "\n".join(result.lines[-60:])
+    assert result.faults > 1
 
 
 def test_same_seed_gives_the_same_run() -> None:

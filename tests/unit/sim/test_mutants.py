@@ -14,12 +14,24 @@ from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.raft.machine import Restored
 from clusterd.safety.timing import FAST
-from clusterd.sim import mutants_guard, mutants_node, mutants_raft, mutants_remote
+from clusterd.sim import (
+    mutants_guard,
+    mutants_node,
+    mutants_raft,
+    mutants_recovery,
+    mutants_remote,
+)
 from clusterd.sim.codec import SharedCodec
 
 SUBCLASSES = [
     cls
-    for module in (mutants_guard, mutants_node, mutants_raft, mutants_remote)
+    for module in (
+        mutants_guard,
+        mutants_node,
+        mutants_raft,
+        mutants_recovery,
+        mutants_remote,
+    )
     for _, cls in inspect.getmembers(module, inspect.isclass)
     if cls.__module__ == module.__name__ and cls.__base__ is not object
 ]

@@ -144,6 +144,7 @@ class Host:
     def __init__(self, rack: Rack, number: int) -> None:
         self.name = f"n{number}"
         self.address = f"{NETWORK}.{100 + number}"
+        self.mac = f"02:00:00:00:00:{number:02x}"
         self.pid: int | None = None
         self.resets: list[str] = []
         self.watchdog_timeout: float | None = None
@@ -278,8 +279,7 @@ class Host:
         self._unshare.stdin.flush()
 
     def _plug_in(self) -> None:
-        mac = f"02:00:00:00:00:{self._number:02x}"
-        peer = ("peer", "name", "eth0", "address", mac, "netns", self.pid)
+        peer = ("peer", "name", "eth0", "address", self.mac, "netns", self.pid)
         self._link("add", self.name, "up", "type", "veth", *peer)
         if not self._is_cut_off:
             self._link("set", self.name, "master", "br0")

@@ -8,7 +8,9 @@ import hashlib
 import socket
 import struct
 import threading
+import time
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 from scripts.lab.address_observer import list_addresses, socket_in
@@ -22,6 +24,10 @@ _SECRETS = "/etc/clusterd/secrets"
 _CA = "/var/lib/clusterd/tls/ca.crt"
 _HELPERS = ("guard", "runner", "planner")
 _LISTEN = "0A"
+_ETH_P_ARP = 0x0806
+_ARP_REQUEST = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1)
+_LIFETIME_BOUND = 5.0
+"""Seconds by which an address can outlive its frozen guard: a lease, and rounding."""
 
 
 class Observer:
@@ -79,10 +85,39 @@ class Observer:
         return None
 
     def _watch(self) -> None:
+        frozen_at: dict[str, float] = {}
         while not self._ended.wait(PERIOD):
-            first = self.view(in_full=False)
-            if held_twice(first, first):
-                self._duplicates.update(held_twice(first, self.view(in_full=False)))
+            first, now = self.view(in_full=False), time.monotonic()
+            for host, view in first.items():
+                if any(e.program == "guard" and e.state == "T" for e in view.processes):
+                    frozen_at[host] = now
+            if not held_twice(first, first):
+                continue
+            # With a frozen guard, an address stays listed until its lifetime ends.
+            # The packet filter must have silenced it.
+            for host in self._rack.hosts:
+                is_recent = now < frozen_at.get(host.name, 0.0) + _LIFETIME_BOUND
+                if is_recent and (listed := first.get(host.name)):
+                    answered = (e for e in listed.addresses if self._answers(host, e))
+                    first[host.name] = replace(listed, addresses=frozenset(answered))
+            self._duplicates.update(held_twice(first, self.view(in_full=False)))
+
+    def _answers(self, host: Host, address: str) -> bool:
+        """Tell whether a host answers an ARP request for an address."""
+        kind = (socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ETH_P_ARP))
+        with socket_in(self._rack.switch_pid, *kind) as channel:
+            channel.bind(("br0", _ETH_P_ARP))
+            channel.settimeout(PERIOD)
+            wanted = socket.inet_aton(address)
+            # A probe, with sender address 0.0.0.0, changes no neighbour cache.
+            probe = _ARP_REQUEST + channel.getsockname()[4] + bytes(10) + wanted
+            channel.sendto(probe, ("br0", _ETH_P_ARP, 0, 0, b"\xff" * 6))
+            sender = bytes.fromhex(host.mac.replace(":", "")) + wanted
+            with contextlib.suppress(TimeoutError):
+                while channel.recv(64)[8:18] != sender:
+                    pass
+                return True
+        return False
 
     def _view(self, host: Host, pid: int, *, in_full: bool) -> HostView:
         root = Path(f"/proc/{pid}/root")
@@ -116,14 +151,14 @@ class Observer:
 
 
 def list_processes(init: int, *, in_full: bool = True) -> Iterator[Process]:
-    """List a host's processes; without `in_full`, only the storm's services."""
+    """List a host's processes; without `in_full`, only the services and the guard."""
     for entry in Path(f"/proc/{init}/root", "proc").iterdir():
         if not entry.name.isdigit():
             continue
         try:
             line = (entry / "cmdline").read_bytes().replace(b"\0", b" ")
             program, label = _identify(line.decode(errors="replace").strip())
-            if not (in_full or label):
+            if not (in_full or label or program == "guard"):
                 continue
             fields = (entry / "stat").read_text().rpartition(") ")[2].split()
             environment = (entry / "environ").read_bytes() if label else b""

@@ -33,6 +33,6 @@ def removed_orderings(
             if leaf.managed or name in removed:
                 earlier[name] += stops
     for action in actions:
-        leaf = action.resource
-        if leaf is not None and action.task in ("stop", "demote") and not action.pseudo:
-            yield from ((action, each) for each in earlier.get(base_name(leaf), ()))
+        if action.resource and action.task in ("stop", "demote") and not action.pseudo:
+            stops = earlier.get(base_name(action.resource), [])
+            yield from ((action, each) for each in stops)

@@ -120,9 +120,7 @@ def _recovery(scenario: Scenario, names: set[str]) -> Iterator[str]:
         place = f"{name} on {count.node}"
         if why := deferred.get((count.node, name)):
             yield f"{place}: its monitor timed out; {why}"
-        elif when := next_attempt(
-            state.configuration, state.status, count, state.now_wall
-        ):
+        elif when := next_attempt(state, count):
             yield f"{place}: {when}"
         elif count.pause and count.restarts:
             yield f"{place}: restarts are delayed by {count.pause:g} s"

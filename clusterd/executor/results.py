@@ -45,9 +45,10 @@ def annotate_forced_stop(result: OperationResult, why: str) -> OperationResult:
     if not why:
         return result
     if result.is_failure:
+        cause = result.reason or f"exit {result.code.value}"
         return replace(
             result,
-            reason=f"{result.reason}; the stop still fails after the resource's"
+            reason=f"{cause}; the stop still fails after the resource's"
             " processes were killed",
         )
     return replace(

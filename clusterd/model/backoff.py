@@ -3,12 +3,20 @@
 See docs/explanation/failure-recovery.md.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from math import ceil
 
+from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import ResourceName, history_name
-from clusterd.model.resource import Clone, Meta, OnFail, Ruled, primitives_of
+from clusterd.model.resource import (
+    Clone,
+    Meta,
+    OnFail,
+    OperationSpec,
+    Ruled,
+    primitives_of,
+)
 from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Status
 
@@ -21,6 +29,8 @@ STABLE_AFTER = 60.0
 """Seconds without a failure that end a streak, in addition to two monitor intervals."""
 DEFAULT_FAILURE_POLICY = (3, 600.0)
 """The `migration-threshold` and `failure-timeout` that the loader fills in."""
+WIDER_RETRIES_FORMAT = 3
+"""The log format from which failed stops and "not configured" are retried too."""
 
 _POLICY_NAMES = frozenset(
     {"migration-threshold", "failure-timeout", "start-failure-is-fatal"}
@@ -29,10 +39,12 @@ _FINAL_RESPONSES = frozenset({"stop", "block", "standby", "fence", "ban"})
 _MISSING = (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
 
 
-def pause_after(streak: int, result: OperationResult, *, is_fatal: bool) -> float:
+def pause_after(
+    streak: int, result: OperationResult, log_format: int, *, is_fatal: bool
+) -> float:
     """Return the seconds to pause after `result`, failure number `streak`."""
-    is_probe = is_missing_software(result)
-    is_refused = is_probe or (is_fatal and result.operation == "start")
+    is_probe = is_refused_probe(result, log_format)
+    is_refused = is_probe or (is_fatal and result.operation in ("start", "stop"))
     step = streak if is_refused else streak - FREE_RESTARTS
     if step < 1:
         return 0.0
@@ -44,25 +56,25 @@ def remaining_pause(count: FailCount, now_wall: float) -> float:
     return min(count.pause, max(0.0, count.last_wall + count.pause - now_wall))
 
 
-def next_attempt(
-    configuration: Configuration, status: Status, count: FailCount, now_wall: float
-) -> str:
+def next_attempt(state: ClusterState, count: FailCount) -> str:
     """Return `next attempt in 4 s`; empty if none follows the current pause."""
     name = history_name(count.instance)
-    history, top = status.of(count.node, name), configuration.top_of(name)
-    if not count.pause or history is None or top is None:
-        return ""
-    if not is_retryable(configuration, history, count):
+    status, top = state.status, state.configuration.top_of(name)
+    history = status.of(count.node, name)
+    if not count.pause or history is None or not is_retryable(state, history, count):
         return ""
     is_anonymous = isinstance(top, Clone) and not top.copies
     wanted = top.maximum if isinstance(top, Clone) and is_anonymous else 1
-    if wanted is not None and not is_missing_software(history.last):
+    is_start = not (
+        has_failed_stop(history) or is_refused_probe(history.last, state.log_format)
+    )
+    if wanted is not None and is_start:
         others = (
             e for e in status.history.values() if history_name(e.instance) == name
         )
         if sum(e.started is not None and e.failure is None for e in others) >= wanted:
             return ""  # It has found another node.
-    return f"next attempt in {max(1, ceil(remaining_pause(count, now_wall)))} s"
+    return f"next attempt in {max(1, ceil(remaining_pause(count, state.now_wall)))} s"
 
 
 def is_restart_loop(count: FailCount) -> bool:
@@ -97,33 +109,90 @@ def is_missing_software(result: OperationResult | None) -> bool:
     )
 
 
-def is_ready_for_retry(
-    configuration: Configuration, status: Status, count: FailCount
-) -> bool:
-    """Tell whether a failure is retryable, has been stopped, and its pause is over."""
-    history = status.of(count.node, history_name(count.instance))
-    if count.pause or history is None or history.pending:
-        return False
-    return is_retryable(configuration, history, count) and (
-        is_missing_software(history.last) or _is_cleanly_stopped(history)
+def is_unconfigured_probe(result: OperationResult | None, log_format: int) -> bool:
+    """Tell whether a probe returned "not configured" and may be repeated."""
+    return (
+        log_format >= WIDER_RETRIES_FORMAT
+        and result is not None
+        and result.is_probe
+        and (result.outcome, result.code) == (Outcome.DONE, ExitCode.NOT_CONFIGURED)
     )
 
 
-def is_retryable(
-    configuration: Configuration, history: NodeHistory, count: FailCount
-) -> bool:
-    """Tell whether the ban that a failure caused may be lifted before it expires."""
+def is_refused_probe(result: OperationResult | None, log_format: int) -> bool:
+    """Tell whether a probe failed in a way that a later probe can take back."""
+    return is_missing_software(result) or is_unconfigured_probe(result, log_format)
+
+
+def has_failed_stop(history: NodeHistory) -> bool:
+    """Tell whether the current failure is that of a stop."""
+    return history.failure is not None and history.failure.operation == "stop"
+
+
+def is_due(state: ClusterState, count: FailCount) -> bool:
+    """Tell whether a failure is retryable, its pause is over and nothing is pending."""
+    history = state.status.of(count.node, history_name(count.instance))
+    if count.pause or history is None or history.pending:
+        return False
+    return is_retryable(state, history, count)
+
+
+def is_ready_for_retry(state: ClusterState, count: FailCount) -> bool:
+    """Tell whether a failure `is_due`, and the resource is known to be stopped."""
+    history = state.status.of(count.node, history_name(count.instance))
+    return (
+        history is not None
+        and is_due(state, count)
+        and (is_missing_software(history.last) or _is_cleanly_stopped(history))
+    )
+
+
+def is_retryable(state: ClusterState, history: NodeHistory, count: FailCount) -> bool:
+    """Tell whether the cluster may try again before a failure expires."""
     name, failure = history_name(count.instance), history.last_failure
+    configuration = state.configuration
+    if has_failed_stop(history):
+        return bool(count.streak) and _retries_after_stop(state, name)
     if not count.count or configuration.top_of(name) is None:
         return False
     if is_missing_software(history.last):
         return True
-    if failure is not None and (
-        failure.operation == "stop" or failure.code is ExitCode.NOT_CONFIGURED
-    ):
+    if failure is not None and failure.operation == "stop":
+        return _retries_after_stop(state, name)
+    is_fatal = failure is not None and failure.code is ExitCode.NOT_CONFIGURED
+    if is_fatal and state.log_format < WIDER_RETRIES_FORMAT:
         return False
     responses = on_fail_values(configuration, name, failure)
     return retries_enabled(configuration, name) and not responses & _FINAL_RESPONSES
+
+
+def _retries_after_stop(state: ClusterState, name: ResourceName) -> bool:
+    """Tell whether a failed stop is repeated, and a start may follow it.
+
+    The failure that led to the stop is no longer known, so every `on-fail` counts.
+    """
+    configuration, properties = state.configuration, state.configuration.properties
+    if state.log_format < WIDER_RETRIES_FORMAT:
+        return False
+    top = configuration.top_of(name)
+    if top is None:
+        specs = [
+            s for e in state.status.removed if e.name == name for s in e.operations
+        ]
+        is_enabled = (
+            properties.advice
+            if properties.failure_retry is None
+            else properties.failure_retry
+        )
+    else:
+        specs = [s for e in primitives_of(top) if e.name == name for s in e.operations]
+        is_enabled = retries_enabled(configuration, name)
+        if on_fail_values(configuration, name, None) & _FINAL_RESPONSES:
+            return False
+    stops = (each for each in specs if each.name == "stop")
+    return is_enabled and OnFail.BLOCK.value not in _configured_on_fail(
+        configuration, stops
+    )
 
 
 def retries_enabled(configuration: Configuration, name: ResourceName) -> bool:
@@ -158,14 +227,24 @@ def on_fail_values(
 
     If the failure is unknown, that includes all operations except the stop.
     """
+    top = configuration.top_of(name)
+    specs = (
+        spec
+        for primitive in (primitives_of(top) if top is not None else ())
+        for spec in (primitive.operations if primitive.name == name else ())
+        if (spec.name == failure.operation if failure else spec.name != "stop")
+    )
+    return _configured_on_fail(configuration, specs)
+
+
+def _configured_on_fail(
+    configuration: Configuration, specs: Iterable[OperationSpec]
+) -> frozenset[str]:
     defaults = configuration.operation_defaults
     found = [*_on_fail_in(Ruled(meta=defaults.meta), *defaults.rules)]
-    top = configuration.top_of(name)
-    for primitive in primitives_of(top) if top is not None else ():
-        for spec in primitive.operations if primitive.name == name else ():
-            if spec.name == failure.operation if failure else spec.name != "stop":
-                found += _on_fail_in(Ruled(meta=spec.meta), *spec.rules)
-                found += [spec.on_fail.value] if spec.on_fail else []
+    for spec in specs:
+        found += _on_fail_in(Ruled(meta=spec.meta), *spec.rules)
+        found += [spec.on_fail.value] if spec.on_fail else []
     return frozenset(found)
 
 

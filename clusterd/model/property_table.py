@@ -103,7 +103,8 @@ PROPERTY_TABLE = (
         unset="true, unless the configuration was imported from a CIB or sets its own"
         " failure handling, such as `migration-threshold` or `failure-timeout`",
         description="When a failed resource has no other eligible node, retry it with"
-        " increasing delays instead of waiting for `failure-timeout`.",
+        " increasing delays instead of waiting for `failure-timeout`. Also repeat a"
+        " failed stop that blocks a resource, and let exit code 6 ban only one node.",
     ),
     PropertySpec(
         key="stop-all",

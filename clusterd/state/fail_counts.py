@@ -1,6 +1,7 @@
 """Maintain fail counts and their backoff (docs/explanation/failure-recovery.md).
 
-The backoff fields stay at their defaults before log format 2.
+The backoff fields stay at their defaults before log format 2, and those of a failed
+stop before format 3.
 """
 
 from dataclasses import replace
@@ -9,6 +10,7 @@ from clusterd.model.backoff import (
     is_ignored,
     is_missing_software,
     is_ready_for_retry,
+    is_refused_probe,
     pause_after,
     retries_enabled,
 )
@@ -18,7 +20,7 @@ from clusterd.model.result import FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
 from clusterd.model.status import NodeHistory, history_key
 from clusterd.state.command import Backoff
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.operations import with_history
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
@@ -41,17 +43,17 @@ def count_failure(
         count=INFINITY if is_fatal else min(INFINITY, count),
         last_wall=result.finished_wall,
     )
-    has_backoff = result.operation != "stop" and (
+    has_backoff = (result.operation != "stop" or state.format >= FORMAT_3) and (
         is_missing_software(result) or not is_ignored(state.configuration, result)
     )
     if state.format >= FORMAT_2 and has_backoff:
         streak = (old.streak if old else 0) + 1
-        was_running = result.operation != "start" and not result.is_probe
+        was_running = result.operation not in ("start", "stop") and not result.is_probe
         new = replace(
             new,
             streak=streak,
             restarts=(old.restarts if old else 0) + was_running,
-            pause=pause_after(streak, result, is_fatal=is_fatal),
+            pause=pause_after(streak, result, state.format, is_fatal=is_fatal),
         )
     others = (each for each in state.status.fail_counts if each is not old)
     return replace(state, status=replace(state.status, fail_counts=(*others, new)))
@@ -80,7 +82,7 @@ def count_success(
     name, failure = history_name(result.instance), before.failure
     old = state.status.fail_count(result.node, name)
     is_answered = result.is_probe and result.outcome is Outcome.DONE
-    was_missing = is_missing_software(before.last_failure)
+    was_missing = is_refused_probe(before.last_failure, state.format)
     if state.format >= FORMAT_2 and is_answered and was_missing:
         history = state.status.of(result.node, name)
         assert history is not None, "the result has been recorded"
@@ -123,15 +125,14 @@ def advance_backoff(state: Replicated, command: Backoff) -> tuple[Replicated, Re
     """End pauses and streaks, and lift bans; changed fail counts are left alone."""
     expired, retried = set(command.expired), set(command.retried)
     history, counts = dict(state.status.history), []
+    view = state.view(has_quorum=True, now_wall=0.0)
     for count in state.status.fail_counts:
         new = count
         if count in expired and count.pause:
             new = replace(count, pause=0.0)
         elif count in expired:
             new = replace(count, streak=0, restarts=0)
-        elif count in retried and is_ready_for_retry(
-            state.configuration, state.status, count
-        ):
+        elif count in retried and is_ready_for_retry(view, count):
             new = replace(count, count=0, streak=max(1, count.streak))
             key = history_key(count.node, history_name(count.instance))
             history[key] = replace(history[key], last_failure=None)

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from clusterd.model.agent import RELOAD
-from clusterd.model.backoff import is_missing_software
+from clusterd.model.backoff import is_refused_probe
 from clusterd.model.exclusive import activating_operation
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
@@ -157,8 +157,8 @@ def _apply_result(
     else:
         is_repeat = (
             state.format >= FORMAT_2
-            and is_missing_software(history.last)
-            and is_missing_software(result)
+            and is_refused_probe(history.last, state.format)
+            and is_refused_probe(result, state.format)
         )
         state = count_failure(state, result, is_repeat=is_repeat)
         if is_repeat:

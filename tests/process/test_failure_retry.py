@@ -1,4 +1,4 @@
-"""A real daemon retries a failed start, and shows the next attempt."""
+"""A real daemon retries a failed start or stop, and shows the next attempt."""
 
 from collections.abc import Iterator
 
@@ -6,7 +6,7 @@ import pytest
 
 from tests.process.local_daemon import LocalDaemon, machines
 
-pytestmark = [pytest.mark.process, pytest.mark.long]
+pytestmark = pytest.mark.process
 
 AGENT = """
 case $1 in
@@ -31,6 +31,7 @@ def _shows_next_attempt(node: LocalDaemon, *command: str) -> bool:
     return "next attempt in" in " ".join(node.ctl(*command).stdout.split())
 
 
+@pytest.mark.long
 def test_resource_starts_once_the_cause_is_gone(node: LocalDaemon) -> None:
     node.agent("Needy", AGENT.replace("DIR", str(node.directory)))
     applied = node.apply("resources: {job: {agent: 'test:Needy'}}")
@@ -42,3 +43,22 @@ def test_resource_starts_once_the_cause_is_gone(node: LocalDaemon) -> None:
 
     node.wait("the start", lambda: node.resource("job")["state"] == "started")
     assert node.status()["failures"] == []
+
+
+def test_resource_returns_after_an_outage_in_which_every_action_returns_6(
+    node: LocalDaemon,
+) -> None:
+    outage = node.directory / "outage"
+    agent = f'[ "$1" != meta-data ] && [ -e {outage} ] && exit 6\n{AGENT}'
+    node.agent("Needy", agent.replace("DIR", str(node.directory)).replace("10s", "1s"))
+    (node.directory / "ready").touch()
+    assert node.apply("resources: {job: {agent: 'test:Needy'}}").returncode == 0
+    node.wait("the start", lambda: node.resource("job")["state"] == "started")
+
+    outage.touch()
+    node.wait("the block", lambda: node.resource("job")["state"] == "blocked")
+    (failure,) = node.status()["failures"]
+    outage.unlink()
+
+    assert failure["reason"].startswith("exit 6; the stop still fails")
+    node.wait("its return", lambda: node.resource("job")["state"] == "started")

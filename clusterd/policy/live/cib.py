@@ -34,6 +34,7 @@ from clusterd.policy.live.cib_configuration import (
     resources,
     tags,
 )
+from clusterd.policy.live.cib_failures import with_passing_failures
 from clusterd.policy.live.cib_history import (
     CHANGED,
     history_resource,
@@ -71,7 +72,7 @@ _PRESENCE = {
 
 def to_cib(state: ClusterState) -> Cib:
     """Return the CIB for `state`. Equal input gives an equal CIB."""
-    state = without_deferred_timeouts(state)
+    state = with_passing_failures(without_deferred_timeouts(state))
     state = without_waiting_changes(with_local_parameter_errors(state))
     names = [NodeName(each) for each in node_names(state)]
     remotes = remote_members(state)

@@ -21,7 +21,7 @@ def without_waiting_changes(state: ClusterState) -> ClusterState:
     keys = (history_key(node, name) for node, name in sorted(waiting))
     histories = state.status.history
     hidden = {key: _without_digests(histories[key]) for key in keys if key in histories}
-    return _with_histories(state, hidden)
+    return with_histories(state, hidden)
 
 
 def with_local_parameter_errors(state: ClusterState) -> ClusterState:
@@ -30,16 +30,17 @@ def with_local_parameter_errors(state: ClusterState) -> ClusterState:
     That error normally stops a clone on every node. Here it bans only its own node.
     """
     local = {
-        key: _without_fatal_errors(history)
+        key: without_fatal_errors(history)
         for key, history in state.status.history.items()
         if _spares_other_instances(state, history)
     }
-    return _with_histories(state, local)
+    return with_histories(state, local)
 
 
-def _with_histories(
+def with_histories(
     state: ClusterState, changed: dict[str, NodeHistory]
 ) -> ClusterState:
+    """Return the state with these histories replaced."""
     if not changed:
         return state
     status = replace(state.status, history={**state.status.history, **changed})
@@ -86,7 +87,8 @@ def _unknown(result: OperationResult) -> OperationResult:
     return replace(result, digest="")
 
 
-def _without_fatal_errors(history: NodeHistory) -> NodeHistory:
+def without_fatal_errors(history: NodeHistory) -> NodeHistory:
+    """Make "not configured" ban only the node of `history`."""
     return replace(
         history,
         last=history.last and _local(history.last),

@@ -6,6 +6,7 @@ Scheduler rules: HIS-45, HIS-89.
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from clusterd.model.backoff import has_failed_stop
 from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
@@ -34,7 +35,8 @@ def expired_fail_counts(context: DecisionContext) -> list[ExpiredFailCount]:
     """
     found: dict[tuple[NodeName, ResourceName], ExpiredFailCount] = {}
     for each in (*_decided(context), *_overdue(context)):
-        found.setdefault((each.node, each.name), each)
+        if not _times_a_retry(context, each):
+            found.setdefault((each.node, each.name), each)
     return [found[key] for key in sorted(found)]
 
 
@@ -51,6 +53,15 @@ def next_recheck(context: DecisionContext) -> float | None:
     return min(
         (each for each in times if each is not None and each > now), default=None
     )
+
+
+def _times_a_retry(context: DecisionContext, expired: ExpiredFailCount) -> bool:
+    """Tell whether the count of a removed resource has the backoff of its stop."""
+    status, place = context.state.status, (expired.node, expired.name)
+    history, count = status.of(*place), status.fail_count(*place)
+    if expired.name in context.primitives or history is None or count is None:
+        return False
+    return bool(count.streak) and has_failed_stop(history)
 
 
 def _decided(context: DecisionContext) -> Iterator[ExpiredFailCount]:

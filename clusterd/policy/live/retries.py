@@ -6,7 +6,7 @@ See docs/explanation/failure-recovery.md.
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from clusterd.model.backoff import is_missing_software, is_ready_for_retry
+from clusterd.model.backoff import is_due, is_missing_software, is_ready_for_retry
 from clusterd.model.cluster import ClusterState
 from clusterd.model.constraint import Location, RuledLocation
 from clusterd.model.names import NodeName, ResourceName, history_name
@@ -16,6 +16,7 @@ from clusterd.model.score import INFINITY
 from clusterd.model.status import Operation, history_key
 from clusterd.policy.decide import Decision, decide
 from clusterd.policy.live.cib import to_cib
+from clusterd.policy.live.cib_failures import is_probe_set_aside
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.world.action import Action
@@ -51,7 +52,7 @@ def due_retries(context: DecisionContext) -> tuple[FailCount, ...]:
 
 
 def due_probes(context: DecisionContext) -> tuple[Operation, ...]:
-    """Return the probes to repeat on nodes where software was missing.
+    """Return the probes to repeat on nodes where software or settings were missing.
 
     They come from a trial run without those results. The real plan keeps the results,
     and with them the bans; otherwise it would move resources to such a node.
@@ -78,11 +79,7 @@ def due_probes(context: DecisionContext) -> tuple[Operation, ...]:
 def _due(context: DecisionContext) -> tuple[list[FailCount], list[FailCount]]:
     """Return the fail counts that are ready for another probe, and for a start."""
     state = context.state
-    ready = [
-        each
-        for each in state.status.fail_counts
-        if is_ready_for_retry(state.configuration, state.status, each)
-    ]
+    ready = [each for each in state.status.fail_counts if is_due(state, each)]
     if not ready or not state.has_quorum:
         return [], []
     instances: dict[ResourceName, list[Resource]] = {}
@@ -96,7 +93,11 @@ def _due(context: DecisionContext) -> tuple[list[FailCount], list[FailCount]]:
             continue
         if not known or any(each.blocked or not each.managed for each in known):
             continue
-        if is_missing_software(history.last):
+        if is_probe_set_aside(state, history):
+            probes.append(count)  # Also on a forbidden node: it holds up a failover.
+        elif not is_ready_for_retry(state, count):
+            continue
+        elif is_missing_software(history.last):
             probes += [count] if _is_allowed(context, known[0], count.node) else []
         elif node.avail and any(map(_has_no_node, known)):
             starts.append(count)

@@ -16,6 +16,7 @@ from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.live.placements import place_instances
 from clusterd.policy.live.retries import due_probes, due_retries
 from clusterd.policy.live.scoping import within_scope
+from clusterd.policy.live.stop_retries import due_stops
 from clusterd.policy.live.summary import fencing_reason, summarize
 from clusterd.policy.world.action import Action as Decided
 from clusterd.policy.world.node import Node
@@ -50,7 +51,7 @@ def build_transition(context: DecisionContext) -> Transition:
         summary=summarize(context, action_order, causes),
         recheck_wall=_recheck(context),
         retries=due_retries(context),
-        probes=due_probes(context),
+        probes=(*due_probes(context), *due_stops(context)),
         rollouts=context.state.status.rollouts,
     )
     if scope is None:

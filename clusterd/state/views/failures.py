@@ -39,7 +39,7 @@ def failures(state: Replicated, now_wall: float) -> tuple[Failure, ...]:
             each,
             state,
             deferred.get((each.node, history_name(each.instance)))
-            or next_attempt(state.configuration, state.status, each, now_wall),
+            or next_attempt(view, each),
         )
         for each in state.status.fail_counts
         if each.count

@@ -319,8 +319,14 @@ def _failure_hint(resource: Resource, failed: Failed) -> str:
     """Suggest a cleanup, unless the agent has rejected its configuration."""
     cleanup = f"clusterctl cleanup {resource.name}"
     found = (f for part in primitives_of(resource) for f in failed.get(part.name, ()))
-    if not any(f.result and f.result.code is ExitCode.NOT_CONFIGURED for f in found):
+    fatal = [f for f in found if f.result and f.result.code is ExitCode.NOT_CONFIGURED]
+    if not fatal:
         return cleanup
+    if any(each.outlook for each in fatal):
+        return (
+            "the cluster tries again by itself; check what the agent depends on, and"
+            " its parameters: clusterctl config edit"
+        )
     return (
         "correct the configuration: clusterctl config edit; if you correct a file on"
         f" the nodes instead: {cleanup}"

@@ -217,9 +217,8 @@ def test_retries_yield_to_pacemaker_settings(
             _configuration("cluster: {properties: {failure-retry: false}}\n" + CLONE),
             ERROR,
         ),
-        (_configuration(CLONE), replace(ERROR, status=6)),
     ],
-    ids=["explicit setting", "turned off", "not configured"],
+    ids=["explicit setting", "turned off"],
 )
 def test_final_start_failure_is_not_retried(
     configuration: Configuration, fault: AgentExited
@@ -230,18 +229,6 @@ def test_final_start_failure_is_not_retried(
     world.run(3.0)
 
     assert _runs(world, N2) == 1
-
-
-def test_failed_stop_is_not_retried() -> None:
-    world = three()
-    world.computers[N2].failing = {"start", "stop"}
-    world.configure(N1, _configuration(CLONE))
-    world.settle()
-    stops = _runs(world, N2, "stop")
-
-    world.run(3.0)
-
-    assert (_runs(world, N2), _runs(world, N2, "stop")) == (1, stops)
 
 
 @pytest.mark.long

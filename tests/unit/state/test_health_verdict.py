@@ -195,7 +195,7 @@ def test_retry_stays_failed_until_a_start_succeeds(rest: str, task: str) -> None
 @pytest.mark.parametrize(
     ("code", "hint"),
     [
-        (ExitCode.NOT_CONFIGURED, "correct the configuration: clusterctl config edit"),
+        (ExitCode.NOT_CONFIGURED, "the cluster tries again by itself"),
         (ExitCode.GENERIC_ERROR, "clusterctl cleanup app"),
     ],
 )

@@ -1,0 +1,74 @@
+"""Show the scheduler those failures differently that the cluster retries by itself.
+
+See docs/explanation/failure-recovery.md. Only the scheduler's input changes: the log's
+at-most-once check still reads the real results.
+"""
+
+from dataclasses import replace
+
+from clusterd.model.backoff import (
+    WIDER_RETRIES_FORMAT,
+    is_unconfigured_probe,
+    retries_enabled,
+)
+from clusterd.model.cluster import ClusterState
+from clusterd.model.membership import MemberState
+from clusterd.model.names import history_name
+from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.status import NodeHistory
+from clusterd.policy.live.cib_rollouts import with_histories, without_fatal_errors
+
+
+def with_passing_failures(state: ClusterState) -> ClusterState:
+    """Keep "not configured" to its node, and drop failed stops that are over."""
+    if state.log_format < WIDER_RETRIES_FORMAT:
+        return state
+    changed: dict[str, NodeHistory] = {}
+    for key, history in state.status.history.items():
+        if (failure := history.last_failure) is None:
+            continue
+        if failure.operation == "stop" and _has_stopped_since(history, failure):
+            # It would get the node fenced as soon as fencing becomes possible.
+            changed[key] = replace(history, last_failure=None)
+        elif is_probe_set_aside(state, history):
+            masked = replace(failure, code=ExitCode.BAD_ARGUMENTS)  # HIS-43, HIS-53
+            changed[key] = with_only_result(history, masked)
+        elif failure.code is ExitCode.NOT_CONFIGURED and retries_enabled(
+            state.configuration, history_name(history.instance)
+        ):
+            changed[key] = without_fatal_errors(history)
+    return with_histories(state, changed)
+
+
+def is_probe_set_aside(state: ClusterState, history: NodeHistory) -> bool:
+    """Tell whether a "not configured" probe is repeated instead of recovered from.
+
+    The recovery would restart an instance that is healthy on another node.
+    """
+    name = history_name(history.instance)
+    if not is_unconfigured_probe(history.last, state.log_format) or history.started:
+        return False
+    if history.failure != history.last or _is_changing(history):
+        return False
+    online = (e.name for e in state.members if e.state is MemberState.ONLINE)
+    others = filter(None, (state.status.of(node, name) for node in online))
+    return retries_enabled(state.configuration, name) and any(
+        each.started is not None
+        and each.last is not None
+        and each.failure is None
+        and not any(e.operation == "stop" for e in each.pending)
+        for each in others
+    )
+
+
+def with_only_result(history: NodeHistory, failure: OperationResult) -> NodeHistory:
+    """Return the history with `failure` in place of its current failure."""
+    return replace(history, last=failure, failure=failure, last_failure=failure)
+
+
+def _has_stopped_since(history: NodeHistory, failure: OperationResult) -> bool:
+    return failure not in (history.failure, history.last)
+
+
+def _is_changing(history: NodeHistory) -> bool:
+    return any(each.operation != "monitor" for each in history.pending)

@@ -1,0 +1,268 @@
+"""Failed stops and "not configured" are retried on the in-memory cluster."""
+
+from dataclasses import replace
+
+import pytest
+
+from clusterd.executor.inputs import AgentExited
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.command import CleanUp, Record, SetHold
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.results import record
+from clusterd.state.views.failures import describe_failure, failures
+from tests.unit.node.configured import apply, running
+from tests.unit.node.harness import N1, N2, N3, WALL, three
+from tests.unit.node.remote.site import R1, Site, compute_clone, placed
+
+NODES = (N1, N2, N3)
+UNCONFIGURED = AgentExited(run="", status=6, wall=0.0)
+ROUTE = """
+nodes: {{n1: {{}}, n2: {{}}, n3: {{}}}}
+resources:
+  route:
+    agent: ocf:test:Echo
+    operations: {{monitor: {{interval: 1s, {monitor}}}, stop: {{{stop}}}}}
+  ip: {{agent: ocf:test:Echo}}
+groups:
+  front: {{members: [route, ip]}}
+constraints:
+  location: [{{resource: front, node: n1, score: 10}}]
+{rest}
+"""
+
+
+def _route(monitor="", stop="", rest=""):
+    return ROUTE.format(monitor=monitor, stop=stop, rest=rest)
+
+
+def _break(world, *nodes, actions=("start", "stop", "monitor")):
+    for node in nodes:
+        for action in actions:
+            world.computers[node].faults["route", action] = UNCONFIGURED
+
+
+def _repair(world):
+    for computer in world.computers.values():
+        computer.faults.clear()
+
+
+def _nodes_of(world, name="route"):
+    return [node for node, each in world.computers.items() if name in each.active]
+
+
+def _runs(world, node, action):
+    calls = world.computers[node].executed
+    return sum((each.instance, each.action) == ("route", action) for each in calls)
+
+
+def _reported(world):
+    found = failures(world.state(N1), WALL + world.now)
+    return "; ".join(map(describe_failure, found))
+
+
+def _blocked(text):
+    """Return a cluster in which the monitor and the stop of `route` failed on n1."""
+    world = running(text)
+
+    def at_most_once():
+        assert len(_nodes_of(world)) <= 1
+
+    world.watch = at_most_once
+    _break(world, N1)
+    world.until(lambda: "stop failed" in _reported(world))
+    return world
+
+
+def test_failed_stop_is_repeated_and_the_group_moves_only_after_it_succeeds():
+    world = _blocked(_route())
+    first = _runs(world, N1, "stop")
+    assert "exit 6; the stop still fails" in _reported(world)
+    assert "next attempt in 2 s" in _reported(world)
+
+    world.until(lambda: "next attempt in 4 s" in _reported(world))
+    assert _runs(world, N1, "stop") == 2 * first
+    assert (_nodes_of(world), _nodes_of(world, "ip")) == ([N1], [])
+    _repair(world)
+
+    world.until(lambda: _nodes_of(world, "ip"))
+    assert _nodes_of(world) == _nodes_of(world, "ip") != [N1]
+
+
+def test_resource_returns_to_its_only_node_after_the_repeated_stop():
+    bans = "{resource: front, node: n2, score: -INFINITY}"
+    text = _route().replace("}]", f"}}, {bans}, {bans.replace('n2', 'n3')}]")
+    world = _blocked(text)
+
+    _repair(world)
+
+    world.until(lambda: _nodes_of(world, "ip") == [N1])
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        _route(stop="on-fail: block"),
+        _route(monitor="on-fail: stop"),
+        _route(rest="cluster: {properties: {failure-retry: false}}"),
+    ],
+    ids=["block", "final response to the monitor", "turned off"],
+)
+def test_failed_stop_is_left_to_the_operator_on_request(text):
+    world = _blocked(text)
+    stops = _runs(world, N1, "stop")
+    assert "next attempt" not in _reported(world)
+
+    world.run(3.0)
+
+    assert _runs(world, N1, "stop") == stops
+
+
+@pytest.mark.parametrize(
+    "hold",
+    [
+        Hold(kind=HoldKind.MAINTENANCE),
+        Hold(kind=HoldKind.MAINTENANCE, node=N1),
+        Hold(kind=HoldKind.MAINTENANCE, resource="front"),
+        None,
+    ],
+    ids=["cluster", "node", "group", "unmanaged"],
+)
+def test_failed_stop_is_not_repeated_in_maintenance(hold):
+    world = _blocked(_route())
+    if hold is None:
+        apply(
+            world,
+            _route().replace("  route:\n", "  route:\n    meta: {managed: false}\n"),
+        )
+    else:
+        world.request(N1, SetHold(hold=hold))
+    stops = _runs(world, N1, "stop")
+
+    world.run(5.0)
+
+    assert _runs(world, N1, "stop") == stops
+
+
+def test_failed_stop_of_a_removed_resource_is_repeated():
+    world = running(_route())
+    _break(world, N1, actions=["stop"])
+    apply(world, "resources: {other: {agent: ocf:test:Echo}}")
+    assert _nodes_of(world) == [N1]
+
+    _repair(world)
+
+    world.until(lambda: not _nodes_of(world))
+    world.until(lambda: not world.state(N1).status.fail_counts)
+
+
+def test_group_returns_after_every_node_has_reported_not_configured():
+    world = three()
+    _break(world, *NODES)
+    apply(world, _route())
+    world.run(2.0)
+    assert _nodes_of(world) == []
+
+    _repair(world)
+
+    world.until(lambda: _nodes_of(world, "ip"), 20.0)
+
+
+def test_not_configured_from_a_start_is_retried_on_every_node():
+    world = three()
+    _break(world, *NODES, actions=["start"])
+    apply(world, _route())
+    assert all(_runs(world, each, "start") for each in NODES)
+
+    _repair(world)
+
+    world.until(lambda: _nodes_of(world, "ip"))
+
+
+def _probed_without_configuration():
+    """Return a cluster in which n3 has come back and cannot probe `route`."""
+    world = running(_route())
+    _break(world, N3)
+    world.request(N1, CleanUp(node=N3))
+    world.until(lambda: "monitor failed on n3" in _reported(world))
+    return world
+
+
+def test_unconfigured_probe_is_repeated_and_stops_no_healthy_instance():
+    world = _probed_without_configuration()
+    world.until(lambda: "next attempt in 2 s" in _reported(world))
+
+    _repair(world)
+
+    world.until(lambda: not _reported(world))
+    assert [_runs(world, each, "stop") for each in NODES] == [0, 0, 0]
+
+
+def test_unconfigured_probe_holds_up_a_start_elsewhere_until_that_node_has_stopped():
+    world = _probed_without_configuration()
+
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1)))
+    world.run(3.0)
+    assert _nodes_of(world) == []
+    _repair(world)
+
+    world.until(lambda: _nodes_of(world, "ip") == [N2])
+
+
+def test_format_2_stores_no_backoff_for_a_failed_stop():
+    world = running(_route())
+    _break(world, N1)
+    states = []
+    world.watch = lambda: states.append(world.state(N2))
+    world.until(lambda: "stop failed" in _reported(world))
+    history = world.state(N1).status.of(N1, "route")
+    before = next(e for e in reversed(states) if e.status.of(N1, "route").pending)
+
+    after, _ = record(
+        replace(before, format=FORMAT_2), Record(results=(history.failure,))
+    )
+
+    assert after.status.fail_count(N1, "route").streak == 0
+
+
+def test_failed_stop_of_a_clone_instance_with_notifications_is_repeated():
+    clone = "clones: {routes: {resource: route, promotable: true, notify: true}}"
+    text = f"resources: {{route: {{agent: ocf:test:Echo}}}}\n{clone}"
+    world = running(text)
+    _break(world, N2, actions=["stop"])
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
+    world.until(lambda: "stop failed" in _reported(world))
+
+    _repair(world)
+
+    world.until(lambda: not world.computers[N2].active)
+    assert all(world.computers[each].active for each in (N1, N3))
+
+
+def test_failed_stop_on_a_remote_member_is_repeated():
+    plain = placed(compute_clone(), R1)
+    properties = replace(plain.properties, failure_retry=True)
+    site = Site(configuration=replace(plain, properties=properties))
+    remote = site.computers[R1]
+    remote.failing.add("stop")
+    site.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=R1)))
+    site.until(lambda: "stop failed" in _reported(site))
+
+    remote.failing.clear()
+
+    site.until(lambda: not remote.active)
+
+
+def test_node_is_not_fenced_later_for_a_stop_that_has_since_succeeded():
+    world = running(_route())
+    _break(world, N1, actions=["stop"])
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1)))
+    world.until(lambda: "stop failed" in _reported(world))
+    _repair(world)
+    world.until(lambda: _nodes_of(world, "ip"))
+
+    switch = (
+        "  switch: {agent: fence:fence_x, params: {pcmk_host_check: none}}\ngroups:"
+    )
+    apply(world, _route().replace("groups:", switch))
+
+    assert world.state(N1).fencings == ()

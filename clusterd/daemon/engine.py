@@ -115,7 +115,7 @@ class Engine(BaseEngine[NodeMachine]):
         self._disk = RaftStorage(
             store, self._on_saved, self._on_disk_error, paths.reserve()
         )
-        self.planner = PlannerClient(paths.transitions)
+        self.planner = PlannerClient(paths.transitions, log)
         self.agents = MetadataCache(paths.agents, self._agent_calls)
         self.fencing = FenceCalls(
             identity.name,

@@ -56,4 +56,5 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         timing=settings.timing.name,
         reachable_within=settings.timing.loss,
         stalled=facts.stalled,
+        overdue=facts.overdue,
     )

@@ -235,6 +235,18 @@ class OperationDocument(TypedDict):
     waits_for: NotRequired[str]
 
 
+class WaitDocument(TypedDict):
+    """Something that recovery is waiting for, on or about `node`.
+
+    `kind` is `planner`, `runner`, `guard`, `lease`, `confirmation`, `fencing`, `proxy`,
+    `probe` or `operation`; more may be added.
+    """
+
+    kind: str
+    node: str
+    text: str
+
+
 class FailureDocument(TypedDict):
     """A failed operation that has not been cleaned up or expired."""
 
@@ -254,6 +266,8 @@ class StatusDocument(TypedDict):
 
     `full_members`: present only on a remote member, which reports only its own part.
     These nodes know the whole cluster.
+
+    `waits`: present only while recovery is waiting for something.
     """
 
     cluster: str
@@ -278,6 +292,7 @@ class StatusDocument(TypedDict):
     protection: NotRequired[list[ProtectionDocument]]
     last_known: NotRequired[bool]
     full_members: NotRequired[list[str]]
+    waits: NotRequired[list[WaitDocument]]
 
 
 Verdict = Literal["ok", "warning", "error"]

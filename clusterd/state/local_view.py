@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clusterd.model.attribute import AttributeChange
+from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
 from clusterd.safety.timing import REMOTE
@@ -142,6 +143,8 @@ class LocalView:
     waiting: Obstacle | None = None
     stalled: frozenset[NodeName] = frozenset()
     """The members, this node included, that send heartbeats but get no log or view."""
+    overdue: Mapping[NodeName, frozenset[Helper]] = field(default_factory=dict)
+    """The helper processes that each member, this node included, is waiting for."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""

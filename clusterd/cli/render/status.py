@@ -32,6 +32,7 @@ from clusterd.state.documents import (
     NodeDocument,
     ProblemDocument,
     StatusDocument,
+    WaitDocument,
 )
 from clusterd.state.name_lists import abbreviate
 
@@ -42,6 +43,7 @@ _HEALTH_STYLES = {
     "UNKNOWN": Style.WARN,
 }
 _TITLE_WIDTH = 10
+_WAITS_MAX = 6
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,11 +60,13 @@ class StatusLayout:
 
 
 def render_status(document: StatusDocument, layout: StatusLayout) -> Lines:
-    """Render the header, problems, holds, nodes and resources."""
+    """Render the header, problems, waits, holds, nodes and resources."""
     parts: list[Lines] = [_header(document, layout)]
     if document["problems"]:
         notes = [_problem(each, document["now_wall"]) for each in document["problems"]]
         parts.append(_notes("PROBLEMS", notes, layout.width))
+    if waits := document.get("waits"):
+        parts.append(_notes("WAITING FOR", _waits(waits, layout), layout.width))
     if document["holds"]:
         parts.append(_notes("HOLDS", _holds(document, layout), layout.width))
     if not layout.only_problems:
@@ -204,6 +208,13 @@ def _problem(problem: ProblemDocument, now: float) -> _Note:
         "" if since is None or now - since < 1 else f", {format_span(now - since)} ago"
     )
     return _Note(sign, f"{problem['text']}{cause}{ago}", problem["next"])
+
+
+def _waits(waits: Sequence[WaitDocument], layout: StatusLayout) -> list[_Note]:
+    texts = [each["text"] for each in waits]
+    if not layout.is_wide and len(texts) > _WAITS_MAX + 1:
+        texts[_WAITS_MAX:] = [f"and {len(texts) - _WAITS_MAX} more"]
+    return [_Note(Span("-", Style.DIM), each, "") for each in texts]
 
 
 def _holds(document: StatusDocument, layout: StatusLayout) -> list[_Note]:

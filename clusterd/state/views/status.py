@@ -50,6 +50,7 @@ from clusterd.state.views.problems import STALE_AFTER, problems
 from clusterd.state.views.protection import protection_documents
 from clusterd.state.views.remote_status import as_remote_status, own_part
 from clusterd.state.views.resources import lacks_promoted, resource_document
+from clusterd.state.views.waits import wait_documents
 
 _NODE_STATES: dict[MemberState, NodeStateName] = {
     MemberState.PENDING: "pending",
@@ -84,7 +85,8 @@ def _status_document(
         )
         found += disk_problems(replicated)
         found.sort(key=lambda each: each["severity"] != "error")
-    return {
+    operations = operation_documents(replicated, now_wall)
+    document: StatusDocument = {
         "cluster": replicated.cluster,
         "node": local.node,
         "now_wall": now_wall,
@@ -106,10 +108,16 @@ def _status_document(
         "resources": resources,
         "problems": found,
         "failures": [failure_document(each) for each in failed],
-        "operations": operation_documents(replicated, now_wall),
+        "operations": operations,
         "protection": protection,
         "last_known": local.is_last_known,
     }
+    # Without quorum nothing recovers, and a problem says so.
+    if local.has_quorum and (
+        waits := wait_documents(replicated, local.overdue, operations)
+    ):
+        document["waits"] = waits
+    return document
 
 
 def resource_documents(state: Replicated, local: LocalView) -> list[ResourceDocument]:
@@ -199,12 +207,20 @@ def _is_down(
 
 
 def is_recovering(replicated: Replicated, local: LocalView) -> bool:
-    """Tell whether a transition, move, operation or node loss is in progress."""
+    """Tell whether a transition, move, operation or node loss is in progress.
+
+    So is the replacement of a helper process on a member that is online.
+    """
     return (
         bool(local.transition)
         or bool(replicated.status.moves)
         or any(each.pending for each in replicated.status.history.values())
         or any(each.state is MemberState.LOST for each in replicated.members)
+        or any(
+            member.state is MemberState.ONLINE
+            for name, helpers in local.overdue.items()
+            if helpers and (member := replicated.member(name))
+        )
     )
 
 

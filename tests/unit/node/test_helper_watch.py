@@ -1,9 +1,12 @@
-"""A planner or runner that new processes do not repair."""
+"""A planner or runner that new processes do not repair, and what `status` says."""
 
+from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import RunnerAttached, RunnerLost
 from clusterd.model.membership import MemberState
+from clusterd.model.resource import Release
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.effects import RequestPlan
+from clusterd.node.facts import local_view
 from clusterd.node.helper_watch import (
     PLAN_FAILURES_MAX,
     RUNNER_OUTAGE_MAX,
@@ -11,9 +14,10 @@ from clusterd.node.helper_watch import (
     PlannerWatch,
     RunnerWatch,
 )
-from clusterd.node.inputs import PlanFailed
+from clusterd.node.inputs import GuardStalled, PlanFailed
 from clusterd.state.command import SetHold
 from clusterd.state.replicated import Replicated
+from clusterd.state.views.status import status_document
 from tests.unit.node.harness import WALL, three_with_vip
 
 
@@ -36,13 +40,26 @@ def _drain(world, node):
     world.request(node, SetHold(hold=hold))
 
 
-def test_repeated_planner_failures_move_the_role():
+def _status(world, node):
+    machine = world.machine(node)
+    view = local_view(machine.facts(world.now), machine.state, machine.settings)
+    return status_document(machine.state, view, WALL + world.now)
+
+
+def _waits(world, node):
+    return [(e["kind"], e["node"]) for e in _status(world, node).get("waits", ())]
+
+
+def test_every_node_names_a_late_plan_and_repeated_failures_move_the_role():
     world = three_with_vip()
     (holder,), leader = world.holders(), world.leader()
     requests = _withhold(world, leader, RequestPlan)
     _drain(world, holder)
     world.run(2.0)
 
+    for node in world.computers:
+        assert _waits(world, node) == [("planner", leader)]
+        assert _status(world, node)["activity"] == "recovering"
     for _ in range(PLAN_FAILURES_MAX):
         assert world.leader() == leader
         number = requests[-1].correlation_id
@@ -52,6 +69,7 @@ def test_repeated_planner_failures_move_the_role():
     world.run(1.0)
 
     assert world.leader() != leader
+    assert [_waits(world, node) for node in world.computers] == [[], [], []]
 
 
 def test_handovers_become_rarer_until_a_plan_succeeds():
@@ -79,6 +97,7 @@ def test_node_without_a_runner_gives_up_its_resources_and_returns_with_one():
     _drain(world, holder)
     world.run(2.0)
 
+    assert _waits(world, other) == [("runner", holder), ("operation", holder)]
     assert world.holders() == [holder]
     world.until(lambda: world.holders() not in ([], [holder]), RUNNER_OUTAGE_MAX + 10)
     world.run(3.0)
@@ -87,6 +106,7 @@ def test_node_without_a_runner_gives_up_its_resources_and_returns_with_one():
     world.feed(holder, RunnerAttached(boot="another"))
     world.run(RUNNER_PROBATION + 3.0)
     assert world.state(other).member(holder).state is MemberState.ONLINE
+    assert _waits(world, other) == []
 
 
 def test_outage_continues_through_new_runners_but_not_through_a_slow_one():
@@ -97,3 +117,30 @@ def test_outage_continues_through_new_runners_but_not_through_a_slow_one():
             watch.on_lost(10.0 * number + 4.0)
 
         assert watch.is_exhausted(10.0 * len(boots)) is is_exhausted
+
+
+def test_status_names_the_lease_and_then_the_probes_of_the_returning_node():
+    world = three_with_vip(Release.PROCESS)
+    (holder,) = world.holders()
+    other = next(each for each in world.computers if each != holder)
+    world.kill(holder)
+    world.until(lambda: _waits(world, other) == [("lease", holder)])
+    world.until(lambda: not _waits(world, other))
+
+    _withhold(world, holder, RunAgent)
+    world.start(holder)
+    world.until(lambda: _waits(world, other) == [("probe", holder)])
+
+    assert _status(world, other)["waits"][0]["text"] == f"the probe of vip on {holder}"
+
+
+def test_status_names_a_stalled_guard_and_the_proof_that_class_fence_needs():
+    world = three_with_vip(Release.FENCE)
+    (holder,) = world.holders()
+    other = next(each for each in world.computers if each != holder)
+    world.computers[holder].is_guard_frozen = True
+
+    world.feed(holder, GuardStalled())
+    world.run(3.0)
+
+    assert _waits(world, other) == [("guard", holder), ("confirmation", holder)]

@@ -21,6 +21,12 @@ from clusterd.api.server import LocalServer
 from clusterd.api.web_server import WebServer
 from clusterd.daemon import journal
 from clusterd.daemon.api_backend import DaemonBackend
+from clusterd.daemon.exit_deadline import (
+    STOP_TIMEOUT,
+    THREADS_TIMEOUT,
+    cancel_exit,
+    exit_after,
+)
 from clusterd.daemon.http_server import HttpServer
 from clusterd.daemon.identity import IdentityFileError
 from clusterd.daemon.lifecycle import Lifecycle
@@ -102,7 +108,10 @@ def _run(options: argparse.Namespace, handover: Handover) -> None:
     try:
         for directory in (paths.data, paths.run):
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-        sys.exit(asyncio.run(_serve_until_exit(paths, options, handover)))
+        try:
+            sys.exit(asyncio.run(_serve_until_exit(paths, options, handover)))
+        finally:
+            cancel_exit()
     except (
         *(IdentityFileError, UnusableDataError, StorageError, NetworkError, OSError),
         NotAWitnessError,
@@ -134,6 +143,7 @@ async def _serve_until_exit(
     status = await serve(handover.api_socket)
     while status == _DISK_FULL:
         status = await serve(None, was_disk_full=True)
+    exit_after(THREADS_TIMEOUT, status)
     return status
 
 
@@ -193,10 +203,12 @@ async def _serve(
             reloader.cancel()
         elif not reloader.is_ready:
             notify("STOPPING=1")
+        exit_after(STOP_TIMEOUT, max(status, MUST_RESTART))
         await http_server.close()
         await web.close()
         await local.close()
         await lifecycle.stop()
+    cancel_exit()
     if api_socket := await reloader.hand_over():  # The successor has failed.
         return await _serve(paths, options, handover, terminated, api_socket)
     if status == CANNOT_RUN:

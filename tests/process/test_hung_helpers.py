@@ -1,4 +1,4 @@
-"""Real daemons recover from a frozen planner or runner without an operator."""
+"""Real daemons recover from a frozen planner or runner, and stop in time."""
 
 import os
 import signal
@@ -94,3 +94,13 @@ def test_stop_behind_a_frozen_runner_is_repeated_and_does_not_fail(nodes) -> Non
     other.wait("the move", lambda: _runs_app(other) and not _runs_app(holder))
     other.wait("a stable cluster", lambda: _is_stable(other))
     assert process_start_time(runner) is None
+
+
+def test_daemon_exits_although_a_thread_is_blocked(daemons) -> None:
+    node = daemons[0]
+    node.stop()
+    os.mkfifo(node.data / "files.json")  # Reading it blocks.
+    node.start()
+
+    assert node.stop() == 0
+    assert "stop-blocked" in node.log

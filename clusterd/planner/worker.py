@@ -103,7 +103,7 @@ async def _serve(channel: socket.socket, planned: Planned | None) -> None:
             assert isinstance(message, Job | Return), "what the daemon sends"
             backend.update(message.snapshot)
             if isinstance(message, Job):
-                group.create_task(_run_job(message, backend, writer))  # type: ignore[unused-awaitable]  # The group awaits it.
+                _ = group.create_task(_run_job(message, backend, writer))
             else:
                 backend.resolve(message)
 

@@ -8,6 +8,7 @@ from difflib import get_close_matches
 from clusterd.config.diagnostic import Code
 from clusterd.config.report import Report, list_choices, suggestion
 from clusterd.config.vip_addresses import bare_address
+from clusterd.model.address_agents import with_scoped_address
 from clusterd.model.agent import LINUX_HA_BRIDGE, AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params, possible_params
@@ -245,12 +246,20 @@ def _check_unique(
 ) -> None:
     """Warn if two resources share a parameter value that the agent marks unique."""
     claims: dict[tuple[str, str, tuple[str | None, ...]], ResourceName] = {}
+    # Without `nic`, a resource takes every copy of a link-local address for its own.
+    without_nic = {
+        bare_address(params["ip"])
+        for each in _host_primitives(configuration)
+        if "ip" in (params := plain_params(configuration, each)) and "nic" not in params
+    }
     for each in _host_primitives(configuration):
         agent_metadata = metadata.get(str(each.agent))
         groups = agent_metadata.unique_groups() if agent_metadata else {}
         params = plain_params(configuration, each) if groups else {}
         if "ip" in params:
             params = {**params, "ip": bare_address(params["ip"])}
+        if params.get("ip") not in without_nic:
+            params = dict(with_scoped_address(params))
         for group, names in groups.items():
             written = [name for name in names if name in params]
             if not written:

@@ -7,7 +7,9 @@ address is deleted before its elements are, so it is never present and unguarded
 An address is *expected* while a third-party agent may add or remove it. The filter has
 it before any interface does, and keeps it after the lease in case the agent is late.
 
-A resource owns its address on one interface. Copies on other interfaces are the host's.
+A resource owns its address on one interface. Copies on other interfaces are the host's,
+except that each copy of a link-local address can have its own resource. Addresses are
+therefore identified by their `address_key`.
 """
 
 import math
@@ -18,7 +20,14 @@ from typing import Protocol
 from clusterd.guard.host_network import HostNetwork
 from clusterd.host.guard_protocol import Expect, Hold
 from clusterd.host.reserved_addresses import reserved_reason
-from clusterd.netlink.addresses import Address, ConfiguredAddress, Removal
+from clusterd.netlink.addresses import (
+    Address,
+    ConfiguredAddress,
+    Removal,
+    address_key,
+    interface_name,
+    split_key,
+)
 from clusterd.netlink.route import FOREVER
 
 MIN_REMAINING_LEASE = 0.050
@@ -117,12 +126,12 @@ class LeasedAddresses:
 
     def holds(self, wanted: Hold) -> bool:
         """Return whether `hold` would change nothing."""
-        known = self._held.get(wanted.address.ip)
+        known = self._held.get(wanted.address.key)
         return (
             known is not None
             and known.resource == wanted.resource
             and _placement(known.address) == _placement(wanted.address)
-            and wanted.address.ip not in self._expected
+            and not expectations_of(wanted, self._expected)
         )
 
     def adopt(
@@ -134,7 +143,7 @@ class LeasedAddresses:
         present = self._present()
         for each in known:
             if (each.address.ip, each.address.nic) in present:
-                self._held[each.address.ip] = each
+                self._held[each.address.key] = each
         self._install(until)
         for each in self.held:
             self._extend(each, until)
@@ -144,7 +153,7 @@ class LeasedAddresses:
     def check(self, wanted: Hold, until: float) -> None:
         """Raise AddressRefusedError if `wanted` may not be held now."""
         self._check(wanted.address.ip, until)
-        known = self._held.get(wanted.address.ip)
+        known = self._held.get(wanted.address.key)
         if known and _placement(known.address) != _placement(wanted.address):
             raise AddressRefusedError(
                 f"{known.address.ip}/{known.address.prefix} is already in use on"
@@ -156,24 +165,24 @@ class LeasedAddresses:
 
         Raises AddressRefusedError.
         """
-        ip = request.ip
+        ip, key = request.ip, address_key(request.ip, interface_name(request.nic))
         self._check(ip, until)
-        self._expected[ip] = request.resource
+        self._expected[key] = request.resource
         try:
-            self._admit(ip, until)
+            self._admit(key, until)
         except OSError as error:
-            del self._expected[ip]
+            del self._expected[key]
             raise AddressRefusedError(
                 f"cannot add {ip} to the nftables filter: {error.strerror}"
             ) from None
         if self._host:
-            self._host.before_agent(ip, request.nic)
+            self._host.before_agent(key, request.nic)
 
     def release_expected(self) -> None:
         """Release all expected addresses; their agents have been killed."""
-        for ip in self.expected:
+        for key in self.expected:
             with suppress(OSError):
-                self.release(ip)
+                self.release(*split_key(key))
 
     def hold(self, wanted: Hold, until: float) -> None:
         """Add an address, or take over one that is up, until `until`.
@@ -181,28 +190,33 @@ class LeasedAddresses:
         Raises AddressRefusedError. The address is then gone, unless it was already up
         and is unchanged.
         """
-        address, ip = wanted.address, wanted.address.ip
-        is_ours = ip in self._held or ip in self._expected
-        self._held[ip] = wanted
+        address, key = wanted.address, wanted.address.key
+        expectations = expectations_of(wanted, self._expected)
+        is_ours = key in self._held or bool(expectations)
+        self._held[key] = wanted
         try:
             if self._host:
                 self._host.before_lease(address)
-            self._admit(ip, until)
+            self._admit(key, until)
             self._put(address, until)
             is_ours = True
             if self._host:
                 self._host.after_lease(address)
         except OSError as error:
             if is_ours:
-                self.release(ip)
+                self._release(key, "")
             else:
-                self._forget([ip], ())
+                self._forget([key], ())
             raise AddressRefusedError(
-                f"cannot add {ip}/{address.prefix} to {address.nic}: {error.strerror}"
+                f"cannot add {address.ip}/{address.prefix} to {address.nic}:"
+                f" {error.strerror}"
             ) from None
-        self._expected.pop(ip, None)
+        for each in expectations:
+            del self._expected[each]
+        if unscoped := expectations - {key}:
+            self._forget([*unscoped], ())
         if self._clock() >= until:
-            self.release(ip)
+            self._release(key, "")
             raise AddressRefusedError(
                 "this node's lease (permission to run resources) expired while the"
                 " address was being added"
@@ -211,12 +225,14 @@ class LeasedAddresses:
     def release(self, ip: str, nic: str = "") -> None:
         """Remove a resource's address if it is present. Raises OSError.
 
-        `nic` is used only if the interface is not known from `hold` or `expect`.
+        `nic` selects the copy of a link-local address; without it, all are removed. For
+        another address it is used only if `hold` or `expect` did not give one.
         """
-        held = self._held.get(ip)
-        removed = self._delete(ip, nic)
-        self._expected.pop(ip, None)
-        self._forget([ip], [held.address] if held else removed)
+        key = address_key(ip, interface_name(nic))
+        if not nic:
+            for each in [e for e in self._held if e.startswith(f"{ip}%")]:
+                self._release(each, "")
+        self._release(key, nic)
 
     def suspend(self, instances: Collection[str]) -> None:
         """Make the addresses of these instances permanent, and stop managing them.
@@ -224,22 +240,22 @@ class LeasedAddresses:
         No packet is lost. An address that cannot be made permanent stays held.
         """
         names = set(instances)
-        ips = [ip for ip, resource in self._expected.items() if resource in names]
-        ips = [ip for ip in ips if ip not in self._held]
+        keys = [key for key, resource in self._expected.items() if resource in names]
+        keys = [key for key in keys if key not in self._held]
         held = [each.address for each in self.held if each.resource in names]
         present = self._present() if held else set()
         for address in held:
             with suppress(OSError):
                 if (address.ip, address.nic) in present:  # Do not bring it back.
                     self._addresses.put(address, valid=FOREVER)
-                ips.append(address.ip)
-        for ip in ips:
-            self._held.pop(ip, None)
-            self._expected.pop(ip, None)
-            self._expiry.pop(ip, None)
-        self._withdraw(ips)
-        if self._host and ips:
-            self._host.suspend(ips)
+                keys.append(address.key)
+        for key in keys:
+            self._held.pop(key, None)
+            self._expected.pop(key, None)
+            self._expiry.pop(key, None)
+        self._withdraw(keys)
+        if self._host and keys:
+            self._host.suspend(keys)
 
     def renew(self, until: float) -> tuple[Hold, ...]:
         """Extend all addresses to `until`; return those that were lost."""
@@ -253,7 +269,7 @@ class LeasedAddresses:
             lost = tuple(each for each in self.held if not self._extend(each, until))
         for each in lost:
             with suppress(OSError):  # Otherwise its lifetime ends it.
-                self._delete(each.address.ip, "")
+                self._delete(each.address.key, "")
         self._forget_holds(lost)
         return lost
 
@@ -282,9 +298,9 @@ class LeasedAddresses:
                 gone.append(each)
             except OSError:
                 stuck.append(each)
-        for ip in self._expected:
+        for key in self._expected:
             with suppress(OSError):  # The kill pass for their agents retries.
-                self._delete(ip, "")
+                self._delete(key, "")
         self._forget_holds(gone)
         return tuple(stuck)
 
@@ -301,9 +317,16 @@ class LeasedAddresses:
         else:
             port = self._addresses.port
             ips = {each.ip for each in removals if each.port != port}
-            lost = self._missing([self._held[ip] for ip in ips & self._held.keys()])
+            held = self._held.values() if ips else ()
+            lost = self._missing([each for each in held if each.address.ip in ips])
         self._forget_holds(lost)
-        return tuple(each for each in lost if each.address.ip not in self._expected)
+        return tuple(each for each in lost if each.address.key not in self._expected)
+
+    def _release(self, key: str, nic: str) -> None:
+        held = self._held.get(key)
+        removed = self._delete(key, nic)
+        self._expected.pop(key, None)
+        self._forget([key], [held.address] if held else removed)
 
     def _check(self, ip: str, until: float) -> None:
         if self._host and self._host.is_reserved(ip):
@@ -328,17 +351,19 @@ class LeasedAddresses:
         present = self._present()
         return [e for e in held if (e.address.ip, e.address.nic) not in present]
 
-    def _delete(self, ip: str, nic: str) -> list[Address]:
-        """Delete the resource's copy of `ip`; return what was deleted."""
-        if ip in self._held:
-            nic = self._held[ip].address.nic
+    def _delete(self, key: str, nic: str) -> list[Address]:
+        """Delete the resource's copy of an address; return what was deleted."""
+        ip, own_nic = split_key(key)
+        nic = own_nic or nic
+        if key in self._held:
+            nic = self._held[key].address.nic
         elif self._host:
             if self._host.is_reserved(ip):
                 return []
-            nic = self._host.nic_of(ip) or nic
+            nic = self._host.nic_of(key) or nic
         found = self._addresses.locate(ip, nic)
         if self._host and found:
-            self._host.before_removal([ip], found)
+            self._host.before_removal([key], found)
         for each in found:
             self._addresses.delete(each.address)
         return [each.address for each in found]
@@ -346,34 +371,34 @@ class LeasedAddresses:
     def _forget_holds(self, lost: Collection[Hold]) -> None:
         if lost:
             addresses = [each.address for each in lost]
-            self._forget([each.ip for each in addresses], addresses)
+            self._forget([each.key for each in addresses], addresses)
 
-    def _forget(self, ips: list[str], removed: Collection[Address]) -> None:
+    def _forget(self, keys: list[str], removed: Collection[Address]) -> None:
         """Stop holding these addresses. Those still expected stay in the filter."""
-        for ip in ips:
-            self._held.pop(ip, None)
-            self._expiry.pop(ip, None)
-        done = [ip for ip in ips if ip not in self._expected]
+        for key in keys:
+            self._held.pop(key, None)
+            self._expiry.pop(key, None)
+        done = [key for key in keys if key not in self._expected]
         self._withdraw(done)
         if self._host:
             self._host.after_removal(removed, done)
 
-    def _withdraw(self, ips: list[str]) -> None:
-        if self._filter is not None and ips:
+    def _withdraw(self, keys: list[str]) -> None:
+        if self._filter is not None and keys:
             with suppress(OSError):  # The next renewal removes them.
-                self._filter.withdraw(ips)
+                self._filter.withdraw(keys)
 
     def _timed(self) -> list[str]:
         """Return the addresses that are certain to have a lifetime."""
-        return [ip for ip in self._held if ip not in self._expected]
+        return [key for key in self._held if key not in self._expected]
 
     def _install(self, until: float) -> None:
         if self._filter is not None:
             self._filter.install(self._timed(), until - self._clock(), self._expected)
 
-    def _admit(self, ip: str, until: float) -> None:
+    def _admit(self, key: str, until: float) -> None:
         if self._filter is not None:
-            timed, pinned = ([], [ip]) if ip in self._expected else ([ip], [])
+            timed, pinned = ([], [key]) if key in self._expected else ([key], [])
             if not self._filter.admit(timed, until - self._clock(), pinned):
                 self._install(until)
 
@@ -397,7 +422,7 @@ class LeasedAddresses:
 
     def _extend(self, held: Hold, until: float) -> bool:
         """Extend the lifetime of an address if needed; False if that fails."""
-        expiry = self._expiry.get(held.address.ip, 0.0)
+        expiry = self._expiry.get(held.address.key, 0.0)
         if self._filter is not None and until <= expiry < until + 1.0 + self._slack:
             return True  # The last extension already covers this renewal.
         try:
@@ -410,7 +435,7 @@ class LeasedAddresses:
     def _put(self, address: Address, until: float) -> None:
         """Set the lifetime of an address, again if the request was interrupted."""
         slack = self._slack
-        if self._expiry.pop(address.ip, None) is None:
+        if self._expiry.pop(address.key, None) is None:
             slack = len(self._expiry) % (slack + 1)  # Spread the first extensions.
         for _ in range(_ATTEMPTS):
             started = self._clock()
@@ -418,7 +443,7 @@ class LeasedAddresses:
             self._addresses.put(address, valid=valid)
             now = self._clock()
             if now - started < _MAX_REQUEST_TIME:
-                self._expiry[address.ip] = started + valid
+                self._expiry[address.key] = started + valid
                 return
             if now >= until:
                 return
@@ -439,6 +464,16 @@ class LeasedAddresses:
         """
         rounded = math.floor if self._filter is None else math.ceil
         return max(1, rounded(remaining))
+
+
+def expectations_of(wanted: Hold, expected: Mapping[str, str]) -> set[str]:
+    """Return the keys in `expected` that end when `wanted` is held.
+
+    The agent of a link-local address may have chosen the interface itself.
+    """
+    key, ip = wanted.address.key, wanted.address.ip
+    keys = {key, ip} if expected.get(ip) == wanted.resource else {key}
+    return {each for each in keys if each in expected}
 
 
 def _placement(address: Address) -> tuple[str, int]:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from clusterd.guard.addresses import AddressRefusedError
+from clusterd.guard.addresses import AddressRefusedError, expectations_of
 from clusterd.guard.release import KILL_RETRY_INTERVAL, Host, SessionRelease, Unreleased
 from clusterd.guard.state_file import GuardState
 from clusterd.host.guard_protocol import (
@@ -431,9 +431,10 @@ class LeaseEnforcer:
             self._try_save(self._save_state)
 
     def _save_state(self, *wanted: Hold) -> None:
-        held = {each.address.ip: each for each in (*self._addresses.held, *wanted)}
-        added = {each.address.ip for each in wanted}
-        expected = {k: v for k, v in self._addresses.expected.items() if k not in added}
+        held = {each.address.key: each for each in (*self._addresses.held, *wanted)}
+        known = self._addresses.expected
+        added = {key for each in wanted for key in expectations_of(each, known)}
+        expected = {key: name for key, name in known.items() if key not in added}
         release = None if self._is_release_reported else self._release
         self._store.save(
             GuardState(

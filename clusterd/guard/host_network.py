@@ -25,6 +25,7 @@ from clusterd.guard.routes import (
     RTMGRP_ROUTES,
     Route,
     RouteTable,
+    indexed_key,
 )
 from clusterd.host.files import write_atomically
 from clusterd.host.reserved_addresses import ReservedAddresses
@@ -37,6 +38,7 @@ from clusterd.netlink.addresses import (
     Removal,
     keep_secondaries,
     parse_address,
+    split_key,
     subnet,
 )
 from clusterd.netlink.messages import Message, NetlinkSocket
@@ -60,6 +62,7 @@ class HostNetwork:
     """Watches the kernel's network state on behalf of `LeasedAddresses`.
 
     Repairs are best effort and never raise: they must not delay the end of a lease.
+    An address is identified by its `address_key`.
     """
 
     def __init__(self, guard_socket: Path) -> None:
@@ -99,30 +102,31 @@ class HostNetwork:
         present = {(e.address.ip, e.address.nic): e for e in self._addresses.all()}
         for each in held:
             if found := present.get((each.ip, each.nic)):
-                self._managed.setdefault(each.ip, _Managed(each.nic))
+                self._managed.setdefault(each.key, _Managed(each.nic))
                 with suppress(OSError):  # An older guard did not do this.
                     self._make_expiry_harmless(each, found)
-        for ip in expected:
-            self._managed.setdefault(ip, _Managed(""))
+        for key in expected:
+            self._managed.setdefault(key, _Managed(split_key(key)[1]))
         gone = [
-            ip
-            for ip, managed in self._managed.items()
-            if (ip, managed.nic) not in present and ip not in expected
+            key
+            for key, managed in self._managed.items()
+            if (split_key(key)[0], managed.nic) not in present and key not in expected
         ]
         self.after_removal([e for e in held if (e.ip, e.nic) not in present], gone)
 
-    def nic_of(self, ip: str) -> str:
+    def nic_of(self, key: str) -> str:
         """Return the interface of a managed address, or "" if it is not known."""
-        return self._managed[ip].nic if ip in self._managed else ""
+        return self._managed[key].nic if key in self._managed else split_key(key)[1]
 
-    def before_agent(self, ip: str, nic: str) -> None:
+    def before_agent(self, key: str, nic: str) -> None:
         """Note the host's copies of an address before an agent may displace them."""
         self._read_events()
-        managed = self._managed.setdefault(ip, _Managed(nic))
+        managed = self._managed.setdefault(key, _Managed(nic))
         with suppress(OSError):
+            ip, own_nic = split_key(key)
             owned = self._addresses.locate(ip, managed.nic)
             managed.nic = owned[0].address.nic if owned else managed.nic
-            for each in self._addresses.find(ip):
+            for each in () if own_nic else self._addresses.find(ip):
                 is_known = each.address in managed.copies
                 if each.valid is None and each not in owned and not is_known:
                     managed.copies.append(each.address)
@@ -131,7 +135,7 @@ class HostNetwork:
     def before_lease(self, address: Address) -> None:
         """Prepare for an address that is about to be given a lifetime."""
         self._read_events()
-        self._managed.setdefault(address.ip, _Managed("")).nic = address.nic
+        self._managed.setdefault(address.key, _Managed("")).nic = address.nic
         self._save()
 
     def after_lease(self, address: Address) -> None:
@@ -140,22 +144,22 @@ class HostNetwork:
         for each in present:
             if each.address.nic == address.nic:
                 self._make_expiry_harmless(address, each)
-        managed = self._managed[address.ip]
+        managed = self._managed[address.key]
         remaining = {each.address for each in present}
         managed.copies = [each for each in managed.copies if each not in remaining]
         self._save()
 
-    def suspend(self, ips: Collection[str]) -> None:
+    def suspend(self, keys: Collection[str]) -> None:
         """Stop repairing routes for these addresses; remember the displaced copies."""
-        for ip in ips:
-            if ip in self._managed and not self._managed[ip].copies:
-                del self._managed[ip]
+        for key in keys:
+            if key in self._managed and not self._managed[key].copies:
+                del self._managed[key]
         self._save()
 
     def before_removal(
-        self, ips: Collection[str], present: Collection[ConfiguredAddress] = ()
+        self, keys: Collection[str], present: Collection[ConfiguredAddress] = ()
     ) -> None:
-        """Take `ips` out of IPv4 routes before the guard deletes them.
+        """Take addresses out of IPv4 routes before the guard deletes them.
 
         `present`: those that may not have been through `after_lease`.
         """
@@ -163,18 +167,20 @@ class HostNetwork:
         for each in present:
             with suppress(OSError):
                 keep_secondaries(each)
-        routes = self._routes.with_source(ips)
+        routes = self._routes.with_source(keys)
         routes = [each for each in routes if each.family == socket.AF_INET]
         self._detach(routes)
         self._routes.discard(routes)
 
-    def after_removal(self, removed: Collection[Address], ips: Collection[str]) -> None:
-        """Delete the prefix routes of `removed`, and stop managing `ips`."""
+    def after_removal(
+        self, removed: Collection[Address], keys: Collection[str]
+    ) -> None:
+        """Delete the prefix routes of `removed`, and stop managing `keys`."""
         self._read_events()
         with suppress(OSError):
             self._delete_prefix_routes(removed)
-        for ip in ips:
-            for copy in self._managed.pop(ip, _Managed("")).copies:
+        for key in keys:
+            for copy in self._managed.pop(key, _Managed("")).copies:
                 with suppress(OSError):
                     self._addresses.restore(copy)
         self._save()
@@ -222,38 +228,39 @@ class HostNetwork:
             ip, index = parse_address(event.body)
             if self._removals is not None:
                 self._removals.append(Removal(ip=ip, port=event.port))
-            routes = self._routes.with_source({ip})
-            if routes and ip not in self._managed:
+            key = indexed_key(ip, index)
+            routes = self._routes.with_source({key})
+            if routes and key not in self._managed:
                 with suppress(OSError):
-                    if not self._addresses.find(ip):
+                    if key != ip or not self._addresses.find(ip):
                         self._routes.discard(routes)
-            elif routes and self._is_managed_copy(ip, index):
+            elif routes and self._is_managed_copy(key, index):
                 self._routes.discard(routes)
                 orphans += routes
         return set()
 
-    def _is_managed_copy(self, ip: str, index: int) -> bool:
+    def _is_managed_copy(self, key: str, index: int) -> bool:
         try:
             name = socket.if_indextoname(index)
         except OSError:  # The interface was deleted with its addresses.
             return True
-        nic = self._managed[ip].nic
+        nic = self._managed[key].nic
         return name == nic if nic else name != LOOPBACK
 
     def _resynchronize(self, routes: list[Route]) -> None:
         """Repair those of `routes` whose source is gone, and reload the mirror."""
         with suppress(OSError):
-            sources = {route.source for route in routes}
+            sources = {route.source_key: route.source for route in routes}
             locate = self._addresses.locate
-            gone = {ip for ip in sources if not locate(ip, self.nic_of(ip))}
-            orphans = [route for route in routes if route.source in gone]
+            gone = {k for k, ip in sources.items() if not locate(ip, self.nic_of(k))}
+            orphans = [route for route in routes if route.source_key in gone]
             self._routes.discard(orphans)
             self._detach(orphans)
             self._routes.reload()
 
     def _detach(self, routes: list[Route]) -> None:
         """Make these routes independent of their source addresses."""
-        ipv6 = {each.source for each in routes if each.family == socket.AF_INET6}
+        ipv6 = {each.source_key for each in routes if each.family == socket.AF_INET6}
         if ipv6:
             with suppress(OSError):
                 self._routes.clear_ipv6_sources(ipv6)
@@ -291,14 +298,14 @@ class HostNetwork:
 
     def _save(self) -> None:
         routes = self._routes.with_source(self._managed)
-        sources = {route.source for route in routes}
+        sources = {route.source_key for route in routes}
         content = {
             "boot": self._boot,
             "routes": [route.body.hex() for route in routes],
             "addresses": {
-                ip: asdict(managed)
-                for ip, managed in self._managed.items()
-                if managed.copies or ip in sources
+                key: asdict(managed)
+                for key, managed in self._managed.items()
+                if managed.copies or key in sources
             },
         }
         encoded = json.dumps(content).encode()

@@ -14,8 +14,9 @@ import errno
 import socket
 import struct
 from collections.abc import Container, Iterable
+from contextlib import suppress
 
-from clusterd.netlink.addresses import Address, packed, subnet
+from clusterd.netlink.addresses import Address, address_key, packed, subnet
 from clusterd.netlink.messages import (
     NLM_F_APPEND,
     NLM_F_CREATE,
@@ -48,6 +49,14 @@ _IFLA_MASTER, _IFLA_LINKINFO = 10, 18
 _IFLA_INFO_KIND, _IFLA_INFO_DATA, _IFLA_VRF_TABLE = 1, 2, 1
 
 
+def indexed_key(ip: str, index: int) -> str:
+    """Return the `address_key` of `ip` on the interface with this index."""
+    if ip.startswith("fe"):  # Saves the system call for most addresses.
+        with suppress(OSError):
+            return address_key(ip, socket.if_indextoname(index))
+    return ip
+
+
 class Route:
     """A route as the kernel reported it; `body` is the netlink payload."""
 
@@ -72,6 +81,11 @@ class Route:
         """The preferred source address, or ""."""
         raw = self._attributes.get(_RTA_PREFSRC)
         return socket.inet_ntop(self.family, raw) if raw else ""
+
+    @property
+    def source_key(self) -> str:
+        """The `address_key` of the source; a link-local one is on the route's link."""
+        return indexed_key(self.source, self.interface)
 
     @property
     def interface(self) -> int:
@@ -147,12 +161,12 @@ class RouteTable:
             known.insert(len(known) if event.flags & NLM_F_APPEND else 0, route)
         if known:
             self._routes[route.key] = known
-        return {each.source for each in (route, *gone)}
+        return {each.source_key for each in (route, *gone)}
 
-    def with_source(self, ips: Container[str]) -> list[Route]:
+    def with_source(self, keys: Container[str]) -> list[Route]:
         """Return the routes that name one of these addresses as their source."""
         every = (route for routes in self._routes.values() for route in routes)
-        return [route for route in every if route.source in ips]
+        return [route for route in every if route.source_key in keys]
 
     def discard(self, routes: Iterable[Route]) -> None:
         """Drop routes from the mirror; the kernel does not report all deletions."""
@@ -166,7 +180,7 @@ class RouteTable:
         every = (route for routes in self._routes.values() for route in routes)
         gone = [route for route in every if route.interface == index]
         self.discard(gone)
-        return {route.source for route in gone}
+        return {route.source_key for route in gone}
 
     def replace_source(self, route: Route, source: str) -> None:
         """Give an IPv4 route another source or none, whether or not it still exists.
@@ -182,10 +196,10 @@ class RouteTable:
         finally:
             self._delete(route.request(route.source))
 
-    def clear_ipv6_sources(self, ips: Container[str]) -> None:
+    def clear_ipv6_sources(self, keys: Container[str]) -> None:
         """Clear these sources where the kernel has left them in IPv6 routes."""
         for route in self._dump(socket.AF_INET6):
-            if route.source in ips:
+            if route.source_key in keys:
                 self._netlink.request(RTM_NEWROUTE, NLM_F_REPLACE, route.request(""))
 
     def add_prefix_route(self, address: Address) -> None:

@@ -24,6 +24,7 @@ from clusterd.host.guard_protocol import (
     parse_stops,
     stops_object,
 )
+from clusterd.netlink.addresses import split_key
 
 _DEADLINE = struct.Struct("=d")
 _BOOT = Path("/proc/sys/kernel/random/boot_id")
@@ -76,7 +77,8 @@ class StateFile:
         content = {
             "boot": self._boot,
             "held": [hold_object(each) for each in state.held],
-            "expected": dict(state.expected),
+            # An older guard cannot read a key with an interface.
+            "expected": {split_key(k)[0]: name for k, name in state.expected.items()},
             "exclusive": dict(state.lease.exclusive),
             "session": state.lease.session,
             "forfeited": state.forfeited,
@@ -85,6 +87,8 @@ class StateFile:
             "needs_reset": state.needs_reset,
             "watchdog": state.watchdog,
         }
+        if content["expected"] != state.expected:
+            content["expected_keys"] = dict(state.expected)
         if (left := state.unreleased) is not None:
             content["unreleased"] = {
                 "ended": left.ended,
@@ -117,7 +121,7 @@ class StateFile:
             )
         return GuardState(
             held=tuple(held),
-            expected=dict(content.get("expected", {})),
+            expected=dict(content.get("expected_keys") or content.get("expected", {})),
             lease=Lease(
                 until=until,
                 session=int(content["session"]),

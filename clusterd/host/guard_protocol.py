@@ -31,7 +31,7 @@ from pathlib import Path
 from typing import TypeAlias
 
 from clusterd.model.protection import StopStep
-from clusterd.netlink.addresses import Address, canonical
+from clusterd.netlink.addresses import Address, canonical, split_key
 
 MAX_DATAGRAM_BYTES = 60_000
 """The largest message that is sent inline."""
@@ -111,7 +111,12 @@ class Release:
     resource: str
     ip: str
     nic: str = ""
-    """Where to look if the guard does not hold the address; as in `Expect`."""
+    """Where to look if the guard does not hold the address; as in `Expect`.
+
+    It also selects the copy of a link-local address. An older guard ignores that and
+    removes the copy that it holds. While another copy has a lifetime, the sender must
+    therefore write the address as `IP%NIC`, which such a guard refuses.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -266,7 +271,9 @@ def _parse_address_request(found: JsonObject) -> Hold | Expect | Release:
     resource = _parse_string(found, "resource")
     nic = _parse_string(found, "nic") if found.get("nic") else ""
     if found["verb"] == "release":
-        return Release(resource=resource, ip=_parse_ip(found), nic=nic)
+        ip, own_nic = split_key(_parse_string(found, "address"))
+        ip = _parse_ip({"address": ip})
+        return Release(resource=resource, ip=ip, nic=own_nic or nic)
     session = (
         _parse_integer(found["session"], "session") if "session" in found else None
     )

@@ -1,5 +1,8 @@
 """List the resource agents that manage an IP address, and their address parameters."""
 
+from collections.abc import Mapping
+from ipaddress import IPv6Address
+
 _THIRD_PARTY_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 
 
@@ -11,3 +14,19 @@ def address_parameter(provider: str, agent_type: str) -> str:
     if (provider, agent_type) == ("clusterd", "VIP"):
         return "ip"
     return _THIRD_PARTY_PARAMETERS.get(agent_type, "")
+
+
+def with_scoped_address(params: Mapping[str, str]) -> Mapping[str, str]:
+    """Return the parameters with a link-local IPv6 address written as `IP%NIC`.
+
+    Such an address belongs to its interface, so the result is what must be unique.
+    """
+    nic = params.get("nic", "").partition(":")[0].strip()
+    for name in ("ip", "ipv6addr") if nic else ():
+        try:
+            ip = IPv6Address(params.get(name, "").partition("/")[0].strip())
+        except ValueError:
+            continue
+        if ip.is_link_local:
+            return {**params, name: f"{ip}%{nic}"}
+    return params

@@ -31,6 +31,7 @@ from clusterd.netlink.route import (
     encode_address,
     encode_new_address,
     format_ip,
+    is_link_local,
 )
 
 RTMGRP_ADDRESSES = 0x10 | 0x100
@@ -59,6 +60,11 @@ class Address:
     def family(self) -> socket.AddressFamily:
         """AF_INET or AF_INET6."""
         return family_of(self.ip)
+
+    @property
+    def key(self) -> str:
+        """What identifies the address on this host; see `address_key`."""
+        return address_key(self.ip, self.nic)
 
     def covers(self, ip: str) -> bool:
         """Return whether `ip` lies in this address's subnet."""
@@ -107,6 +113,28 @@ def packed(ip: str) -> bytes:
 def canonical(ip: str) -> str:
     """Return the canonical form of `ip`; ValueError if it is not an address."""
     return socket.inet_ntop(family_of(ip), packed(ip))
+
+
+def address_key(ip: str, nic: str) -> str:
+    """Return `IP%NIC` for a link-local address on a known interface, otherwise `ip`.
+
+    The same link-local address on two interfaces is two addresses (RFC 4007).
+    """
+    is_scoped = nic and ip.startswith("fe") and is_link_local(packed(ip))
+    return f"{ip}%{nic}" if is_scoped else ip
+
+
+def split_key(key: str) -> tuple[str, str]:
+    """Return the IP address in an `address_key`, and its interface or ""."""
+    ip, _, nic = key.partition("%")
+    return ip, nic
+
+
+def interface_name(nic: str) -> str:
+    """Return the name of an interface, given that or an alternative name."""
+    with suppress(OSError):
+        return socket.if_indextoname(socket.if_nametoindex(nic)) if nic else ""
+    return nic
 
 
 def subnet(ip: str, prefix: int) -> bytes:
@@ -177,8 +205,7 @@ class AddressManager:
         """
         found = self.find(ip)
         if nic:
-            with suppress(OSError):  # The parameter may be an alternative name.
-                nic = socket.if_indextoname(socket.if_nametoindex(nic))
+            nic = interface_name(nic)
             return [each for each in found if each.address.nic == nic]
         elsewhere = [each for each in found if each.address.nic != LOOPBACK]
         if elsewhere or not found:

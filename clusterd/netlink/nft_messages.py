@@ -26,8 +26,9 @@ _SUBSYSTEM = 10 << 8
 _BATCH_BEGIN, _BATCH_END = 0x10, 0x11
 _NESTED = 0x8000
 _SET_HAS_TIMEOUT = 0x10
-_REGISTER, _VERDICT_REGISTER = 1, 0
-_META_L4PROTO = 16
+_VERDICT_REGISTER, _REGISTER, _NEXT_REGISTER = 0, 1, 2
+"""Each holds 16 bytes; a longer key continues in the next."""
+_META_IIFNAME, _META_OIFNAME, _META_L4PROTO = 6, 7, 16
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,6 +125,12 @@ def load(header: int, offset: int, length: int) -> bytes:
 def load_protocol() -> bytes:
     """Return the expression that loads the transport protocol, as one byte."""
     return _expression("meta", _number(1, _REGISTER), _number(2, _META_L4PROTO))
+
+
+def append_interface(*, is_incoming: bool) -> bytes:
+    """Return the expression that appends the interface's name to a 16-byte value."""
+    key = _META_IIFNAME if is_incoming else _META_OIFNAME
+    return _expression("meta", _number(1, _NEXT_REGISTER), _number(2, key))
 
 
 def mask(bits: bytes) -> bytes:

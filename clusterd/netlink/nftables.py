@@ -5,6 +5,9 @@ There are three tables named `clusterd` (families ip, ip6, arp), each with two s
 valid, with a timeout in milliseconds. Packets of an address that is guarded and not
 leased are dropped, so the kernel silences it on time whatever happens to the guard.
 
+A link-local address belongs to one interface. Table ip6 has a second pair of sets for
+those, `guarded_links` and `leased_links`, whose elements include the interface's name.
+
 Packets to the address are dropped in prerouting, before conntrack and NAT; packets from
 it in postrouting, after NAT. That includes IPv6 neighbour advertisements, whose source
 is the advertised address. ARP requests for it and ARP packets that claim it are dropped
@@ -20,10 +23,10 @@ Sources: linux/netfilter/nf_tables.h, nfnetlink.h; RFC 826; RFC 4861.
 import errno
 import struct
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from clusterd.netlink import nft_messages as nft
-from clusterd.netlink.addresses import packed
+from clusterd.netlink.addresses import packed, split_key
 from clusterd.netlink.messages import NetlinkSocket, attribute
 
 TABLE = "clusterd"
@@ -36,7 +39,10 @@ it within 4 s: 1 s from rounding up, 2 s with many addresses, 1 s of kernel dela
 _ELEMENTS_PER_MESSAGE = 1000
 """The list of elements is one attribute, and an attribute holds less than 64 KiB."""
 
-_TYPE_IPV4_ADDR, _TYPE_IPV6_ADDR = 7, 8  # How `nft list` shows the elements.
+# How `nft list` shows the elements. A concatenation has six bits for each type.
+_TYPE_IPV4_ADDR, _TYPE_IPV6_ADDR, _TYPE_IFNAME = 7, 8, 41
+_IFNAMSIZ = 16
+_SETS = ("guarded", "leased")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,13 +62,19 @@ class _Hook:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Layout:
-    """The family, key type, chains and matches of one of the three tables."""
+    """The family, key type, chains and matches of one pair of sets."""
 
     family: int
     key_type: int
     key_bytes: int
     hooks: tuple[_Hook, ...]
     matches: tuple[_Match, ...]
+    has_interface: bool = False
+    """A key ends with the name of an interface."""
+
+    def set_name(self, name: str) -> str:
+        """Return this layout's name for the set `guarded` or `leased`."""
+        return f"{name}_links" if self.has_interface else name
 
 
 _FIRST, _LAST = -300, 300  # Before conntrack (-200) and NAT; after NAT (100).
@@ -95,7 +107,14 @@ _IPV6 = _Layout(
     hooks=_ROUTED,
     matches=(_Match(chain="before", offset=24), _Match(chain="after", offset=8)),
 )
-_LAYOUTS = (_IPV4, _ARP, _IPV6)
+_LINK_LOCAL = replace(
+    _IPV6,
+    key_type=_TYPE_IPV6_ADDR << 6 | _TYPE_IFNAME,
+    key_bytes=16 + _IFNAMSIZ,
+    has_interface=True,
+)
+_LAYOUTS = (_IPV4, _ARP, _IPV6, _LINK_LOCAL)
+_FAMILIES = tuple(dict.fromkeys(each.family for each in _LAYOUTS))
 
 
 class LeaseFilter:
@@ -104,6 +123,8 @@ class LeaseFilter:
     `ips` have a lifetime in the kernel. `pinned` addresses may have none, because an
     agent adds them, so they stay guarded until they are withdrawn. `seconds` is the
     remaining lease; with zero or less the addresses are guarded and silent.
+
+    An address is given as its `address_key`.
     """
 
     def __init__(self, *, table: str = TABLE) -> None:
@@ -111,10 +132,13 @@ class LeaseFilter:
         self._netlink = NetlinkSocket(nft.NETLINK_NETFILTER)
         self._flushes = [
             nft.request(
-                layout.family, nft.DELSETELEM, nft.text(1, table), nft.text(2, name)
+                layout.family,
+                nft.DELSETELEM,
+                nft.text(1, table),
+                nft.text(2, layout.set_name(name)),
             )
             for layout in _LAYOUTS
-            for name in ("guarded", "leased")
+            for name in _SETS
         ]
 
     def close(self) -> None:
@@ -124,25 +148,17 @@ class LeaseFilter:
     def probe(self) -> None:
         """Raise NetlinkError unless the kernel supports all the features used here."""
         trial = f"{self._table}_probe"
-        requests: list[nft.Request] = []
-        for layout in _LAYOUTS:
-            requests += [
-                *_build(layout, trial),
-                nft.table_request(layout.family, trial, nft.DELTABLE),
-            ]
-        nft.commit(self._netlink, requests)
+        nft.commit(self._netlink, [*_build(trial), *_tables(trial, nft.DELTABLE)])
 
     def install(
         self, ips: Collection[str], seconds: float, pinned: Collection[str] = ()
     ) -> None:
         """Rebuild the tables with exactly these addresses, without a gap."""
-        requests: list[nft.Request] = []
-        for layout in _LAYOUTS:
-            requests += [
-                nft.table_request(layout.family, self._table, nft.NEWTABLE),
-                nft.table_request(layout.family, self._table, nft.DELTABLE),
-                *_build(layout, self._table),
-            ]
+        requests = [
+            *_tables(self._table, nft.NEWTABLE),
+            *_tables(self._table, nft.DELTABLE),
+            *_build(self._table),
+        ]
         nft.commit(self._netlink, [*requests, *self._additions(ips, seconds, pinned)])
 
     def renew(
@@ -200,7 +216,7 @@ class LeaseFilter:
             fitting = [head + key for key in keys if len(key) == layout.key_bytes]
             for start in range(0, len(fitting), _ELEMENTS_PER_MESSAGE):
                 elements = b"".join(fitting[start : start + _ELEMENTS_PER_MESSAGE])
-                names = nft.text(1, self._table) + nft.text(2, name)
+                names = nft.text(1, self._table) + nft.text(2, layout.set_name(name))
                 yield nft.request(layout.family, kind, names, nft.nested(3, elements))
 
     def _update(self, requests: "list[nft.Request]") -> bool:
@@ -215,33 +231,45 @@ class LeaseFilter:
 
 
 def _keys(ips: Iterable[str]) -> list[bytes]:
-    return [packed(ip) for ip in dict.fromkeys(ips)]
+    return [_key(*split_key(each)) for each in dict.fromkeys(ips)]
 
 
-def _build(layout: _Layout, table: str) -> list[nft.Request]:
-    """Return the requests that create one complete table."""
-    return [
-        nft.table_request(layout.family, table, nft.NEWTABLE),
-        nft.set_request(
-            layout.family, table, "guarded", layout.key_type, layout.key_bytes
-        ),
-        nft.set_request(
-            layout.family, table, "leased", layout.key_type, layout.key_bytes
-        ),
-        *(
-            nft.chain_request(
-                layout.family, table, hook.chain, hook.number, hook.priority
+def _key(ip: str, nic: str) -> bytes:
+    if not nic:
+        return packed(ip)
+    return packed(ip) + nic.encode()[: _IFNAMSIZ - 1].ljust(_IFNAMSIZ, b"\0")
+
+
+def _tables(table: str, kind: int) -> list[nft.Request]:
+    return [nft.table_request(family, table, kind) for family in _FAMILIES]
+
+
+def _build(table: str) -> list[nft.Request]:
+    """Return the requests that create the complete tables."""
+    requests = _tables(table, nft.NEWTABLE)
+    for family, hooks in {each.family: each.hooks for each in _LAYOUTS}.items():
+        requests += [
+            nft.chain_request(family, table, each.chain, each.number, each.priority)
+            for each in hooks
+        ]
+    for layout in _LAYOUTS:
+        requests += [
+            nft.set_request(
+                layout.family, table, name, layout.key_type, layout.key_bytes
             )
-            for hook in layout.hooks
-        ),
-        *(_rule_request(layout, table, match) for match in layout.matches),
-    ]
+            for name in map(layout.set_name, _SETS)
+        ]
+        requests += [_rule_request(layout, table, each) for each in layout.matches]
+    return requests
 
 
 def _rule_request(layout: _Layout, table: str, match: _Match) -> nft.Request:
-    conditions = [
-        nft.load(nft.NETWORK_HEADER, match.offset, layout.key_bytes),
-        nft.lookup("guarded"),
-        nft.lookup("leased", invert=True),
+    address_bytes = layout.key_bytes - _IFNAMSIZ * layout.has_interface
+    conditions = [nft.load(nft.NETWORK_HEADER, match.offset, address_bytes)]
+    if layout.has_interface:
+        conditions.append(nft.append_interface(is_incoming=match.chain == "before"))
+    conditions += [
+        nft.lookup(layout.set_name("guarded")),
+        nft.lookup(layout.set_name("leased"), invert=True),
     ]
     return nft.drop_rule_request(layout.family, table, match.chain, conditions)

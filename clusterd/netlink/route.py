@@ -336,6 +336,14 @@ def family_of(ip: bytes) -> int:
     return _socket.AF_INET if len(ip) == 4 else _socket.AF_INET6
 
 
+def is_link_local(ip: bytes) -> bool:
+    """Return whether an address is in fe80::/10, and so belongs to one interface.
+
+    IPv4's 169.254.0.0/16 does not: Linux answers for it on every interface.
+    """
+    return len(ip) == 16 and ip[0] == 0xFE and ip[1] & 0xC0 == 0x80
+
+
 def parse_ip(text: str) -> bytes:
     """Pack an IPv4 or IPv6 address; raise ValueError if it is invalid."""
     family = _socket.AF_INET6 if ":" in text else _socket.AF_INET

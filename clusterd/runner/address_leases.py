@@ -28,7 +28,12 @@ from clusterd.host.guard_protocol import (
 )
 from clusterd.host.reserved_addresses import ReservedAddresses, reserved_reason
 from clusterd.host.runner_protocol import Exited, Run
-from clusterd.netlink.addresses import AddressManager, ConfiguredAddress
+from clusterd.netlink.addresses import (
+    AddressManager,
+    ConfiguredAddress,
+    address_key,
+    interface_name,
+)
 from clusterd.runner.loop import Loop
 
 _GUARD_TIMEOUT = 0.5
@@ -110,7 +115,7 @@ class AddressLeases:
                 if not (reason := self._hold(claim)):
                     return result
                 result = _with_reason(result, _ERROR, reason)
-            self._call_guard(claim, _request("release", claim))
+            self._call_guard(claim, _release_request(claim))
             with suppress(OSError):  # In case the guard did not respond.
                 remove_address(claim.address.record)
         elif has_started:
@@ -245,7 +250,8 @@ def _is_remote(address: AgentAddress) -> bool:
     """Return whether it is certain that the resource's address is not on this node."""
     try:
         with closing(AddressManager()) as addresses:
-            nics = (address.nic, "")
+            is_scoped = address_key(address.ip, address.nic) != address.ip
+            nics = (address.nic,) if is_scoped else (address.nic, "")
             return not any(addresses.locate(address.ip, nic) for nic in nics)
     except OSError:
         return False
@@ -254,6 +260,18 @@ def _is_remote(address: AgentAddress) -> bool:
 def _request(verb: str, claim: _Claim) -> JsonObject:
     ip, nic = claim.address.ip, claim.address.nic
     return {"verb": verb, "resource": claim.instance, "address": ip, "nic": nic}
+
+
+def _release_request(claim: _Claim) -> JsonObject:
+    """Return a `release` that no guard applies to another resource; see `Release`."""
+    request, ip = _request("release", claim), claim.address.ip
+    key = address_key(ip, interface_name(claim.address.nic))
+    if key != ip:
+        with suppress(OSError), closing(AddressManager()) as addresses:
+            leased = (each for each in addresses.find(ip) if each.valid is not None)
+            if any(each.address.key != key for each in leased):
+                return {**request, "address": key}
+    return request
 
 
 def _hold_request(claim: _Claim, found: ConfiguredAddress) -> JsonObject:

@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 from clusterd.netlink.addresses import packed
 from clusterd.netlink.messages import NetlinkSocket, parse_attributes
+from clusterd.netlink.route import is_link_local
 
 # linux/rtnetlink.h, linux/if_addr.h, linux/if_link.h
 _GROUPS = 0x1 | 0x10 | 0x100  # RTMGRP_LINK, RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR
@@ -22,13 +23,15 @@ _IFF_LOWER_UP = 0x10000
 class LinkMonitor:
     """Tracks the interface of each address and the carrier of each interface.
 
-    `on_loss(ip, description)` is called for watched addresses only. IPs are packed.
+    `on_loss(ip, interface, description)` is called for watched addresses only, and for
+    each copy of a link-local one. IPs are packed.
     """
 
-    def __init__(self, on_loss: Callable[[bytes, str], None]) -> None:
+    def __init__(self, on_loss: Callable[[bytes, str, str], None]) -> None:
         self._on_loss = on_loss
         self._watched: set[bytes] = set()
-        self._interfaces: dict[bytes, int] = {}
+        self._interfaces: dict[tuple[bytes, int], int] = {}
+        """The interface of each address, by its `_key`."""
         self._carriers: dict[int, bool] = {}
         self._names: dict[int, str] = {}
         self._events = NetlinkSocket(socket.NETLINK_ROUTE, groups=_GROUPS)
@@ -67,17 +70,17 @@ class LinkMonitor:
         before = self._interfaces
         self._interfaces = {}
         self._load()
-        for ip in sorted(before.keys() - self._interfaces.keys()):
-            self._report_loss(ip, before[ip])
+        for key in sorted(before.keys() - self._interfaces.keys()):
+            self._report_loss(key[0], before[key])
 
     def _apply(self, kind: int, body: bytes) -> None:
         if kind == _RTM_NEWADDR:
             ip, index = _address(body)
-            self._interfaces[ip] = index
+            self._interfaces[_key(ip, index)] = index
         elif kind == _RTM_DELADDR:
             ip, index = _address(body)
-            if self._interfaces.get(ip) == index:
-                del self._interfaces[ip]
+            if self._interfaces.get(_key(ip, index)) == index:
+                del self._interfaces[_key(ip, index)]
                 self._report_loss(ip, index)
         elif kind == _RTM_NEWLINK:
             self._apply_link(body)
@@ -98,17 +101,22 @@ class LinkMonitor:
             return
         what = f"link {self._name(index)} went down"
         for ip in sorted(self._watched):
-            if self._interfaces.get(ip) == index:
-                self._on_loss(ip, what)
+            if self._interfaces.get(_key(ip, index)) == index:
+                self._on_loss(ip, self._name(index), what)
 
     def _report_loss(self, ip: bytes, index: int) -> None:
         if ip in self._watched:
             family = socket.AF_INET if len(ip) == 4 else socket.AF_INET6
             text = socket.inet_ntop(family, ip)
-            self._on_loss(ip, f"address {text} vanished from {self._name(index)}")
+            name = self._name(index)
+            self._on_loss(ip, name, f"address {text} vanished from {name}")
 
     def _name(self, index: int) -> str:
         return self._names.get(index, f"interface {index}")
+
+
+def _key(ip: bytes, index: int) -> tuple[bytes, int]:
+    return ip, index if is_link_local(ip) else 0
 
 
 def _address(body: bytes) -> tuple[bytes, int]:

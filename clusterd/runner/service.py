@@ -241,8 +241,9 @@ class RunnerService:
 
     def _watch_resource(self, request: Run) -> None:
         ip = request.environment.get("OCF_RESKEY_ip", "")
+        nic = request.environment.get("OCF_RESKEY_nic", "").partition(":")[0].strip()
         try:
-            self._watch.watch(request.instance, ip)
+            self._watch.watch(request.instance, ip, nic)
             if not self._watch.pids().get(request.instance):
                 self._watch_unreported_processes(request)
         except OSError as error:

@@ -1,7 +1,8 @@
 """Watch a resource's processes and address, to detect failures between monitors.
 
 An agent writes its pids, one per line, to the file named by CLUSTERD_WATCH. The address
-comes from OCF_RESKEY_ip. Both are kept in files so that a new runner can resume.
+comes from OCF_RESKEY_ip, and a link-local one's interface from OCF_RESKEY_nic. Both are
+kept in files so that a new runner can resume.
 """
 
 import os
@@ -13,6 +14,8 @@ from urllib.parse import unquote
 
 from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Noticed
+from clusterd.netlink.addresses import address_key, interface_name, split_key
+from clusterd.netlink.route import format_ip
 from clusterd.runner.link_monitor import LinkMonitor, parse_ip
 from clusterd.runner.loop import Loop
 
@@ -51,12 +54,14 @@ class ResourceWatcher:
             else:
                 self._refresh(unquote(file.name), "")
 
-    def watch(self, instance: str, ip: str) -> None:
-        """Watch an instance's reported pids, and `ip` unless it is empty."""
-        if ip:
+    def watch(self, instance: str, ip: str, nic: str) -> None:
+        """Watch an instance's reported pids, and `ip` if it is an address."""
+        key = ""
+        if (address := parse_ip(ip)) is not None:
+            key = address_key(format_ip(address), interface_name(nic))
             file = self._file(instance).with_suffix(_ADDRESS)
-            file.write_text(ip, encoding="utf-8")
-        self._refresh(instance, ip)
+            file.write_text(key, encoding="utf-8")
+        self._refresh(instance, key)
 
     def watch_pid(self, instance: str, pid: int) -> None:
         """Watch a process as if the agent had reported it."""
@@ -76,14 +81,15 @@ class ResourceWatcher:
         if watched.ip is not None and not self._holders(watched.ip):
             self._link_monitor.forget(watched.ip)
 
-    def _refresh(self, instance: str, ip: str) -> None:
+    def _refresh(self, instance: str, key: str) -> None:
         pids = read_pids(self._file(instance))
+        ip, nic = split_key(key)
         address = parse_ip(ip)
         if not pids and address is None:
             return
         watched = self._watched.setdefault(instance, _Watched())
         if address is not None:
-            watched.ip = address
+            watched.ip, watched.nic = address, nic
             self._link_monitor.watch(address)
         watched.gone &= pids
         for pid in watched.pidfds.keys() - pids:
@@ -107,9 +113,10 @@ class ResourceWatcher:
         self._close(watched, pid)
         self._notify(Noticed(instance=instance, what=f"process {pid} exited"))
 
-    def _address_lost(self, ip: bytes, what: str) -> None:
+    def _address_lost(self, ip: bytes, nic: str, what: str) -> None:
         for instance in self._holders(ip):
-            self._notify(Noticed(instance=instance, what=what))
+            if self._watched[instance].nic in ("", nic):
+                self._notify(Noticed(instance=instance, what=what))
 
     def _holders(self, ip: bytes) -> Iterable[str]:
         return [name for name, each in self._watched.items() if each.ip == ip]
@@ -129,6 +136,8 @@ class _Watched:
         self.pidfds: dict[int, int] = {}
         self.gone: set[int] = set()
         self.ip: bytes | None = None
+        self.nic = ""
+        """The interface of a link-local address, if it is known."""
 
 
 def read_pids(file: Path) -> set[int]:

@@ -86,6 +86,8 @@ class GuardProcess:
         self.path = directory / "guard.sock"
         self._hosts = hosts
         self._options = options
+        self.source: Path | None = None
+        """The tree of another version, from which the next guard is started."""
         self._process: subprocess.Popen[bytes] | None = None
         self._connections: list[GuardConnection] = []
 
@@ -110,9 +112,10 @@ class GuardProcess:
                 *("nsenter", f"--net=/run/netns/{self._hosts.server}"),
                 *(sys.executable, "-m", "clusterd.guard"),
                 *("--socket", str(self.path), *self._options),
-            ]
+            ],
+            cwd=self.source,
         )
-        deadline = boottime() + 5
+        deadline = boottime() + 30
         while not self.path.exists() or self.path.stat().st_ino == before:
             assert self._process.poll() is None, "the guard exited at startup"
             assert boottime() < deadline, "the guard does not listen"

@@ -297,7 +297,7 @@ def test_saved_ruleset_loads_and_its_elements_expire(
 
     sh(f"nft -c -f {saved}; nft -f {saved}")
 
-    assert sh("nft list ruleset").count(" drop") == 6
+    assert sh("nft list ruleset").count(" drop") == 8
     time.sleep(0.7)  # The kernel's timer: nothing to wait on.
     assert all(answers(hosts, ip) for ip in IPS)
 

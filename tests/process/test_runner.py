@@ -467,6 +467,33 @@ def test_removed_address_and_lost_carrier_are_reported(tmp_path: Path) -> None:
         assert daemon.notices() == []
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a network namespace")
+def test_link_local_address_is_watched_on_its_own_interface(tmp_path: Path) -> None:
+    text = """
+    case "$1" in
+      start) ip link add "$OCF_RESKEY_nic" type veth peer name "p$OCF_RESKEY_nic"
+             ip link set "$OCF_RESKEY_nic" up; ip link set "p$OCF_RESKEY_nic" up
+             ip address add fe80::1/64 dev "$OCF_RESKEY_nic" nodad;;
+      remove) ip address del fe80::1/64 dev d0;;
+      down) ip link set pd1 down;;
+    esac
+    """
+    with running_runner(tmp_path, prefix=("unshare", "-n")) as runner:
+        daemon, agent = runner.connect(), runner.agent("A", text)
+        for nic in ("d0", "d1", "d2"):
+            env = {"OCF_RESKEY_ip": "fe80::1", "OCF_RESKEY_nic": nic}
+            options = {"run": nic, "instance": nic, "environment": env}
+            daemon.run(run_request(agent, "start", watch=True, **options))
+
+        daemon.run(run_request(agent, "remove", run="r1"))
+        removed = daemon.expect(Noticed)
+        daemon.run(run_request(agent, "down", run="r2"))
+        down = daemon.expect(Noticed)
+
+        assert (removed.instance, down.instance) == ("d0", "d1")
+        assert daemon.notices() == []
+
+
 def test_invalid_line_gets_a_warning_and_the_connection_stays_open(
     daemon: Daemon,
 ) -> None:

@@ -6,6 +6,7 @@ import time
 from clusterd.netlink.route import (
     IFA_DADFAILED,
     IFA_OPTIMISTIC,
+    IFA_PERMANENT,
     IFA_SECONDARY,
     IFA_TENTATIVE,
     TABLE_MAIN,
@@ -16,6 +17,7 @@ from clusterd.netlink.route import (
     best_routes,
     family_of,
     format_ip,
+    is_link_local,
     parse_ip,
 )
 from clusterd.ocf.faults import BadArguments, Failed
@@ -60,6 +62,8 @@ class RoutingDomain:
         A copy that answers no ARP is the host's, as on a real server of LVS direct
         routing. With `nic`, that is a copy on any other interface without ARP. Without
         `nic` it is a copy on `lo`, unless a subnet of `lo` contains the address.
+
+        With `nic`, a link-local address on another interface is another address.
         """
         if self._is_missing:
             return []
@@ -68,7 +72,15 @@ class RoutingDomain:
             for each in self._kernel.find(ip)
             if self._table_of(self.link(each.index)) == self._table
             and not self._belongs_to_host(each)
+            and not self._is_on_other_link(each)
         ]
+
+    def is_leased_on_other_link(self, ip: bytes) -> bool:
+        """Return whether another interface has this link-local address on a lease."""
+        return any(
+            self._is_on_other_link(each) and not each.flags & IFA_PERMANENT
+            for each in self._kernel.find(ip)
+        )
 
     def link(self, index: int) -> Link:
         """Return the interface with this index; raise Failed if it no longer exists."""
@@ -115,6 +127,10 @@ class RoutingDomain:
         """Return the gateways of the routes through this link."""
         routes = (route for route in self._routes(ip) if route.index == link.index)
         return sorted({each.gateway for each in routes if len(each.gateway) == len(ip)})
+
+    def _is_on_other_link(self, address: InterfaceAddress) -> bool:
+        is_scoped = bool(self._nic) and is_link_local(address.ip)
+        return is_scoped and not self.is_nic(address.index)
 
     def _belongs_to_host(self, address: InterfaceAddress) -> bool:
         if self._nic:

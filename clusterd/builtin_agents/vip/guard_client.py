@@ -50,25 +50,40 @@ def hold_address(
     _request(call, "hold", address.ip, request, timeout)
 
 
-def release_address(call: Call, ip: bytes, nic: str = "") -> None:
-    """Request the guard to remove the address; raises Failed."""
-    _request(call, "release", ip, {"nic": nic} if nic else {}, 0.0)
+def release_address(call: Call, ip: bytes, nic: str, *, is_shared: bool) -> None:
+    """Request the guard to remove the address; raises Failed.
+
+    `is_shared`: another interface has a leased copy of this link-local address. An
+    older guard would remove that one, so it gets a request that it refuses; the caller
+    deletes its own copy in any case.
+    """
+    if is_shared:
+        address = f"{format_ip(ip)}%{nic}"
+        _send(call, {"verb": "release", "address": address}, 0.0)
+    else:
+        _request(call, "release", ip, {"nic": nic} if nic else {}, 0.0)
 
 
 def _request(
     call: Call, verb: str, ip: bytes, more: dict[str, str | int], timeout: float
 ) -> None:
     address = format_ip(ip)
-    response = _exchange(
-        call.environment["CLUSTERD_GUARD"],
-        {"verb": verb, "resource": call.instance, "address": address, **more},
-        timeout or call.remaining(reserve=min(1.0, call.timeout / 10)),
-    )
+    response = _send(call, {"verb": verb, "address": address, **more}, timeout)
     if response.get("ok") is not True:
         reason = response.get("reason") or "no reason given"
         raise Failed(
             f"clusterd's self-fencing process refused to {verb} {address}: {reason}"
         )
+
+
+def _send(
+    call: Call, request: dict[str, str | int], timeout: float
+) -> dict[str, object]:
+    return _exchange(
+        call.environment["CLUSTERD_GUARD"],
+        {**request, "resource": call.instance},
+        timeout or call.remaining(reserve=min(1.0, call.timeout / 10)),
+    )
 
 
 def _exchange(

@@ -8,6 +8,7 @@ as an address, or between a clone's anonymous and named instances.
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from clusterd.model.address_agents import with_scoped_address
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import Clone, Primitive
 from clusterd.model.status import NodeHistory, Operation
@@ -158,9 +159,14 @@ def _unique_values(
     """Return the values of the parameters that `successor` declares unique.
 
     If it declares none, the agent and all parameters are compared. The agent's name
-    stands for a group of parameters that are all unset.
+    stands for a group of parameters that are all unset. A link-local address is
+    compared with its interface, and also without, because `nic` may be unset.
     """
     if not successor.unique:
         return [(agent, dict(params))]
-    values = (tuple(params.get(name) for name in group) for group in successor.unique)
+    values = (
+        tuple(each.get(name) for name in group)
+        for each in (params, with_scoped_address(params))
+        for group in successor.unique
+    )
     return [each if any(each) else agent for each in values]

@@ -8,7 +8,11 @@ from clusterd.model.agent import AgentMetadata, Parameter
 
 METADATA = AgentMetadata(
     name=VIP,
-    parameters=(Parameter(name="ip", unique_group="address"), Parameter(name="prefix")),
+    parameters=(
+        Parameter(name="ip", unique_group="address"),
+        Parameter(name="prefix"),
+        Parameter(name="nic"),
+    ),
 )
 
 
@@ -58,3 +62,17 @@ def test_prefix_length_does_not_hide_a_duplicate() -> None:
     (message,) = _messages("ip: 192.0.2.9/24", "ip: 192.0.2.9")
 
     assert "should be unique" in message
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_duplicate"),
+    [
+        ("ip: 'fe80::1', nic: eth0", "ip: 'fe80::1', nic: eth1", False),
+        ("ip: 'fe80::1', nic: eth0", "ip: 'FE80:0::1/64', nic: eth0", True),
+        ("ip: 'fe80::1', nic: eth0", "ip: 'fe80::1'", True),
+        ("ip: 'fd00::1', nic: eth0", "ip: 'fd00::1', nic: eth1", True),
+        ("ip: 169.254.0.1, nic: eth0", "ip: 169.254.0.1, nic: eth1", True),
+    ],
+)
+def test_link_local_address_is_unique_per_interface(first, second, is_duplicate):
+    assert bool(_messages(first, second)) == is_duplicate

@@ -3,8 +3,8 @@
 import pytest
 
 from clusterd.guard.enforcer import LeaseEnforcer
-from clusterd.host.guard_protocol import End, Expect, Lease, Release, Request
-from clusterd.netlink.addresses import Removal
+from clusterd.host.guard_protocol import End, Expect, Hold, Lease, Release, Request
+from clusterd.netlink.addresses import Address, Removal
 from tests.unit.guard.fake_kernel import VIP, FakeKernel, after, lease, make_enforcer
 
 IP = VIP.address.ip
@@ -113,3 +113,17 @@ def test_expected_address_is_cleaned_up_by_release_new_session_or_end(
     enforcer.handle(last)
 
     assert (kernel.leased, kernel.valid, kernel.state.expected) == ({}, {}, {})
+
+
+def test_link_local_address_whose_agent_chose_the_interface_is_held_on_it():
+    kernel = FakeKernel()
+    enforcer = make_enforcer(kernel)
+    lease(enforcer, 103.0)
+    address = Address(ip="fe80::1", prefix=64, nic="eth1")
+
+    enforcer.handle(Expect(resource="a", ip="fe80::1"))
+    assert set(kernel.leased) == {"fe80::1"}
+    enforcer.handle(Hold(resource="a", address=address))
+    assert (set(kernel.leased), kernel.state.expected) == ({"fe80::1%eth1"}, {})
+    enforcer.handle(Release(resource="a", ip="fe80::1"))
+    assert (kernel.leased, kernel.valid) == ({}, {})

@@ -78,6 +78,16 @@ def test_swapped_addresses_stop_before_either_starts() -> None:
     assert sorted(done[2:]) == ["start a n1", "start b n1"]
 
 
+def test_link_local_addresses_that_swap_interfaces_stop_before_either_starts() -> None:
+    live = running(vip("a", "fe80::1", nic="eth0"), vip("b", "fe80::1", nic="eth1"))
+    swapped = (vip("a", "fe80::1", nic="eth1"), vip("b", "fe80::1", nic="eth0"))
+
+    plan = lines(reconfigure(live, *swapped, on="n1").plan())
+
+    stops = " ".join(str(n) for n, e in enumerate(plan, 1) if e.startswith("stop"))
+    assert [e.partition(" after ")[2] for e in plan if "start" in e] == [stops] * 2
+
+
 @pytest.mark.parametrize("first", ["a", "b"])
 def test_address_moves_to_a_resource_that_is_ordered_with_the_old_owner(
     first: str,

@@ -17,6 +17,8 @@ ENVIRONMENT: Mapping[str, str] = {
 }
 
 DIRECTORY = "/etc/init.d"
+SYSTEM_DIRECTORIES = (DIRECTORY, "/etc/rc.d/init.d")
+"""Where a script may have a systemd unit; on Red Hat, the first links to the second."""
 
 OPERATIONS = (
     OperationAdvice(name="start", timeout=100.0),

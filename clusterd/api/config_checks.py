@@ -3,6 +3,7 @@
 Each check takes the result of the loader and adds diagnostics to it. No I/O.
 """
 
+import os
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -22,6 +23,7 @@ from clusterd.fencing.configuration import read_fencing_config
 from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import configuration_errors
 from clusterd.host.agent_addresses import configured_address
+from clusterd.host.agent_files import find_agent
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.configuration import Configuration, NodeKind
@@ -35,7 +37,7 @@ from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.policy.remotes.hosting import coupling_resources
 from clusterd.state.activity import may_be_active
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 
@@ -163,6 +165,33 @@ def check_agent_names(loaded: Loaded, text: str, file: str, log_format: int) -> 
         for each in loaded.configuration.primitives()
         if each.agent.type.count(":") > 1
     ]
+    return _reject(loaded, errors)
+
+
+def check_script_paths(
+    loaded: Loaded, text: str, file: str, log_format: int, *, may_look: bool
+) -> Loaded:
+    """Reject an init script named by its path if it is missing or a member is too old.
+
+    Unless `may_look`, the caller must not learn which files this node has.
+    """
+    if loaded.configuration is None:
+        return loaded
+    errors = []
+    for each in loaded.configuration.primitives():
+        if not (path := each.agent.script_path):
+            continue
+        if log_format < FORMAT_3:
+            problem = "cannot be named by its path before the upgrade is finalized"
+            hint = "upgrade all nodes, then run: clusterctl cluster upgrade finalize"
+        elif may_look and not (find_agent(each.agent, ()) and os.access(path, os.X_OK)):
+            problem = "is not an executable file on this node"
+            hint = "install the script on every node that may run it"
+        else:
+            continue
+        message = f"resource `{each.name}`: the script `{each.agent}` {problem}"
+        found = locate_diagnostic(message, text, file)
+        errors.append(replace(found, code=Code.UNKNOWN_AGENT, hint=hint))
     return _reject(loaded, errors)
 
 

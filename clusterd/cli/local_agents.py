@@ -43,7 +43,7 @@ def resolve_agent(text: str, directories: Sequence[Path]) -> Iterator[LocalAgent
     A file need not be installed: inside the context it is available as
     `ocf:local:FILE`. Raises ApiError.
     """
-    if "/" not in text:
+    if "/" not in text or text.startswith(("lsb:/", "service:/")):
         yield _find_installed(text, tuple(directories))
         return
     file = Path(text).absolute()

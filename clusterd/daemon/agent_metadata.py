@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from clusterd.agents import fence
+from clusterd.agents import fence, lsb
 from clusterd.agents.metadata import MetadataError, parse_metadata
 from clusterd.agents.ocf import OCF_ROOT, interpret, not_started
 from clusterd.daemon.agent_calls import AgentCalls
@@ -75,6 +75,9 @@ class MetadataCache:
 
     async def _read(self, name: AgentName, until: float) -> AgentMetadata | str | None:
         """Return the metadata, an error message, or None if it is not installed."""
+        if name.script_path:
+            # Role `read` can name any path, which may be private or on a hung mount.
+            return lsb.metadata(name, "")
         file = find_agent(name, self._directories)
         if file is None or name.standard not in ("ocf", "fence"):
             return None if file is None else _service_metadata(name, file)

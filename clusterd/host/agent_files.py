@@ -45,6 +45,8 @@ def find_agent(name: AgentName, directories: Sequence[Path]) -> Path | None:
 
     `directories` is the OCF search path. For a systemd unit, return its unit file.
     """
+    if name.script_path:
+        return Path(name.script_path) if os.path.isfile(name.script_path) else None  # noqa: PTH113  # It never raises.
     if any("/" in each or each.startswith(".") for each in (name.provider, name.type)):
         return None
     if name.standard == "systemd":
@@ -76,6 +78,8 @@ def candidate_paths(name: AgentName, directories: Sequence[Path]) -> list[Path]:
 
 def not_found_message(name: AgentName, directories: Sequence[Path]) -> str:
     """Return a message that says where the agent was searched for."""
+    if name.script_path:
+        return "not found: no such file"
     if name.standard in ("systemd", "service"):
         if not is_systemd_running():
             return "not found: systemd is not running on this node"
@@ -97,11 +101,17 @@ def agent_argv(
     if name.standard == "fence":
         return (str(file),)
     program = (sys.executable, "-m", UNIT_PROGRAM)
-    if str(file.parent) != lsb.DIRECTORY:
+    if not is_init_script(name, file):
         return (*program, name.type, lsb.argument(action))
-    if unit := unit_of_script(file):
+    # A script elsewhere has nothing to do with a unit that happens to have its name.
+    if str(file.parent) in lsb.SYSTEM_DIRECTORIES and (unit := unit_of_script(file)):
         return (*program, str(file), unit, lsb.argument(action))
     return (str(file), lsb.argument(action))
+
+
+def is_init_script(name: AgentName, file: Path) -> bool:
+    """Return whether the file of a service is an init script, and not a unit."""
+    return bool(name.script_path) or str(file.parent) == lsb.DIRECTORY
 
 
 def list_agents(directories: Sequence[Path]) -> tuple[AgentName, ...]:

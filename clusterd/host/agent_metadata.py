@@ -11,6 +11,7 @@ from clusterd.host.agent_files import (
     METADATA_TIMEOUT,
     AgentUnreadableError,
     find_agent,
+    is_init_script,
     list_agents,
     not_found_message,
     read_metadata,
@@ -47,7 +48,7 @@ def metadata_from_file(name: AgentName, file: Path) -> AgentMetadata:
             text = stream.read(_TEXT_MAX).decode(errors="replace")
     except OSError as error:
         raise AgentUnreadableError(name, f"{file}: {error.strerror}") from error
-    if str(file.parent) == lsb.DIRECTORY:
+    if is_init_script(name, file):
         return lsb.metadata(name, text)
     lines = (each.partition("=") for each in text.splitlines())
     found = [value.strip() for key, _, value in lines if key.strip() == "Description"]

@@ -39,6 +39,12 @@ class AgentName:
         return self.standard == Standard.FENCE.value
 
     @property
+    def script_path(self) -> str:
+        """The path of an init script that is named by it, as `lsb:/opt/x`; else ""."""
+        is_script = self.standard in (Standard.LSB.value, Standard.SERVICE.value)
+        return self.type if is_script and self.type.startswith("/") else ""
+
+    @property
     def pacemaker_class(self) -> str:
         """The standard under Pacemaker's name."""
         return "stonith" if self.is_fence else self.standard

@@ -10,6 +10,7 @@ from clusterd.api.config_checks import (
     check_agent_names,
     check_fencing,
     check_load_balancers,
+    check_script_paths,
     warn_large_main_plan,
     warn_misdeclared_remotes,
     warn_non_members,
@@ -320,7 +321,10 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = check_agent_names(checked, text, file, backend.state().format)
     if backend.state().cluster:  # A new cluster begins with the current log format.
-        checked = check_load_balancers(checked, text, file, backend.state().format)
+        log_format = backend.state().format
+        checked = check_load_balancers(checked, text, file, log_format)
+        may_look = context.caller.role.includes(Role.ADMIN)
+        checked = check_script_paths(checked, text, file, log_format, may_look=may_look)
     checked = warn_non_members(checked, text, file, nodes)
     checked = with_live_clones(checked, text, file, backend.state())
     checked = warn_large_main_plan(checked, text, file, backend.state())

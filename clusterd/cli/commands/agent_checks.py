@@ -100,7 +100,7 @@ def _run_validate_all(agent: LocalAgent, params: dict[str, str], level: int) -> 
         operation_id="validate",
         node=NodeName(socket.gethostname()),
         session=0,
-        instance=InstanceName(agent.name.type),
+        instance=InstanceName(agent.name.type.rpartition("/")[2]),
         operation="validate-all",
         timeout=_VALIDATE_TIMEOUT,
         agent=str(agent.name),

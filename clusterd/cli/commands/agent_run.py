@@ -174,7 +174,9 @@ def _build_operation(agent: LocalAgent, options: RunOptions) -> Operation:
         operation_id="by-hand",
         node=NodeName(options["node"] or socket.gethostname()),
         session=0,
-        instance=InstanceName(options["instance"] or agent.name.type),
+        instance=InstanceName(
+            options["instance"] or agent.name.type.rpartition("/")[2]
+        ),
         operation=options["action"],
         interval=options["interval"] or 0.0,
         timeout=timeout,

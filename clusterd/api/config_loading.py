@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from clusterd.api.backend import Backend
 from clusterd.api.remote_units import remote_unit_metadata, unchecked_unit_warning
+from clusterd.config.cluster_nodes import UNKNOWN_CLUSTER, ClusterNodes
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
 from clusterd.config.late_diagnostics import locate_diagnostic
 from clusterd.config.live_bundles import expand_bundles
@@ -15,6 +16,7 @@ from clusterd.config.loader import Loaded, load
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.configuration import Configuration
+from clusterd.state.replicated import Replicated
 
 AGENTS_PER_CALL = 64
 """The daemon looks for the agents' files in its event loop."""
@@ -24,7 +26,8 @@ async def load_with_agents(
     backend: Backend, text: str, file: str, stored: str
 ) -> Loaded:
     """Parse a configuration and validate it against the metadata of its agents."""
-    plain = load(text, file=file, metadata=None)
+    nodes = cluster_nodes(backend.state())
+    plain = load(text, file=file, metadata=None, stored=stored, nodes=nodes)
     metadata: dict[str, AgentMetadata] = {}
     unusable: dict[str, str] = {}
     installed: tuple[str, ...] = ()
@@ -46,15 +49,21 @@ async def load_with_agents(
         installed=installed,
         unusable=unusable,
         stored=stored,
+        nodes=nodes,
     )
     warnings = (unchecked_unit_warning(each, text, file) for each in sorted(assumed))
     loaded = replace(loaded, diagnostics=(*loaded.diagnostics, *warnings))
     return _for_this_node(loaded, text, file)
 
 
+def cluster_nodes(state: Replicated) -> ClusterNodes:
+    """Return the nodes that a configuration may name without declaring them."""
+    return ClusterNodes.of((each.name for each in state.members), state.configuration)
+
+
 def load_without_agents(text: str, file: str, stored: str) -> Loaded:
     """Parse a configuration on a node that has no cluster, and so runs no agents."""
-    loaded = load(text, file=file, metadata=None, stored=stored)
+    loaded = load(text, file=file, metadata=None, stored=stored, nodes=UNKNOWN_CLUSTER)
     return _for_this_node(loaded, text, file)
 
 

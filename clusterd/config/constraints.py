@@ -18,6 +18,7 @@ from clusterd.config.schema_constraints import (
 )
 from clusterd.config.symbols import SymbolTable
 from clusterd.config.values import PREFERENCE
+from clusterd.model.cib import Expression
 from clusterd.model.constraint import (
     Colocation,
     Constraint,
@@ -97,10 +98,24 @@ class ConstraintReader:
         if word != "requires":
             yield self._named(entry, self._node_location(general, target, score))
             return
+        if target not in self._symbols.nodes and target not in self._symbols.guests:
+            yield from self._required_member(entry, general, target)
+            return
         for node in self._symbols.nodes:
             points = INFINITY if node == target else -INFINITY
             made = self._node_location(general, node, points)
             yield self._named(entry, made, suffix=f"-{node}")
+
+    def _required_member(
+        self, entry: MappingReader, general: RuledLocation, node: NodeName
+    ) -> Iterator[Location | RuledLocation]:
+        """Expand `requires` for an undeclared node; a rule bans all others."""
+        made = self._node_location(general, node, INFINITY)
+        yield self._named(entry, made, suffix=f"-{node}")
+        others = NodeName(f"not-{node}")  # Only for the constraint's name.
+        ban = self._named(entry, replace(general, node=others), suffix=f"-{others}")
+        when = Expression(attribute="#uname", operation="ne", value=node)
+        yield replace(ban, node=None, when=when, score=-INFINITY)
 
     def _node_location(
         self, general: RuledLocation, node: NodeName, score: int

@@ -89,7 +89,7 @@ class Code(Enum):
 _MEANINGS = {
     Code.UNKNOWN_KEY: "A YAML key is not allowed in this section.",
     Code.UNKNOWN_RESOURCE: "A reference to an undefined resource.",
-    Code.UNKNOWN_NODE: "A reference to a node that is not listed under `nodes`.",
+    Code.UNKNOWN_NODE: "A node is neither listed under `nodes` nor a cluster member.",
     Code.DUPLICATE_KEY: "A key appears twice in one mapping.",
     Code.MISSING_KEY: "A required key is missing.",
     Code.BAD_NAME: "A name contains invalid characters.",

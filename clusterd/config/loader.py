@@ -7,6 +7,7 @@ from types import MappingProxyType
 from typing import Any
 
 from clusterd.config.agent_checks import check_agents
+from clusterd.config.cluster_nodes import DECLARED_ONLY, ClusterNodes
 from clusterd.config.collectives import CollectiveReader
 from clusterd.config.constraint_checks import check_constraints
 from clusterd.config.constraints import ConstraintReader
@@ -69,6 +70,7 @@ def load(
     installed: Collection[str] = (),
     unusable: Mapping[str, str] = _EMPTY,
     stored: str = "",
+    nodes: ClusterNodes = DECLARED_ONLY,
 ) -> Loaded:
     """Parse and validate a configuration. Invalid input never raises.
 
@@ -76,6 +78,7 @@ def load(
     metadata; None skips all agent checks. `installed` lists other agents, for
     suggestions. `unusable` gives the reason why an installed agent has no metadata.
     `stored` is text that a cluster has accepted; see `Report.refuse_if_new`.
+    `nodes` are those that the text may name without declaring them.
     """
     data = _original_bytes(text)
     if isinstance(data, str):
@@ -91,7 +94,7 @@ def load(
     if node is None:
         return Loaded(configuration=None, diagnostics=report.diagnostics())
     root = MappingReader(node, ROOT, (), report)
-    configuration, agents = _configuration(root, metadata or {})
+    configuration, agents = _configuration(root, metadata or {}, nodes)
     check_constraints(configuration, report)
     check_utilization(configuration, report)
     check_vip_addresses(configuration, report)
@@ -122,7 +125,7 @@ def _original_bytes(text: str | bytes) -> str | bytes:
 
 
 def _configuration(
-    root: MappingReader, metadata: Mapping[str, AgentMetadata]
+    root: MappingReader, metadata: Mapping[str, AgentMetadata], members: ClusterNodes
 ) -> tuple[Configuration, tuple[AgentName, ...]]:
     """Return the valid parts of the configuration and the agents it uses."""
     cluster = root.mapping("cluster", CLUSTER)
@@ -135,6 +138,7 @@ def _configuration(
         nodes=[each.name for each in nodes],
         tags={each.name for each in tags},
         is_tolerant=properties.tolerant,
+        cluster=members,
     )
     for section in SECTIONS:
         for key, _, _ in root.children(section):
@@ -172,8 +176,9 @@ def _configuration(
         balancer_api=read_api_settings(root),
     )
     used = [*primitives.values(), *configuration.primitives()]
-    # A type with a slash is a user-chosen path; never execute it to get metadata.
-    agents = {each.agent for each in used if "/" not in each.agent.type}
+    # A type with a slash is a user-chosen path; never execute it to get metadata. An
+    # init script has none.
+    agents = {e.agent for e in used if "/" not in e.agent.type or e.agent.script_path}
     return configuration, tuple(sorted(agents))
 
 

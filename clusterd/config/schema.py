@@ -45,7 +45,8 @@ ROOT = Shape(
         Field(
             "nodes",
             Kind.TABLES,
-            "Per-node settings. Constraints can only refer to nodes listed here.",
+            "Per-node settings. Constraints and fencing levels can refer to the nodes"
+            " listed here, which need not have joined, and to the cluster's members.",
             shape="node",
         ),
         Field(

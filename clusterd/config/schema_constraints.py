@@ -91,7 +91,7 @@ LOCATION = Shape(
             "requires",
             Kind.NODE,
             "The only node the resource may run on. It is banned from all other nodes"
-            " in the `nodes` section.",
+            " in the `nodes` section, or from all others if that does not list it.",
         ),
         Field(
             "node",

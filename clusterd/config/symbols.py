@@ -2,10 +2,11 @@
 
 from dataclasses import dataclass, field
 
-from clusterd.config.diagnostic import Code
+from clusterd.config.cluster_nodes import DECLARED_ONLY, ClusterNodes
+from clusterd.config.diagnostic import Code, Span
 from clusterd.config.mapping_reader import MappingReader
-from clusterd.config.report import Report
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.config.report import Report, suggestion
+from clusterd.model.names import NodeName, ResourceName, short_name
 
 SECTIONS = ("resources", "groups", "clones", "bundles")
 
@@ -26,6 +27,10 @@ class SymbolTable:
     guests: set[str] = field(default_factory=set)
     """Remote and guest nodes, which are defined by resources."""
     is_tolerant: bool = False
+    cluster: ClusterNodes = DECLARED_ONLY
+    _spellings: dict[str, str] = field(default_factory=dict)
+    """The first spelling of each undeclared node, by its short name."""
+    _warned: set[str] = field(default_factory=set)
 
     def members(self, entry: MappingReader, key: str) -> tuple[ResourceName, ...]:
         """Return the resources and tags in a list; report unknown names."""
@@ -77,22 +82,50 @@ class SymbolTable:
         )
 
     def node(self, entry: MappingReader, key: str) -> NodeName | None:
-        """Resolve a field to a node; None after an error."""
+        """Resolve a field to a declared node or a member; None if it is invalid."""
         text = entry.reference(key)
         if text is None:
             return None
-        if text in self.nodes or text in self.guests or self.is_tolerant:
+        is_declared = text in self.nodes or text in self.guests
+        if is_declared or self.is_tolerant or self._is_member(text):
             return NodeName(text)
-        message = f"unknown node `{text}`"
-        at = entry.value_span(key)
-        if self.nodes:
-            entry.report.unknown_name(
-                Code.UNKNOWN_NODE, message, at, name=text, known=self.nodes
-            )
+        errors = entry.report.error_count
+        self._report_unknown_node(text, entry.report, entry.value_span(key))
+        return NodeName(text) if entry.report.error_count == errors else None
+
+    def _is_member(self, text: str) -> bool:
+        """Accept another case or domain, if the file uses it throughout."""
+        member = self.cluster.member_for(text)
+        if member is None:
+            return False
+        first = self._spellings.setdefault(short_name(text), text)
+        if member == text:
+            return first == text or self.cluster.member_for(first) == first
+        is_declared = any(short_name(e) == short_name(text) for e in self.nodes)
+        return first == text and not is_declared
+
+    def _report_unknown_node(self, text: str, report: Report, at: Span) -> None:
+        members = self.cluster.members
+        hint = f"declare the node in the `nodes` section: `nodes: {{{text}: {{}}}}`"
+        if member := self.cluster.member_for(text):
+            message = f"the file has two names for member {member}"
+            report.refuse_if_new(Code.UNKNOWN_NODE, message, at, f"write `{member}`")
+            return
+        if members is None:
+            message = f"node `{text}` is not declared, so it must be a cluster member"
+            hint = f"that can be checked only in the cluster; otherwise {hint}"
+        elif self.cluster.was_named(text):
+            message = f"node `{text}` is neither declared nor a cluster member any more"
+            hint = f"remove what refers to it, or {hint}"
         else:
-            hint = f"declare the node in the `nodes` section: `nodes: {{{text}: {{}}}}`"
-            entry.report.error(Code.UNKNOWN_NODE, message, at, hint)
-        return None
+            if known := sorted({*self.nodes, *members}):
+                hint = "" if report.is_full else suggestion(text, known) or hint
+            message = f"unknown node `{text}`"
+            report.refuse_if_new(Code.UNKNOWN_NODE, message, at, hint or None)
+            return
+        if text not in self._warned:
+            self._warned.add(text)
+            report.warn(Code.UNKNOWN_NODE, message, at, hint)
 
     def add_resource(self, name: ResourceName, section: str, report: Report) -> None:
         """Define a name, or report a duplicate."""

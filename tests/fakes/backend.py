@@ -24,6 +24,7 @@ from clusterd.api.backend import (
     UserCredentials,
     WorkerProcess,
 )
+from clusterd.api.config_loading import cluster_nodes
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.config.live_bundles import expand_bundles
@@ -344,7 +345,8 @@ class FakeBackend:
         self, text: str, file: str, stored: str = ""
     ) -> Loaded:
         """Load without metadata, so that any agent is accepted."""
-        loaded = load(text, file=file, metadata=None, stored=stored)
+        nodes = cluster_nodes(self.replicated)
+        loaded = load(text, file=file, metadata=None, stored=stored, nodes=nodes)
         if loaded.configuration is None:
             return loaded
         return replace(loaded, configuration=expand_bundles(loaded.configuration))

@@ -130,12 +130,15 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
 
 def _validate_offline(session: Session, file: ConfigFile) -> ValidationAnswer:
     """Return the same result as the daemon, but without checking agents."""
+    from clusterd.config.cluster_nodes import UNKNOWN_CLUSTER  # noqa: PLC0415
     from clusterd.config.loader import load  # noqa: PLC0415  # Loads yaml.
 
     session.inform(
         "agents and their parameters were not checked (no daemon was contacted)"
     )
-    loaded = load(file.expanded.text, file=file.name, metadata=None)
+    loaded = load(
+        file.expanded.text, file=file.name, metadata=None, nodes=UNKNOWN_CLUSTER
+    )
     found = [diagnostic_document(each) for each in loaded.diagnostics]
     return {"ok": loaded.configuration is not None, "diagnostics": found}
 

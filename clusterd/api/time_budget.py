@@ -33,6 +33,8 @@ class TimeBudget:
         self._balance = burst
         self._updated = clock()
         self._queue = asyncio.Lock()
+        self._waiting: set[object] = set()
+        """The tasks that are in `wait`."""
 
     def charge(self, seconds: float) -> None:
         """Account for work that has been done."""
@@ -46,9 +48,16 @@ class TimeBudget:
 
     async def wait(self) -> None:
         """Return when the balance is not negative; waiters are served in order."""
-        async with self._queue:
-            while delay := self.delay():  # noqa: ASYNC110  # The debt can grow.
-                await asyncio.sleep(delay)
+        task = asyncio.current_task()
+        if task in self._waiting:  # `run` resumes work that is itself waiting here.
+            return
+        self._waiting.add(task)
+        try:
+            async with self._queue:
+                while delay := self.delay():  # noqa: ASYNC110  # The debt can grow.
+                    await asyncio.sleep(delay)
+        finally:
+            self._waiting.discard(task)
 
     async def run(self, work: Coroutine[Any, Any, T]) -> T:
         """Run `work`: charge the CPU time of each step, and `wait` before the next.

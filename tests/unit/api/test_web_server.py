@@ -234,3 +234,17 @@ def test_scheduler_state_is_rebuilt_from_its_parts_and_has_no_credentials():
 
     assert from_data(Replicated, join_state(split_state(wanted))) == wanted
     assert (wanted.user_tokens, wanted.versions[-1].text) == ((), "")
+
+
+def test_metered_work_can_wait_for_its_own_budget():
+    budget = TimeBudget(1.0, 0.0)
+
+    async def work():
+        budget.charge(0.2)
+        await budget.wait()
+        return "done"
+
+    async def nested():
+        return await asyncio.wait_for(budget.run(budget.run(work())), 20)
+
+    assert asyncio.run(nested()) == "done"

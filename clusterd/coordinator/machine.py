@@ -53,7 +53,7 @@ from clusterd.state.command import (
 )
 from clusterd.state.command_table import Replan, properties_of
 from clusterd.state.formats import FORMAT_2
-from clusterd.state.operations import rejection_reason
+from clusterd.state.operations import describe_rejection
 from clusterd.state.protection import verifications
 from clusterd.state.remotes.authorization import is_remote_report
 from clusterd.state.replicated import Replicated
@@ -550,13 +550,7 @@ def _transition_note(name: str, transition: Transition) -> LogNote:
 
 
 def _refusal_note(state: Replicated, refused: Operation) -> LogNote:
-    why = (
-        rejection_reason(state, refused)
-        or "the cluster state changed after the operation was scheduled"
-    )
-    text = (
-        f"{refused.operation} of {refused.instance} on {refused.node} rejected: {why}"
-    )
+    text = describe_rejection(state, refused)
     return LogNote(note=Note(name="refused", level=Level.WARNING, text=text))
 
 

@@ -239,7 +239,7 @@ class WaitDocument(TypedDict):
     """Something that recovery is waiting for, on or about `node`.
 
     `kind` is `planner`, `runner`, `guard`, `lease`, `confirmation`, `fencing`, `proxy`,
-    `probe` or `operation`; more may be added.
+    `probe`, `operation` or `plan`; more may be added.
     """
 
     kind: str

@@ -32,6 +32,8 @@ from clusterd.state.runtime_constraints import predates_constraint
 CHANGES = frozenset(
     {"start", "stop", "promote", "demote", "migrate_to", "migrate_from"}
 )
+REJECTED = "rejected"
+"""The kind of history entry for a plan whose first operations were all dropped."""
 _STARTS = frozenset({"start", "migrate_from"})
 _PLACING = frozenset({*_STARTS, "promote", RELOAD})
 
@@ -50,13 +52,35 @@ def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
             state = _add_pending(state, each)
             admitted += 1
     is_void = state.format >= FORMAT_3 and command.operations and not admitted
-    if command.summary and not is_void:
+    if command.summary and is_void:
+        state = _record_rejection(state, command)
+    elif command.summary:
         event = [
             entry("decided", line, command.wall, transition=command.transition)
             for line in command.summary
         ]
         state = append_history(state, *event)
     return state, Accepted(index=state.index, detail=admitted)
+
+
+def _record_rejection(state: Replicated, command: Intend) -> Replicated:
+    """Record that a plan could not begin, in place of what it had decided."""
+    first = command.operations[0]
+    text = describe_rejection(state, first)
+    event = entry(
+        REJECTED, text, command.wall, node=first.node, resource=first.instance
+    )
+    return append_history(state, event)
+
+
+def describe_rejection(state: Replicated, operation: Operation) -> str:
+    """Return `start of vip on n2 rejected: vip may still be active on n1`."""
+    why = (
+        rejection_reason(state, operation)
+        or "the cluster state changed after the operation was scheduled"
+    )
+    what = f"{operation.operation} of {operation.instance} on {operation.node}"
+    return f"{what} rejected: {why}"
 
 
 def rejection_reason(state: Replicated, operation: Operation) -> str | None:

@@ -15,7 +15,7 @@ INCIDENT_GAP = 2.0
 _CONSEQUENCES = frozenset(
     {
         *("decided", "started", "stopped", "promoted", "demoted", "migrated"),
-        *("reloaded", "rollout-halted"),
+        *("reloaded", "rollout-halted", "rejected"),
         *("node-released", "node-cleared", "node-online", "runner-anew", "move-ended"),
         *("coordinator", "writer", "proxy-outdated", "proxy-updated"),
     }

@@ -12,6 +12,7 @@ from clusterd.model.names import NodeName
 from clusterd.state.documents import OperationDocument, WaitDocument
 from clusterd.state.held_resources import held_resources, release_bound
 from clusterd.state.name_lists import abbreviate
+from clusterd.state.operations import REJECTED
 from clusterd.state.replicated import Replicated
 
 _HELPER_TEXTS = {
@@ -35,7 +36,15 @@ def wait_documents(
     ]
     for member in state.members:
         found += _member_waits(state, member)
-    return [*found, *_operation_waits(operations)]
+    return [*found, *_operation_waits(operations), *_rejected_plan(state)]
+
+
+def _rejected_plan(state: Replicated) -> Iterator[WaitDocument]:
+    """Yield a wait if the latest events are two rejections of the same operation."""
+    latest = [each for each in state.history[-2:] if each.kind == REJECTED]
+    if len(latest) == 2 and latest[0].text == latest[1].text:
+        text = f"a change that allows another plan ({latest[1].text})"
+        yield {"kind": "plan", "node": latest[1].node, "text": text}
 
 
 def _member_waits(state: Replicated, member: Member) -> Iterator[WaitDocument]:

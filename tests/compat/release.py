@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import tarfile
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -88,10 +89,10 @@ def require_history(release):
         pytest.skip(f"{release.name} is not in this clone: git fetch --unshallow")
 
 
-def released_tree(release=FIRST):
-    """Return the byte-compiled source of a release, cached across test runs."""
+def _cached(release, kind, create):
+    """Return a path that `create(path)` has written once, for all test runs."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    folder = cache / f"clusterd-{release.name}-source"
+    folder = cache / f"clusterd-{release.name}-{kind}"
     tree, complete = folder / "tree", folder / "complete"
     if not complete.exists():
         require_history(release)
@@ -100,7 +101,28 @@ def released_tree(release=FIRST):
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not complete.exists():
             shutil.rmtree(tree, ignore_errors=True)
-            extract(release.commit, tree)
-            compileall.compile_dir(tree / "clusterd", quiet=1)
+            create(tree)
             complete.touch()
     return tree
+
+
+def released_package(release):
+    """Return the Debian package of a release, built by its own `scripts/deb`."""
+
+    def build(directory):
+        with tempfile.TemporaryDirectory() as source:
+            extract(release.commit, source)
+            subprocess.run([f"{source}/scripts/deb", "--output", directory], check=True)
+
+    (package,) = _cached(release, "package", build).glob("*.deb")
+    return package
+
+
+def released_tree(release=FIRST):
+    """Return the byte-compiled source of a release."""
+
+    def unpack(tree):
+        extract(release.commit, tree)
+        compileall.compile_dir(tree / "clusterd", quiet=1)
+
+    return _cached(release, "source", unpack)

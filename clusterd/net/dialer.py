@@ -2,12 +2,13 @@
 
 import asyncio
 import contextlib
-import secrets
 from collections.abc import Callable
 from functools import partial
 from typing import TypeAlias
 
 import grpc
+from tenacity import AsyncRetrying, retry_always
+from tenacity.wait import wait_random
 
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
@@ -46,7 +47,6 @@ from clusterd.wire.frame import (
 BACK_OFF = (0.2, 1.0)
 """Range of seconds between attempts; random, so that nodes do not synchronise."""
 
-_JITTER = secrets.SystemRandom()
 _HANDSHAKE_GRACE = 0.3
 """Seconds within which a healthy peer answers Hello."""
 
@@ -144,11 +144,14 @@ class Dialer:
 
     async def run(self) -> None:
         """Connect and reconnect until cancelled."""
-        while True:
-            # The error is not kept: its traceback would keep the connection open.
+        retrying = AsyncRetrying(
+            retry=retry_always, wait=wait_random(*BACK_OFF), sleep=self._pause
+        )
+        async for attempt in retrying:
+            # No error goes into `attempt`: its traceback would keep the socket open.
             with contextlib.suppress(StreamLostError):
                 await self._attempt()
-            await self._pause(_JITTER.uniform(*BACK_OFF))
+            attempt.retry_state.set_result(None)
 
     async def _pause(self, seconds: float) -> None:
         try:

@@ -8,7 +8,8 @@ from typing import Protocol
 from scripts.lab.cluster import DAEMON, Cluster
 from scripts.lab.host import Host
 
-GUARD, RUNNER = "clusterd.guard", "clusterd.runner"
+# Patterns. An unescaped dot would also match the path of a socket in any command line.
+GUARD, RUNNER = r"clusterd\.guard", r"clusterd\.runner"
 HOGS = 8
 _LOSSES = """
 table inet storm {{

@@ -178,13 +178,17 @@ def test_failed_start_is_shown_in_status_with_reason(
     good = node.resource("good")
 
     applied = node.apply(_with("Bad", ", operations: {start: {timeout: 1s}}"))
-    node.wait("the failure", lambda: expected in node.ctl("status").stdout)
-    status = node.must("status")
+    seen = []
+
+    def is_shown() -> bool:  # The start is retried, so each status may differ.
+        seen.append(node.must("status").stdout)
+        return expected in seen[-1] and "bad stopped: start failed on n1" in seen[-1]
+
+    node.wait("the failure", is_shown)
 
     assert applied.returncode == 0, applied
-    assert "bad stopped: start failed on n1" in status.stdout
-    assert "clusterctl cleanup bad" in status.stdout
-    assert "\x1b" not in status.stdout
+    assert "clusterctl cleanup bad" in seen[-1]
+    assert "\x1b" not in seen[-1]
     assert "failed: start of bad failed on n1" in node.log
     assert node.resource("good") == good
     assert node.apply(GOOD).returncode == 0

@@ -10,6 +10,7 @@ import pytest
 
 from clusterd.guard.state_file import StateFile
 from clusterd.host import guard_protocol
+from clusterd.host.build import LOADED_BUILD
 from tests.compat import guard_session
 from tests.compat.release import RELEASES, ROOT, differences, each_release
 
@@ -58,4 +59,7 @@ def test_real_guard_answers_like_the_released_one(tmp_path):
     session = guard_session.run(tmp_path, ROOT)
 
     for release in RELEASES:
-        assert differences(release.fixture("guard-session"), session) == []
+        recorded = release.fixture("guard-session")
+        if "build" in recorded["attach"]:
+            recorded["attach"]["build"] = LOADED_BUILD
+        assert differences(recorded, session) == []

@@ -88,9 +88,9 @@ class Observer:
         frozen_at: dict[str, float] = {}
         while not self._ended.wait(PERIOD):
             first, now = self.view(in_full=False), time.monotonic()
-            for host, view in first.items():
+            for name, view in first.items():
                 if any(e.program == "guard" and e.state == "T" for e in view.processes):
-                    frozen_at[host] = now
+                    frozen_at[name] = now
             if not held_twice(first, first):
                 continue
             # With a frozen guard, an address stays listed until its lifetime ends.

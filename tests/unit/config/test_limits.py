@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.agents import metadata
-from clusterd.api import arguments, protocol, server
+from clusterd.api import arguments, pattern_checks, protocol, server, workers
 from clusterd.api.lbaas import query
 from clusterd.cli import assignments
 from clusterd.config import report, text_checks, values, yaml_tree
@@ -20,7 +20,7 @@ from clusterd.config.load_balancers.values import TEXT_MAX
 from clusterd.config.loader import load
 from clusterd.config.schema_load_balancers import TIMEOUT_MAX
 from clusterd.host.runner_protocol import LINE_MAX
-from clusterd.model import attribute, managed_file, names, replicas, score
+from clusterd.model import attribute, managed_file, names, patterns, replicas, score
 from clusterd.policy.unpack import clone_options
 from clusterd.state import attributes, configuration, files, users
 from clusterd.state.load_balancers import api_records
@@ -71,6 +71,10 @@ ENFORCED = {
     "API request": protocol.REQUEST_BYTES,
     "API response": protocol.RESPONSE_BYTES,
     "Open API requests": server.REQUESTS_MAX,
+    "List argument of an API request": arguments.ITEMS_MAX,
+    "CPU time of an API request": workers.WorkerLimits().cpu_seconds,
+    "Matching a `pattern` with one name": patterns.STEPS_MAX,
+    "Matching all patterns with all names": pattern_checks.TOTAL_STEPS_MAX,
     "CIB": document.SIZE_MAX,
     "CIB tags": document.TAGS_MAX,
     "CIB elements copied by `id-ref`": document.COPIED_MAX,

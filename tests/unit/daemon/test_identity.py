@@ -68,7 +68,7 @@ def test_invalid_field_is_reported_with_a_remedy(
         load_identity(file)
 
     assert str(file) in str(caught.value)
-    assert "restore it from a backup" in str(caught.value)
+    assert "restore this file from a backup" in str(caught.value)
 
 
 @pytest.mark.parametrize("content", [b"", b"{", b"[]", b'"n1"', b"null", b"\xff\x00"])

@@ -24,6 +24,7 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import configuration_errors
 from clusterd.host.agent_addresses import configured_address
 from clusterd.host.agent_files import find_agent
+from clusterd.model.activity import may_be_active
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.configuration import Configuration, NodeKind
@@ -36,7 +37,6 @@ from clusterd.model.resource import Bundle, Clone, Group, Primitive
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.policy.remotes.hosting import coupling_resources
-from clusterd.state.activity import may_be_active
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated

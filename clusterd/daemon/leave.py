@@ -7,10 +7,10 @@ from clusterd.daemon import peer_commands
 from clusterd.daemon.base_engine import AnyEngine
 from clusterd.daemon.engine import Engine
 from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.activity import may_be_active
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
-from clusterd.state.activity import may_be_active
 from clusterd.state.command import RemoveMember, SetHold
 from clusterd.state.membership import check_remaining_voters
 from clusterd.state.replicated import Replicated

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable
 
 from clusterd.membership.heartbeat import Saved
+from clusterd.model.activity import may_be_active
 from clusterd.model.membership import MemberState, Proof
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
@@ -17,7 +18,6 @@ from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.trace import Trace
 from clusterd.sim.workload import Workload
-from clusterd.state.activity import may_be_active
 from clusterd.state.command import Command, Release, RemoveMember, SetHold
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused, Reply

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active, may_be_promoted
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone, Primitive, Role, primitives_of
 from clusterd.model.status import HoldKind
@@ -14,7 +15,6 @@ from clusterd.sim.computer import Computer
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.ground_truth import GroundTruth, promoted_role
 from clusterd.sim.scenario import STOP_TIMEOUTS
-from clusterd.state.activity import may_be_active, may_be_promoted
 from clusterd.state.documents import StatusDocument
 from clusterd.state.replicated import Replicated
 from clusterd.state.views.status import status_document

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.constraint import Location
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.resource import primitives_of
 from clusterd.sim.checkers import InvariantError
-from clusterd.state.activity import may_be_active
 from clusterd.state.replicated import Replicated
 
 

@@ -1,8 +1,6 @@
 """Decide from operation results where a resource is, or may be, active."""
 
-from clusterd.model.activity import PROMOTED_CODES
-from clusterd.model.activity import may_be_active as may_be_active  # noqa: PLC0414
-from clusterd.model.activity import may_be_promoted as may_be_promoted  # noqa: PLC0414
+from clusterd.model.activity import PROMOTED_CODES, may_be_active, may_be_promoted
 from clusterd.model.exclusive import activating_operation, release_in_force
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName

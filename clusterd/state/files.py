@@ -3,13 +3,13 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import ancestry, possible_params
 from clusterd.model.managed_file import FileNeeds, FileVersion, ManagedFile
 from clusterd.model.names import history_name
 from clusterd.model.resource import Clone
 from clusterd.model.status import Operation
-from clusterd.state.activity import may_be_active
 from clusterd.state.command import RemoveFile, RollBackFile, SetFile
 from clusterd.state.fail_counts import end_pauses
 from clusterd.state.history import accept, entry

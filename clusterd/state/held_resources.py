@@ -7,6 +7,7 @@ The node uses these functions to instruct its guard, and the coordinator uses th
 decide how long a failover waits. Sharing them keeps both sides in agreement.
 """
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.exclusive import is_unleased, release_in_force
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName, history_name
@@ -16,7 +17,6 @@ from clusterd.model.resource import Release, primitives_of
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan
 from clusterd.safety.timing import BOUNDS
-from clusterd.state.activity import may_be_active
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 

@@ -9,6 +9,7 @@ such records: there the class is the one in the operation.
 from collections.abc import Iterator
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.exclusive import activating_operation, release_setting
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
@@ -18,7 +19,7 @@ from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, history_key
 from clusterd.model.stop_plan import stop_plan
-from clusterd.state.activity import is_active, may_be_active
+from clusterd.state.activity import is_active
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.hosts import hosts_of
 from clusterd.state.replicated import Replicated

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import longest_timeout
 from clusterd.model.names import ResourceName, history_name
@@ -10,7 +11,6 @@ from clusterd.model.removed import RemovedPrimitive
 from clusterd.model.resource import OperationSpec, Primitive
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import direct_prerequisites
-from clusterd.state.activity import may_be_active
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.replicated import Replicated
 

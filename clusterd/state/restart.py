@@ -10,10 +10,11 @@ restart therefore completes even if the client disconnects or the node is probed
 
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.names import history_name
 from clusterd.model.result import OperationResult
 from clusterd.model.status import RELOAD_ASKED, RESTART_ASKED, NodeHistory
-from clusterd.state.activity import is_active, may_be_active
+from clusterd.state.activity import is_active
 from clusterd.state.command import Restart
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.history import accept, entry

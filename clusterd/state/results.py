@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.agent import RELOAD
 from clusterd.model.backoff import is_refused_probe
 from clusterd.model.exclusive import activating_operation
@@ -10,7 +11,7 @@ from clusterd.model.names import InstanceName, NodeName, ResourceName, history_n
 from clusterd.model.protection import Suspension
 from clusterd.model.result import NOTICED, ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
-from clusterd.state.activity import is_active, may_be_active, reset_for_probe
+from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
 from clusterd.state.fail_counts import clear_count, count_failure, count_success

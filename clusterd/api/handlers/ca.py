@@ -15,10 +15,10 @@ from clusterd.api.errors import (
 from clusterd.api.handlers.cluster import audit
 from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup
+from clusterd.model.activity import may_be_active
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.remote_placement import placement_refusal
 from clusterd.model.user import Role
-from clusterd.state.activity import may_be_active
 from clusterd.state.command import RevokeToken
 from clusterd.state.enrolment import (
     check_convertible,

@@ -17,11 +17,11 @@ from clusterd.api.errors import (
 from clusterd.api.protocol import Json
 from clusterd.api.registry import Emit, MethodGroup, Web
 from clusterd.api.status_reader import read_status
+from clusterd.model.activity import may_be_active
 from clusterd.model.history import HistoryEntry
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.user import Role
-from clusterd.state.activity import may_be_active
 from clusterd.state.documents import NodeStateName, ResourceStateName
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby, is_managed

@@ -8,6 +8,7 @@ from typing import TypeAlias, assert_never
 
 from clusterd.executor.inputs import RunnerAttached
 from clusterd.executor.machine import BoundedSet
+from clusterd.model.activity import may_be_active
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.note import Level, Note
@@ -22,7 +23,6 @@ from clusterd.node.inputs import (
 )
 from clusterd.node.load_balancers.gate import GATE_GRACE, AddressGate
 from clusterd.node.load_balancers.proxy import ProxySyncer, proxy_call
-from clusterd.state.activity import may_be_active
 from clusterd.state.command import ReportProxy
 from clusterd.state.load_balancers.followed import DRAINED_ACTIONS, running_proxy
 from clusterd.state.load_balancers.waits import DrainWait, DrainWaits

@@ -7,6 +7,7 @@ record in `Replicated.api_balancers`. Everything below the API treats the two al
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.address_agents import address_parameter
 from clusterd.model.api_balancer import ApiBalancer, ApiObject
 from clusterd.model.configuration import Configuration
@@ -15,7 +16,6 @@ from clusterd.model.inheritance import possible_params
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import names_within
-from clusterd.state.activity import may_be_active
 from clusterd.state.load_balancers.servers import canonical_ip
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused

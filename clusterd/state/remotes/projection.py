@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import TypeVar
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.configuration import Configuration, NodeSettings
 from clusterd.model.constraint import Location, Order
 from clusterd.model.identity_cache import IdentityCache
@@ -29,7 +30,6 @@ from clusterd.model.resource import (
 from clusterd.model.secrets import secret_references
 from clusterd.model.status import Hold, HoldKind, NodeHistory, Status, history_key
 from clusterd.model.stop_plan import stop_order
-from clusterd.state.activity import may_be_active
 from clusterd.state.files import file_needs, users_of
 from clusterd.state.replicated import Replicated
 

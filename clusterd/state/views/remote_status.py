@@ -7,9 +7,9 @@ it reports what is active or has failed locally, and never that something is mis
 from collections.abc import Iterator
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.names import history_name
 from clusterd.model.resource import names_within
-from clusterd.state.activity import may_be_active
 from clusterd.state.documents import Health, ProblemDocument, Severity, StatusDocument
 from clusterd.state.local_view import REJOIN_HINT, UNKNOWN_CA, LocalView
 from clusterd.state.replicated import Replicated

@@ -2,10 +2,10 @@
 
 import pytest
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory
-from clusterd.state.activity import may_be_active
 
 
 @pytest.mark.parametrize(

@@ -43,6 +43,8 @@ SERVICES = {
     "/usr/bin/busybox": "busybox-static",
     "/usr/lib/drbd/crm-fence-peer.9.sh": "drbd-utils",
     "/usr/bin/pg_ctlcluster": "postgresql",
+    "/usr/lib/ocf/resource.d/pacemaker/attribute": "pacemaker-resource-agents",
+    "/usr/sbin/fence_dummy": "fence-agents",
     "/usr/bin/xmllint": "libxml2-utils",
     "/lib/systemd/systemd": "systemd",
     "/usr/bin/dbus-daemon": "dbus",

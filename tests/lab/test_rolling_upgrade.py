@@ -17,6 +17,7 @@ import clusterd
 from clusterd.api.client import ApiError
 from clusterd.raft.entry import EntryKind
 from clusterd.state.builds import stale_processes
+from clusterd.state.formats import FORMAT
 from clusterd.wire import raft
 from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import DAEMON
@@ -259,7 +260,7 @@ def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
         assert clusterd.__version__ in operator.finalize(last).stdout
         # Two nodes still have the release's guard and runner.
         assert operator.upgrade_status(last) == (10, True, [])
-        assert cluster.request("state")["format"] == 2
+        assert cluster.request("state")["format"] == FORMAT
     operator.fail_over()
 
 

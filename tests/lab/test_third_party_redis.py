@@ -84,7 +84,12 @@ def test_data_survives_loss_of_the_promoted_node(cluster: Cluster) -> None:
     cluster.wait("a master", lambda: len(_masters(cluster)) == 1, TIMEOUT)
     (first,) = _masters(cluster)
     assert _redis_cli(first, "set", "key", "value") == "OK"
-    assert _redis_cli(first, "wait", "2", "20000") == "2"
+    # Not WAIT: it covers only the writes of its own connection.
+    cluster.wait(
+        "the key on all replicas",
+        lambda: all(_redis_cli(e, "get", "key") == "value" for e in cluster.lab.nodes),
+        TIMEOUT,
+    )
 
     first.power_cut()
 

@@ -14,7 +14,7 @@ from tests.process.local_daemon import ROOT, machines
 
 pytestmark = pytest.mark.process
 
-MARKER = "MARK"
+MARKER = "CANARY"
 """Every word of every secret contains it, so a partly masked value is found too."""
 AGENT = """\
 case "$1" in
@@ -42,29 +42,29 @@ resources:
   power:
     agent: fence:fence_switch
     params:
-      {switch: /nonexistent, mode: failing, password: MARKfence@, pcmk_host_list: n1}
+      {switch: /nonexistent, mode: failing, password: CANARYfence@, pcmk_host_list: n1}
   db:
     agent: clusterd:Galera
-    params: {members: n1=127.0.0.1, check_password: MARKgalera@}
+    params: {members: n1=127.0.0.1, check_password: CANARYgalera@}
     meta: {target-role: stopped}
   queue:
     agent: clusterd:RabbitMQ
-    params: {members: n1=localhost, cookie: MARKcookie@}
+    params: {members: n1=localhost, cookie: CANARYcookie@}
     meta: {target-role: stopped}
   talker:
     agent: test:Talker
     params:
-      # before: MARKcomment
+      # before: CANARYcomment
       colour: green
-      pin: MARKflag@
-      password: "MARKone@ MARKtwo@, \\"MARKthree@\\""
-      url: mysql://shop:MARKurl@@db/shop
+      pin: CANARYflag@
+      password: "CANARYone@ CANARYtwo@, \\"CANARYthree@\\""
+      url: mysql://shop:CANARYurl@@db/shop
       phrase: |
-        MARKblock@
-        MARKline@ MARKend@
+        CANARYblock@
+        CANARYline@ CANARYend@
   quiet:
     agent: test:Quiet
-    params: {pin: MARKquiet@}
+    params: {pin: CANARYquiet@}
 """
 QUIET = (
     AGENT.partition("start)")[0]
@@ -158,7 +158,7 @@ def test_diff_hides_values_only_from_role_read(node, reader):
     assert [(each["field"], each["before"], each["after"]) for each in changes] == [
         ("params.colour", "***", "*** (changed)")
     ]
-    assert "MARKflagold" in node.ctl("config", "diff", "--version", "1").stdout
+    assert "CANARYflagold" in node.ctl("config", "diff", "--version", "1").stdout
 
 
 def test_journal_has_no_secret(node):

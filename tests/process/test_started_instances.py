@@ -53,7 +53,7 @@ def test_change_outlasts_a_new_runner_and_failed_removal_is_reported(tmp_path):
 
         for pid in node.processes("clusterd.runner"):
             os.kill(pid, signal.SIGKILL)
-        node.wait("a new runner", lambda: "agents on n1 restarted" in _history(node))
+        node.wait("a new runner", lambda: "runner-anew" in node.log)
         node.must("maintenance", "off")
 
         node.wait("the change", lambda: new.exists() and not old.exists())
@@ -67,10 +67,6 @@ def test_change_outlasts_a_new_runner_and_failed_removal_is_reported(tmp_path):
         busy.unlink()
         node.must("cleanup", "db")
         node.wait("the stop", lambda: not new.exists() and not _errors(node))
-
-
-def _history(node):
-    return " ".join(node.must("history").stdout.split())
 
 
 def _errors(node):

@@ -23,15 +23,7 @@ from clusterd.ocf.faults import (
     NotInstalled,
 )
 from clusterd.ocf.parent import stand_by
-from clusterd.ocf.process import (
-    MARK,
-    Process,
-    forget,
-    identify,
-    last_with,
-    mark_of,
-    remember,
-)
+from clusterd.ocf.process import MARK, Process, forget, last_with, mark_of, remember
 from clusterd.ocf.safe_files import (
     check_path,
     make_directories,
@@ -86,9 +78,9 @@ class Launch:
 def launch(call: Call, what: Launch) -> Process:
     """Start the process and return it after the exec; it may already have exited.
 
-    The process is recorded before the exec, so it can be stopped even if the runner
-    kills the agent now. Raises an `AgentFault` if the program, user or directory is
-    missing.
+    The program runs only once the process is recorded, so a stop finds it even if the
+    runner kills the agent now. Raises an `AgentFault` if the program, user or
+    directory is missing.
     """
     program = find_program(what.argv[0])
     if program is None:
@@ -96,19 +88,24 @@ def launch(call: Call, what: Launch) -> Process:
     environment = _environment(call, what)
     account = owner(what.user, what.group)
     read_end, status_pipe = os.pipe()  # Closed by exec; only errors follow the pid.
+    recorded_pipe, write_end = os.pipe()
 
     def be_parent() -> None:
-        if os.fork() == 0:
+        if _fork_recorded(status_pipe, recorded_pipe):
             _exec_child(program, what, environment, account, status_pipe, call)
         stand_by(call)
 
-    in_background(be_parent, keep=(status_pipe,))
+    in_background(be_parent, keep=(status_pipe, recorded_pipe))
     os.close(status_pipe)
-    with os.fdopen(read_end) as pipe:
-        pid, _, failure = pipe.read().partition("\n")
-    process = last_with(int(pid)) if pid else None
-    if process is None:
-        raise Failed(f"cannot fork a process for `{what.argv[0]}`")
+    os.close(recorded_pipe)
+    with os.fdopen(read_end) as status, os.fdopen(write_end, "wb", 0) as recorded:
+        pid = status.readline()
+        process = last_with(int(pid)) if pid else None
+        if process is None:
+            raise Failed(f"cannot fork a process for `{what.argv[0]}`")
+        remember(call, process)
+        recorded.write(b"\n")
+        failure = status.read()
     if failure:
         kill_parent(process, call)
         forget(call)
@@ -172,6 +169,30 @@ def owner(user: str, group: str = "") -> tuple[str, int, int] | None:
     return entry.pw_name, entry.pw_uid, gid
 
 
+def _fork_recorded(status_pipe: int, recorded_pipe: int) -> bool:
+    """Fork a session leader; return True in it once the agent has recorded it.
+
+    The parent returns False and must exec. If the agent is gone, both processes exit.
+    """
+    parent = os.getpid()
+    parent_pipe, closed_by_exec = os.pipe()
+    if os.fork():
+        return False
+    os.close(closed_by_exec)
+    os.read(parent_pipe, 1)  # A stop recognizes the parent only after its exec.
+    os.setsid()
+    try:
+        os.write(status_pipe, f"{os.getpid()}\n".encode())
+        is_recorded = bool(os.read(recorded_pipe, 1))
+    except BrokenPipeError:
+        is_recorded = False
+    if not is_recorded:
+        if os.getppid() == parent:
+            os.kill(parent, signal.SIGKILL)
+        os._exit(127)
+    return True
+
+
 def _exec_child(
     program: str,
     what: Launch,
@@ -181,13 +202,8 @@ def _exec_child(
     call: Call,
 ) -> "NoReturn":
     """Prepare the forked child and exec the program; report errors on the pipe."""
-    step = "cannot set up the new process before running the command"
-    os.write(status_pipe, f"{os.getpid()}\n".encode())
+    step = f"cannot write to log file `{what.log}`"
     try:
-        os.setsid()
-        if myself := identify(os.getpid()):
-            remember(call, myself)
-        step = f"cannot write to log file `{what.log}`"
         status_pipe = _redirect(_open_log(what.log, call.instance), status_pipe)
         _default_signals()
         for name, limit in what.limits.items():

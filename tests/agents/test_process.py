@@ -5,11 +5,14 @@ import shlex
 import signal
 import socket
 import sys
+import time
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from clusterd.ocf.process import MARK, marked
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
 
@@ -42,6 +45,41 @@ def test_start_and_monitor_require_the_checked_file(
 
     assert (started.code, was_ready) == (0, True)
     assert (monitored.code, str(ready) in monitored.reason) == (1, True)
+
+
+KILLED_AT = """
+import os, runpy, signal, sys
+from clusterd.ocf import launch
+
+def after(original):
+    def killing(*arguments, **options):
+        original(*arguments, **options)
+        os.kill(os.getpid(), signal.SIGKILL)
+    return killing
+
+setattr(launch, "{step}", after(getattr(launch, "{step}")))
+runpy.run_path("{agent}", run_name="__main__")
+"""
+
+
+@pytest.mark.parametrize("step", ["in_background", "remember"])
+def test_start_that_is_killed_during_the_launch_leaves_nothing(
+    daemon: Resource, tmp_path: Path, step: str
+) -> None:
+    mark = f"killed-{os.getpid()}"
+    agent = tmp_path / "Killed"
+    script = KILLED_AT.format(step=step, agent=daemon.agent)
+    agent.write_text(f"#!{sys.executable}{script}")
+    agent.chmod(0o755)
+    ran = tmp_path / "ran"
+    resource = replace(daemon, instance=mark).having(command=f"touch {ran}")
+
+    assert replace(resource, agent=agent).run("start").code == -signal.SIGKILL
+
+    time.sleep(0.5)  # The forked processes have no marker until their exec.
+    wait_until("the end of the launch", lambda: not marked(f"{MARK}={mark}"))
+    assert not ran.exists()
+    assert resource.run("stop").code == 0
 
 
 def test_port_and_socket_checks_need_a_listener(

@@ -34,13 +34,15 @@ class OperationInbox:
         self._new: list[Operation | Cancel | Recorded] = []
         self._waiting: list[Operation] = []
         self._needs_lease = False
+        self._needs_boot = False
         self._scheduled_wall = 0.0
         """When the latest operation was scheduled, by the coordinator's clock."""
 
-    @property
-    def is_waiting_for_lease(self) -> bool:
-        """Whether an operation is waiting for a valid lease."""
-        return self._needs_lease
+    def is_unblocked(self, *, lease_valid: bool, is_boot_known: bool) -> bool:
+        """Tell whether an operation waits for a condition that now holds."""
+        return (self._needs_lease and lease_valid) or (
+            self._needs_boot and is_boot_known
+        )
 
     def resync(self) -> None:
         """Reload the operations from the state after a snapshot was installed.
@@ -110,6 +112,7 @@ class OperationInbox:
         state: Replicated,
         *,
         lease_valid: bool,
+        is_boot_known: bool = True,
         must_wait: Callable[[Operation], bool] | None = None,
     ) -> list[ExecutorCommand]:
         """Remove and return the commands that the executor can take now, in order.
@@ -118,6 +121,9 @@ class OperationInbox:
         session) are discarded. Those that need a lease wait for it, and others while
         `must_wait` says so. The first call returns an `Adopt` with this node's
         operations in the state.
+
+        Nothing begins until the log has admitted this boot of the machine: the cluster
+        takes a reboot as proof that no earlier operation has left anything running.
         """
         if not self._adopted:
             self._adopted = True
@@ -125,12 +131,16 @@ class OperationInbox:
             return [self._adopt(state, must_wait)]
         found: list[ExecutorCommand] = []
         candidates = [*self._waiting, *self._new]
-        self._waiting, self._new, self._needs_lease = [], [], False
+        self._waiting, self._new = [], []
+        self._needs_lease = self._needs_boot = False
         for each in candidates:
             if not isinstance(each, Operation):
                 found.append(each)
             elif not _is_still_scheduled(state, each):
                 continue
+            elif not is_boot_known:
+                self._waiting.append(each)
+                self._needs_boot = True
             elif not lease_valid and _needs_lease(state, each):
                 self._waiting.append(each)
                 self._needs_lease = True

@@ -159,8 +159,11 @@ class ResourceHost:
 
     @property
     def has_unblocked_operations(self) -> bool:
-        """Whether an operation was waiting for the lease, which is now valid."""
-        return self.operations.is_waiting_for_lease and self.lease.may_start(self._now)
+        """Whether the lease or the admission that an operation waits for is there."""
+        return self.operations.is_unblocked(
+            lease_valid=self.lease.may_start(self._now),
+            is_boot_known=self.lease.is_boot_known,
+        )
 
     def dispatch_operations(
         self, must_wait: Callable[[Operation], bool] | None = None
@@ -177,6 +180,7 @@ class ResourceHost:
         ready = self.operations.take_ready(
             state,
             lease_valid=self.lease.may_start(self._now),
+            is_boot_known=self.lease.is_boot_known,
             must_wait=must_wait if self.files.is_open(state) else waits_for_files,
         )
         effects: list[Effect] = []

@@ -96,6 +96,10 @@ def test_first_call_adopts_operations_from_the_state() -> None:
     assert inbox.take_ready(state, lease_valid=True) == []
 
 
+def _is_waiting(inbox: OperationInbox) -> bool:
+    return inbox.is_unblocked(lease_valid=True, is_boot_known=True)
+
+
 def test_adopted_start_waits_for_the_lease() -> None:
     start = _operation("2.1")
     state = _with(STATE, start)
@@ -105,10 +109,10 @@ def test_adopted_start_waits_for_the_lease() -> None:
 
     assert isinstance(adopt, Adopt)
     assert adopt.pending == ()
-    assert inbox.is_waiting_for_lease
+    assert _is_waiting(inbox)
     assert inbox.take_ready(state, lease_valid=False) == []
     assert inbox.take_ready(state, lease_valid=True) == [Begin(operation=start)]
-    assert not inbox.is_waiting_for_lease
+    assert not _is_waiting(inbox)
 
 
 def test_operations_of_other_nodes_are_ignored() -> None:
@@ -128,7 +132,7 @@ def test_operation_missing_from_the_state_is_dropped() -> None:
     inbox.on_command(Intend(operations=(_operation("2.1"),)))
 
     assert inbox.take_ready(STATE, lease_valid=True) == []
-    assert not inbox.is_waiting_for_lease
+    assert not _is_waiting(inbox)
 
 
 def test_waiting_start_is_dropped_with_its_session() -> None:
@@ -138,7 +142,7 @@ def test_waiting_start_is_dropped_with_its_session() -> None:
     assert inbox.take_ready(_with(STATE, start), lease_valid=False) == []
 
     assert inbox.take_ready(STATE, lease_valid=True) == []
-    assert not inbox.is_waiting_for_lease
+    assert not _is_waiting(inbox)
 
 
 def test_stop_needs_no_lease() -> None:

@@ -77,7 +77,7 @@ class EvictionChecker:
         contact.heard_at = now
 
     def delivered(self, to: NodeName, event: Input, *, is_level: bool) -> None:
-        """Record a message; `is_level`: its sender has applied all that `to` has."""
+        """Record a message; `is_level`: its sender has the whole log of `to`."""
         match event:
             case RemoteReceived(message=Renew(has_stale_view=False)):
                 self._kept_up[to, event.sender] = self._loop.now

@@ -53,6 +53,7 @@ class NodeReplacement:
         self._install = install
         self._witness = witness
         self._busy: set[NodeName] = set()
+        workload.being_replaced = self._busy
         self._generation = 0
         self._backups: dict[Computer, Restored] = {}
         self.applied: Callable[[], int] = lambda: 0

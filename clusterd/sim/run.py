@@ -355,12 +355,17 @@ class Run:
             return
         if isinstance(event, (RaftReceived, RemoteReceived)):
             own, other = computer.machine, self._computers[event.sender].machine
-            is_level = bool(own and other and other.state.index >= own.state.index)
+            is_level = own is not None and other is not None and _has_log_of(other, own)
             self._evictions.delivered(to, event, is_level=is_level)
         computer.feed(event)
 
     def _log(self, text: str) -> None:
         self._trace.add(self._loop.now, "", text)
+
+
+def _has_log_of(node: NodeMachine, other: NodeMachine) -> bool:
+    has, wanted = node.saved, other.saved
+    return (has.last_term, has.last_index) >= (wanted.last_term, wanted.last_index)
 
 
 def _describe(scenario: Scenario) -> str:

@@ -1,6 +1,6 @@
 """The simulated operators: random client requests and their replies."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
@@ -95,6 +95,7 @@ class Workload:
         self.config_history = ConfigHistory()
         self.on_removed: Callable[[NodeName], None] = lambda _: None
         """Called when a random user action has removed a member."""
+        self.being_replaced: Collection[NodeName] = ()
         self.configuration = configuration(scenario, self._rng, scenario.format)
 
     @property
@@ -374,6 +375,9 @@ class Workload:
     def _remove(self) -> Command:
         """Remove a member, whatever it is doing."""
         node = self._rng.pick(self._scenario.nodes)
+        # A destroyed voter counts as reachable until the loss timeout. Removing another
+        # one meanwhile loses quorum for good, which takes `cluster recover`.
+        node = min(self.being_replaced, default=node)
         return RemoveMember(node=node, author=f"user-{self._count}", wall=self._wall())
 
     def _hold(self, kind: HoldKind, resource: ResourceName | None) -> Hold:

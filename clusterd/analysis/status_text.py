@@ -49,9 +49,7 @@ def staleness_note(document: StatusDocument) -> str:
     if document["quorum"]["has"] and age is not None and age <= FRESH_WITHIN:
         return ""
     node = document["node"]
-    known = (
-        "no contact with a Raft leader" if age is None else f"{format_span(age)} old"
-    )
+    known = "not in sync with a leader" if age is None else f"{format_span(age)} old"
     if is_last_known(document):
         return f"last known state on {node} ({known}); it may have changed since"
     return f"local view of {node} ({known}); other nodes may have newer data"

@@ -19,7 +19,8 @@ class Facts:
 
     `heard_ages`: seconds since the last heartbeat of each other member. `leader_age`:
     seconds since this node last heard a leader; 0 while it has one. `leader` is None
-    once the leader has been silent for the longest election timeout.
+    once the leader has been silent for the longest election timeout, and while
+    this node is catching up.
     """
 
     is_leader: bool
@@ -27,6 +28,8 @@ class Facts:
     """This node is a Raft voter or learner."""
     leader: NodeName | None
     leader_age: float
+    is_catching_up: bool = False
+    """This node hears a leader again, but has not applied the entries it missed."""
     is_coordinator: bool
     settled: bool
     lease_valid: bool
@@ -46,7 +49,8 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
     return LocalView(
         node=settings.name,
         has_quorum=facts.leader is not None,
-        freshness=facts.leader_age,
+        freshness=None if facts.is_catching_up else facts.leader_age,
+        is_catching_up=facts.is_catching_up,
         heartbeat_ages=facts.heard_ages,
         voters=frozenset(each.name for each in state.members if each.has_vote),
         remotes=frozenset(each.name for each in state.remotes),

@@ -32,6 +32,7 @@ from clusterd.model.random_source import RandomSource
 from clusterd.model.status import Operation
 from clusterd.node import fencing
 from clusterd.node.address_book import AddressBook
+from clusterd.node.catch_up import CatchUp
 from clusterd.node.codec import Codec
 from clusterd.node.dampening import Dampening
 from clusterd.node.effects import (
@@ -171,7 +172,7 @@ class NodeMachine:
             identity, timing.heartbeat, timing.loss, now
         )
         self._balancers = BalancerReconciler(settings.name)
-        self._is_caught_up = False
+        self._may_sync_proxies = False
         self._last_restored = restored.entries[-1].index if restored.entries else 0
         self._coordinator = CoordinatorMachine(settings.name)
         self._planner = PlannerWatch()
@@ -200,6 +201,7 @@ class NodeMachine:
         self._replay_to = restored.hard_state.commit
         self._leader_term = 0
         self._leader_at = now
+        self._catch_up = CatchUp()
         self._peers: dict[NodeName, str] = {}
         self._seen_state: Replicated | None = None
         self._write_timer = WriteTimer(timing.loss)
@@ -233,6 +235,11 @@ class NodeMachine:
         return len(self._driver.voters) == 1
 
     @property
+    def saved(self) -> Saved:
+        """The position up to which this node's log is durable."""
+        return self._driver.saved
+
+    @property
     def is_log_verified(self) -> bool:
         """Whether this node's log has passed the check in `rollback_check`."""
         return self._driver.is_log_verified
@@ -244,13 +251,15 @@ class NodeMachine:
     def facts(self, now: float) -> Facts:
         """Return the node-local status as of `now`."""
         leader = self._live_leader(now)
+        is_current = self._catch_up.is_done(self._driver.term, self.state.index)
         # Remote members send their heartbeats only to voters.
         heard = self.state.members if self._has_vote else self.state.full_members
         others = [m.name for m in heard if m.name != self.settings.name]
         return Facts(
             is_leader=self._driver.is_leader,
             is_raft_member=self.settings.raft_id in self._driver.member_ids,
-            leader=leader,
+            leader=leader if is_current else None,
+            is_catching_up=leader is not None and not is_current,
             leader_age=0.0 if leader else now - self._leader_at,
             is_coordinator=self._coordinator.is_in_charge,
             settled=self._coordinator.is_settled,
@@ -273,10 +282,20 @@ class NodeMachine:
 
         A voter forgets such a leader when it campaigns, but a learner never campaigns.
         """
-        is_silent = now - self._leader_at > 2 * self.settings.timing.loss
-        if is_silent and not self._driver.is_leader:
+        if self._is_leader_silent(now) and not self._driver.is_leader:
             return None
         return self._address_book.name(self._driver.leader)
+
+    def _is_leader_silent(self, now: float) -> bool:
+        return now - self._leader_at > 2 * self.settings.timing.loss
+
+    def _set_catch_up_target(self, term: int) -> None:
+        if self._driver.is_leader:
+            self._catch_up.set_target(term, self._driver.saved)
+        elif (leader := self._live_leader(self._now)) is not None:
+            peer, loss = self._membership.peers.get(leader), self.settings.timing.loss
+            if peer.ever_heard and self._now - peer.heard_at <= loss:
+                self._catch_up.set_target(term, peer.saved)
 
     @property
     def dampened(self) -> tuple[AttributeChange, ...]:
@@ -332,6 +351,8 @@ class NodeMachine:
             is_done = not self._driver.has_ready
         if self._driver.is_leader:
             self._leader_at = now
+        if not self._catch_up.has_target(term := self._driver.term):
+            self._set_catch_up_target(term)
         self._write_timer.begin(self._driver.last_write_id, now)
         return effects
 
@@ -341,6 +362,8 @@ class NodeMachine:
             message.kind in LEADER_MESSAGE_RULES
             and message.sender == self._driver.leader
         ):
+            if self._is_leader_silent(self._now):
+                self._catch_up.restart()
             self._leader_at = self._now
         elif message.kind in _FOLLOWER_RESPONSES and self._driver.is_leader:
             match = self._driver.match_of(message.sender)
@@ -698,8 +721,8 @@ class NodeMachine:
     def _reconcile_balancers(self) -> list[Effect]:
         # The saved commit index can be behind the state that an earlier daemon gave
         # the proxies. They must not go back to that of the replay.
-        self._is_caught_up = (
-            self._is_caught_up
+        self._may_sync_proxies = (
+            self._may_sync_proxies
             or self.state.index >= self._last_restored
             or not self._state_machine.commands()
         )
@@ -708,7 +731,7 @@ class NodeMachine:
             self.state,
             self._now,
             self._wall,
-            may_sync=self._is_caught_up and not self.settings.is_witness,
+            may_sync=self._may_sync_proxies and not self.settings.is_witness,
         ):
             if isinstance(each, ReportProxy):
                 self._proposer.submit_report(each, self._now)

@@ -262,7 +262,7 @@ class FailureDocument(TypedDict):
 class StatusDocument(TypedDict):
     """The cluster status. `timing` is the name of the timing profile.
 
-    `last_known`: this node has no quorum or gets no log, so the rest may have changed.
+    `last_known`: this node has no quorum or is behind, so the rest may have changed.
 
     `full_members`: present only on a remote member, which reports only its own part.
     These nodes know the whole cluster.

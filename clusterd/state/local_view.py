@@ -104,7 +104,7 @@ class LocalView:
     """What this node currently observes. Ages are seconds on its boot-time clock.
 
     `freshness`: the age of the last contact with a leader that has a majority; 0 on the
-    leader, None if there was none.
+    leader, None if there was none or this node is catching up.
 
     `heartbeat_ages`: the age of each other member's last renewal, if there was one.
 
@@ -118,6 +118,8 @@ class LocalView:
     node: NodeName
     has_quorum: bool
     freshness: float | None = None
+    is_catching_up: bool = False
+    """This node hears a leader again, but has not applied the entries it missed."""
     heartbeat_ages: Mapping[NodeName, float] = field(default_factory=dict)
     voters: frozenset[NodeName] = frozenset()
     lease_valid: bool = False
@@ -162,9 +164,10 @@ class LocalView:
             return False
         if self.is_remote:  # The voters that it reaches may not reach each other.
             return self.has_quorum
-        return self.has_quorum or 2 * len(self.reachable_voters()) > len(self.voters)
+        has_leader = self.has_quorum or self.is_catching_up
+        return has_leader or 2 * len(self.reachable_voters()) > len(self.voters)
 
     @property
     def is_last_known(self) -> bool:
         """Tell whether the cluster may have changed without this node's knowledge."""
-        return not self.has_majority or self.node in self.stalled
+        return not self.has_majority or self.is_catching_up or self.node in self.stalled

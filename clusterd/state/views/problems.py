@@ -126,6 +126,10 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
     policy = state.configuration.properties.no_quorum_policy
     if local.node in local.stalled:
         yield _stalled(local)
+    elif local.is_catching_up:
+        text = f"this status may be stale: {local.node} is catching up on the Raft log"
+        yield _problem("warning", "freshness", text)
+        return
     elif not local.has_quorum:
         yield _no_quorum(state, local)
     else:

@@ -10,7 +10,7 @@ from lxml import html
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.model.user import Role
-from clusterd.state.command import SetHold
+from clusterd.state.command import Evict, SetHold
 from tests.fakes import dashboard_scenes as scenes
 from tests.fakes.web_site import serve_site
 from tests.unit.web.dashboard.reading import load, text
@@ -116,6 +116,17 @@ def test_every_page_renders(sites, scene, role):
 )
 def test_page_shows(sites, scene, path, element, expected):
     assert expected in text(load(sites(scene), path), element)
+
+
+def test_overview_names_what_recovery_waits_for(tmp_path):
+    backend = scenes.healthy()
+    session = backend.replicated.member("n2").session
+    backend.commit(Evict(node=NodeName("n2"), session=session, reason="no heartbeat"))
+
+    with serve_site(backend, tmp_path) as site:
+        page = load(site.client(Role.READ), "/")
+
+    assert "Waiting for the end of the lease of n2" in text(page, "health")
 
 
 def test_reader_sees_scores_but_no_simulation(sites):

@@ -35,12 +35,6 @@ DECISION_LOGIC = (
 )
 NO_MUTANTS = "from clusterd.sim.run import Product\nMUTANTS: dict[str, Product] = {}\n"
 """Mutants replace methods, which compiled classes do not allow."""
-MYPY_INI = """\
-[mypy]
-[mypy-clusterd.host.guard_protocol]
-disable_error_code = arg-type
-"""
-"""Rewriting a module drops its comments, and with them `type: ignore`."""
 SETUP = """\
 from mypyc.build import mypycify
 from setuptools import setup
@@ -78,17 +72,23 @@ def _copy(directory: Path) -> None:
         source = (ROOT / path).read_text(encoding="utf-8")
         is_io = path.startswith(INTERPRETED) and not path.endswith(DECISION_LOGIC)
         if not is_io and not path.endswith(NOT_COMPILED):
-            source = rewrite(source)
+            source = _ignored_errors(source) + rewrite(source)
             packages.setdefault(Path(path).parts[1], []).append(path)
         _write(directory / path, source)
     records = Path(__file__).with_name("records.py").read_text(encoding="utf-8")
     _write(directory / "clusterd/_records.py", records)
     _write(directory / "clusterd/sim/mutants.py", NO_MUTANTS)
-    _write(directory / "mypy.ini", MYPY_INI)
+    _write(directory / "mypy.ini", "[mypy]\n")
     # One library per package, so that a change recompiles only that one.
     libraries = [(paths, package) for package, paths in packages.items()]
     libraries.sort(key=lambda each: -len(each[0]))  # The longest job begins first.
     _write(directory / "setup.py", SETUP.format(packages=libraries))
+
+
+def _ignored_errors(source: str) -> str:
+    """Return a mypy directive for the `type: ignore` comments that `rewrite` drops."""
+    codes = sorted(set(re.findall(r"# type: ignore\[([^]]+)\]", source)))
+    return f'# mypy: disable-error-code="{", ".join(codes)}"\n' if codes else ""
 
 
 def _python(directory: Path, *arguments: str) -> subprocess.CompletedProcess[str]:

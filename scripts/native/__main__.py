@@ -35,6 +35,8 @@ DECISION_LOGIC = (
 )
 NO_MUTANTS = "from clusterd.sim.run import Product\nMUTANTS: dict[str, Product] = {}\n"
 """Mutants replace methods, which compiled classes do not allow."""
+MYPY_INI = "[mypy]\ndisable_error_code = return-value\n"
+"""Unlike `replace`, the generated `_replaced` does not keep a type variable."""
 SETUP = """\
 from mypyc.build import mypycify
 from setuptools import setup
@@ -78,7 +80,7 @@ def _copy(directory: Path) -> None:
     records = Path(__file__).with_name("records.py").read_text(encoding="utf-8")
     _write(directory / "clusterd/_records.py", records)
     _write(directory / "clusterd/sim/mutants.py", NO_MUTANTS)
-    _write(directory / "mypy.ini", "[mypy]\n")
+    _write(directory / "mypy.ini", MYPY_INI)
     # One library per package, so that a change recompiles only that one.
     libraries = [(paths, package) for package, paths in packages.items()]
     libraries.sort(key=lambda each: -len(each[0]))  # The longest job begins first.

@@ -17,8 +17,8 @@ from scripts.native.plain import rewrite
 ROOT = Path(__file__).parents[2]
 SAMPLE = "0:6"
 """Seeds that are compared between both versions after each build."""
-NOT_COMPILED = ("__init__.py", "__main__.py", "wire/reflect.py")
-"""Not compiled: code that runs once, and `reflect`, whose fields shadow types."""
+NOT_COMPILED = ("__init__.py", "__main__.py", "wire/reflect.py", "pattern_program.py")
+"""Code that runs once; `reflect`, whose fields shadow types; untyped `re` trees."""
 INTERPRETED = (
     "clusterd/host/",
     "clusterd/runner/",

@@ -113,7 +113,7 @@ class LeaseHolder:
         self._seen: Replicated | None = None
         self._own: list[NodeHistory] = []
         self._boot = ""
-        self.is_boot_known = False
+        self._is_boot_known = False
         """Whether the log has admitted this machine since its last boot."""
         self.until = float("-inf")
         self._start_deadline = now + timing.lease
@@ -145,7 +145,7 @@ class LeaseHolder:
         It may not after a reboot that is not yet in the log: other nodes treat the
         reboot as proof that nothing of this session runs here.
         """
-        return self.is_boot_known and self.is_valid(now)
+        return self._is_boot_known and self.is_valid(now)
 
     def forfeit(self, session: int) -> None:
         """Start no more exclusive resources in this session or any earlier one."""
@@ -203,7 +203,7 @@ class LeaseHolder:
             return []
         until = base + self.length
         exclusive = self._exclusive
-        if self._boot and not self.is_boot_known:
+        if self._boot and not self._is_boot_known:
             # The reboot stopped these and none can start yet. If the guard knew of
             # them, it would needlessly reset the machine when the session ends.
             exclusive = {n: r for n, r in exclusive.items() if r != GuardRule.FENCE}
@@ -286,7 +286,7 @@ class LeaseHolder:
         self._seen, self._boot = state, boot
         member = state.member(self._node)
         known = member.boot if member is not None else ""
-        self.is_boot_known = bool(boot) and machine_boot_id(boot) == machine_boot_id(
+        self._is_boot_known = bool(boot) and machine_boot_id(boot) == machine_boot_id(
             known
         )
         if seen is None or seen.members is not state.members:

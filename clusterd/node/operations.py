@@ -34,14 +34,14 @@ class OperationInbox:
         self._new: list[Operation | Cancel | Recorded] = []
         self._waiting: list[Operation] = []
         self._needs_lease = False
-        self._needs_boot = False
+        self._needs_admission = False
         self._scheduled_wall = 0.0
         """When the latest operation was scheduled, by the coordinator's clock."""
 
-    def is_unblocked(self, *, lease_valid: bool, is_boot_known: bool) -> bool:
+    def is_unblocked(self, *, lease_valid: bool, is_admitted: bool) -> bool:
         """Tell whether an operation waits for a condition that now holds."""
         return (self._needs_lease and lease_valid) or (
-            self._needs_boot and is_boot_known
+            self._needs_admission and is_admitted
         )
 
     def resync(self) -> None:
@@ -112,7 +112,7 @@ class OperationInbox:
         state: Replicated,
         *,
         lease_valid: bool,
-        is_boot_known: bool = True,
+        is_admitted: bool = True,
         must_wait: Callable[[Operation], bool] | None = None,
     ) -> list[ExecutorCommand]:
         """Remove and return the commands that the executor can take now, in order.
@@ -122,8 +122,9 @@ class OperationInbox:
         `must_wait` says so. The first call returns an `Adopt` with this node's
         operations in the state.
 
-        Nothing begins until the log has admitted this boot of the machine: the cluster
-        takes a reboot as proof that no earlier operation has left anything running.
+        Nothing begins unless the state has admitted the present runner. An operation
+        for an earlier one may have run already, and its admission will drop it. After a
+        reboot, the cluster would not even know what the operation has started.
         """
         if not self._adopted:
             self._adopted = True
@@ -132,15 +133,15 @@ class OperationInbox:
         found: list[ExecutorCommand] = []
         candidates = [*self._waiting, *self._new]
         self._waiting, self._new = [], []
-        self._needs_lease = self._needs_boot = False
+        self._needs_lease = self._needs_admission = False
         for each in candidates:
             if not isinstance(each, Operation):
                 found.append(each)
             elif not _is_still_scheduled(state, each):
                 continue
-            elif not is_boot_known:
+            elif not is_admitted:
                 self._waiting.append(each)
-                self._needs_boot = True
+                self._needs_admission = True
             elif not lease_valid and _needs_lease(state, each):
                 self._waiting.append(each)
                 self._needs_lease = True

@@ -162,8 +162,12 @@ class ResourceHost:
         """Whether the lease or the admission that an operation waits for is there."""
         return self.operations.is_unblocked(
             lease_valid=self.lease.may_start(self._now),
-            is_boot_known=self.lease.is_boot_known,
+            is_admitted=self._is_runner_admitted(),
         )
+
+    def _is_runner_admitted(self) -> bool:
+        own = self._state().member(self._name)
+        return own is not None and own.boot == self._renewals.boot
 
     def dispatch_operations(
         self, must_wait: Callable[[Operation], bool] | None = None
@@ -180,7 +184,7 @@ class ResourceHost:
         ready = self.operations.take_ready(
             state,
             lease_valid=self.lease.may_start(self._now),
-            is_boot_known=self.lease.is_boot_known,
+            is_admitted=self._is_runner_admitted(),
             must_wait=must_wait if self.files.is_open(state) else waits_for_files,
         )
         effects: list[Effect] = []

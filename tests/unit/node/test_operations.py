@@ -97,7 +97,7 @@ def test_first_call_adopts_operations_from_the_state() -> None:
 
 
 def _is_waiting(inbox: OperationInbox) -> bool:
-    return inbox.is_unblocked(lease_valid=True, is_boot_known=True)
+    return inbox.is_unblocked(lease_valid=True, is_admitted=True)
 
 
 def test_adopted_start_waits_for_the_lease() -> None:
@@ -199,3 +199,14 @@ def test_operations_in_a_snapshot_are_adopted() -> None:
 
     assert isinstance(order, Adopt)
     assert order.pending == (stop,)
+
+
+def test_operation_waits_until_the_present_runner_is_admitted() -> None:
+    stop = _operation("2.1", "stop")
+    state, inbox = _with(STATE, stop), OperationInbox(N1)
+    inbox.take_ready(state, lease_valid=True, must_wait=lambda _: True)
+
+    assert inbox.take_ready(state, lease_valid=True, is_admitted=False) == []
+    assert not inbox.is_unblocked(lease_valid=True, is_admitted=False)
+    assert inbox.is_unblocked(lease_valid=False, is_admitted=True)
+    assert inbox.take_ready(state, lease_valid=False) == [Begin(operation=stop)]

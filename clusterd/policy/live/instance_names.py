@@ -9,7 +9,7 @@ for different members then agree without knowing of each other.
 """
 
 from collections.abc import Iterator, Set
-from itertools import chain, count
+from itertools import chain, count, filterfalse
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import (
@@ -73,7 +73,8 @@ def _numbers(
                 numbers[instance], taken[own] = own, instance
         full = sorted(each.raft_id for each in state.members if not each.is_remote)
         candidates = chain((0, *full), count(max(full, default=0) + 1))
-    free = (each for each in candidates if each not in taken)
+    # Not a generator expression: the compiled simulator would exhaust it at once.
+    free = filterfalse(taken.__contains__, candidates)
     for instance in sorted(
         clone.children, key=lambda each: (each.removed, each.number)
     ):

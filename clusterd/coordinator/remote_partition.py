@@ -167,7 +167,7 @@ class RemotePartition:
         """Return the current state of the nodes in the latest main plan."""
         if not self._hosted:
             return view
-        included = (self.in_main_plan | self.samples) & self._hosted.keys()
+        included = (self.in_main_plan | self.samples).intersection(self._hosted)
         return with_remotes(view, included, Scope(observed=self.samples))
 
     def batch_input(

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from clusterd.model.fencing import FencingState
+from clusterd.model.membership import machine_boot_id
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import ExitCode, OperationResult, Outcome
@@ -18,6 +19,7 @@ from clusterd.sim.exemptions import Exemptions
 from clusterd.sim.ground_truth import GroundTruth
 from clusterd.state.activity import is_active
 from clusterd.state.command import (
+    Admit,
     Clear,
     Command,
     EndFencing,
@@ -139,8 +141,8 @@ class _Held:
 class ProofBeforeStart:
     """An exclusive resource moves only after the log proves that it has stopped.
 
-    Proof is a successful stop, a monitor that found it stopped, or the release of the
-    session or of the resource's release class.
+    Proof is a successful stop, a monitor that found it stopped, a reboot, or the
+    release of the session or of the resource's release class.
     """
 
     def __init__(
@@ -150,6 +152,7 @@ class ProofBeforeStart:
         self._exemptions = exemptions
         self._held: dict[ResourceName, set[_Held]] = {}
         self._answered: set[str] = set()
+        self._boots: set[tuple[NodeName, str]] = set()
 
     def appeared(self, name: ResourceName, node: NodeName, session: int) -> None:
         """Check a resource that `node` has started in `session`."""
@@ -179,6 +182,10 @@ class ProofBeforeStart:
                 self._drop(node, session, None)
             case RemoveMember(node=node):
                 self._drop(node, None, None)
+            case Admit(node=node, boot=boot):
+                if (node, machine_boot_id(boot)) not in self._boots:
+                    self._boots.add((node, machine_boot_id(boot)))
+                    self._drop(node, None, None)
             case _:
                 pass
 

@@ -64,9 +64,17 @@ def test_compute_nodes_boot_instances_without_database_access(cloud: Cloud) -> N
         cloud.query(controller, "SELECT 1", BACKEND_VIP)
 
 
-@pytest.mark.parametrize("name", ["standby", "rolling-restart"])
-def test_planned_work_loses_nothing(cloud: Cloud, name: str) -> None:
-    result = SCENARIOS[name](cloud)
+def test_standby_of_the_writer_fails_only_open_transactions(cloud: Cloud) -> None:
+    result = SCENARIOS["standby"](cloud)
+
+    print(result.describe())  # noqa: T201
+    assert result.boots > result.lost_boots
+    assert not result.lost
+    assert result.is_one_interruption
+
+
+def test_rolling_restart_loses_nothing(cloud: Cloud) -> None:
+    result = SCENARIOS["rolling-restart"](cloud)
 
     print(result.describe())  # noqa: T201
     assert result.boots

@@ -1,5 +1,6 @@
 """Planned work and power cuts on the running cloud, and what its user saw."""
 
+import math
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -12,6 +13,8 @@ BALANCERS = ("api", "backend")
 WARM_UP = 4.0
 OUTAGE = 45.0
 """Seconds for which the workload continues after a power cut."""
+PLANNED_OPEN_BOOTS = 2
+"""Planned work lasts minutes, in which a slow machine would pile up boots."""
 ROLLED = (
     "keystones",
     "placement-apis",
@@ -37,6 +40,8 @@ class Result:
     lost_boots: int
     boots_work: float | None
     errors: tuple[str, ...]
+    is_one_interruption: bool
+    """Everything that failed was in progress at the same moment."""
 
     def describe(self) -> str:
         """Return a summary line, followed by one line per error."""
@@ -54,6 +59,7 @@ def summarize(workload: Workload, fault: float) -> Result:
     requests, boots = workload.requests, workload.boots
     since = max([fault, *(each.began for each in boots if each.is_lost)])
     active = [each.ended - fault for each in boots if each.began > since]
+    failed = [each for each in (*requests, *boots) if each.errors]
     return Result(
         requests=len(requests),
         retried=sum(bool(each.errors) for each in requests),
@@ -67,12 +73,15 @@ def summarize(workload: Workload, fault: float) -> Result:
             for each in sorted((*requests, *boots), key=lambda each: each.began)
             for error in each.errors
         ),
+        is_one_interruption=all(a.began <= b.ended for a in failed for b in failed),
     )
 
 
-def observe(cloud: Cloud, fault: Callable[[], object]) -> Result:
+def observe(
+    cloud: Cloud, fault: Callable[[], object], max_open_boots: float = math.inf
+) -> Result:
     """Run the workload from shortly before `fault` is called until it returns."""
-    with running_workload(cloud) as workload:
+    with running_workload(cloud, max_open_boots) as workload:
         time.sleep(WARM_UP)
         began = time.monotonic()
         fault()
@@ -101,7 +110,7 @@ def standby(cloud: Cloud, host: Host) -> Result:
             cloud.ctl(host, verb, host.name, "--yes", wait, timeout=2 * START_TIMEOUT)
         cloud.await_convergence()
 
-    return observe(cloud, work)
+    return observe(cloud, work, PLANNED_OPEN_BOOTS)
 
 
 def rolling_restart(cloud: Cloud, clones: tuple[str, ...] = ROLLED) -> Result:
@@ -112,7 +121,7 @@ def rolling_restart(cloud: Cloud, clones: tuple[str, ...] = ROLLED) -> Result:
             words = ("resource", "restart", clone, "--rolling", "--yes")
             cloud.ctl(cloud.controllers[0], *words, timeout=START_TIMEOUT)
 
-    return observe(cloud, work)
+    return observe(cloud, work, PLANNED_OPEN_BOOTS)
 
 
 def power_cut(cloud: Cloud, host: Host) -> Result:

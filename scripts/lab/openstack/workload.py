@@ -5,6 +5,7 @@ request is repeated once.
 """
 
 import contextlib
+import math
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -41,6 +42,8 @@ class Workload:
     """The finished requests and boots. A boot's own requests count as requests too."""
 
     cloud: Cloud
+    max_open_boots: float = math.inf
+    """With this many in progress, a boot is skipped."""
     requests: list[Attempt] = field(default_factory=list)
     boots: list[Attempt] = field(default_factory=list)
 
@@ -48,6 +51,7 @@ class Workload:
         """Send requests until `stop` is set, then wait for the open ones."""
         api = self.cloud.api
         started: list[Future[object]] = []
+        boots: list[Future[bool]] = []
         with ThreadPoolExecutor(100) as pool:
             tick = 0
             while not stop.wait(REQUEST_INTERVAL):
@@ -57,10 +61,11 @@ class Workload:
                         self._request, lambda: api.nova("GET", "/servers?limit=5")
                     ),
                 ]
-                if tick % BOOT_INTERVAL == 0:
-                    started.append(pool.submit(self.boot))
+                open_boots = sum(not each.done() for each in boots)
+                if tick % BOOT_INTERVAL == 0 and open_boots < self.max_open_boots:
+                    boots.append(pool.submit(self.boot))
                 tick += 1
-        for each in started:
+        for each in (*started, *boots):
             each.result()
 
     def _request(self, send: Callable[[], T]) -> T | None:
@@ -96,9 +101,11 @@ def _attempt(began: float, errors: list[str], *, is_lost: bool) -> Attempt:
 
 
 @contextlib.contextmanager
-def running_workload(cloud: Cloud) -> Iterator[Workload]:
+def running_workload(
+    cloud: Cloud, max_open_boots: float = math.inf
+) -> Iterator[Workload]:
     """Run the workload during the block; its results are complete afterwards."""
-    workload, stop = Workload(cloud), threading.Event()
+    workload, stop = Workload(cloud, max_open_boots), threading.Event()
     with ThreadPoolExecutor(1) as pool:
         running = pool.submit(workload.run, stop)
         try:

@@ -51,7 +51,7 @@ class Workload:
         """Send requests until `stop` is set, then wait for the open ones."""
         api = self.cloud.api
         started: list[Future[object]] = []
-        boots: list[Future[bool]] = []
+        boots: list[Future[object]] = []
         with ThreadPoolExecutor(100) as pool:
             tick = 0
             while not stop.wait(REQUEST_INTERVAL):

@@ -35,6 +35,8 @@ def test_server_can_be_drained_from_a_node_that_does_not_run_haproxy() -> None:
     with machines("n1", "n2") as (first, second):
         first.bootstrap()
         assert second.join(first.token()).returncode == 0
+        # Both share this host, so a late probe by n2 would find the HAProxy of n1.
+        first.wait("n2", lambda: first.status()["nodes"][1]["state"] == "online")
         file = first.directory / "haproxy.cfg"
         file.write_text(CONFIG.format(port=reserve_port()))
         assert first.apply(RESOURCE.format(file=file)).returncode == 0

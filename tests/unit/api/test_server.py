@@ -127,15 +127,14 @@ def test_unlisted_user_id_is_forbidden(tmp_path: Path) -> None:
             'c.sendall(b\'{"verb": "version"}\\n\')\n'
             "sys.stdout.buffer.write(c.recv(4096))\n"
         )
+        # A relative path, because every pytest run makes a parent directory private.
         done = await asyncio.create_subprocess_exec(
-            "python3", "-c", program, served.path, stdout=asyncio.subprocess.PIPE
+            *("python3", "-c", program, Path(served.path).name),
+            cwd=tmp_path,
+            stdout=asyncio.subprocess.PIPE,
         )
         response, _ = await done.communicate()
         return response
-
-    for directory in tmp_path.parents:
-        if not directory.stat().st_mode & 0o001:
-            directory.chmod(0o755)
 
     assert b"E-FORBIDDEN" in served.run(as_nobody())
 

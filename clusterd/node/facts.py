@@ -29,7 +29,7 @@ class Facts:
     leader: NodeName | None
     leader_age: float
     is_catching_up: bool = False
-    """This node hears a leader again, but has not applied the entries it missed."""
+    """This node hears a leader again, but lacks the entries or view that it missed."""
     is_coordinator: bool
     settled: bool
     lease_valid: bool

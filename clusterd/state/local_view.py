@@ -119,7 +119,7 @@ class LocalView:
     has_quorum: bool
     freshness: float | None = None
     is_catching_up: bool = False
-    """This node hears a leader again, but has not applied the entries it missed."""
+    """This node hears a leader again, but lacks the entries or view that it missed."""
     heartbeat_ages: Mapping[NodeName, float] = field(default_factory=dict)
     voters: frozenset[NodeName] = frozenset()
     lease_valid: bool = False
@@ -162,9 +162,9 @@ class LocalView:
         """Tell whether a majority is reachable, even if no leader is elected yet."""
         if self.removal:
             return False
-        if self.is_remote:  # The voters that it reaches may not reach each other.
-            return self.has_quorum
         has_leader = self.has_quorum or self.is_catching_up
+        if self.is_remote:  # The voters that it reaches may not reach each other.
+            return has_leader
         return has_leader or 2 * len(self.reachable_voters()) > len(self.voters)
 
     @property

@@ -121,7 +121,8 @@ class RemoteMachine:
         return Facts(
             is_leader=False,
             is_raft_member=False,
-            leader=leader,
+            leader=None if self._links.is_catching_up else leader,
+            is_catching_up=self._links.is_catching_up,
             leader_age=0.0 if leader else now - self._relay_at,
             is_coordinator=False,
             settled=False,

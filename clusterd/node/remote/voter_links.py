@@ -55,6 +55,8 @@ class VoterLinks(Renewals):
         self.voters: Voters = ()
         """The configuration in which `acked` gives the longest lease."""
         self.relay: NodeName | None = None
+        self._relay_since = now
+        """Since when there has been a relay without a break."""
         self._view_at = -math.inf
         """When the view was last known to be current."""
         self._led_since = math.inf
@@ -80,6 +82,11 @@ class VoterLinks(Renewals):
         self._view_at = now
         if self.has_stale_view:
             self.renew_soon(now)  # An admission may be waiting for this.
+
+    @property
+    def is_catching_up(self) -> bool:
+        """Tell whether there is a relay again, but no view has come from it yet."""
+        return self.relay is not None and self._view_at < self._relay_since
 
     def is_stalled(self, now: float) -> bool:
         """Tell whether the cluster has a leader, but this node gets no view."""
@@ -177,4 +184,6 @@ class VoterLinks(Renewals):
             is_current = usable[name].applied >= self._applied[0]
             return is_current, hashlib.sha256(key).digest()
 
+        if self.relay is None:
+            self._relay_since = now
         self.relay = max(usable, key=rank, default=None)

@@ -48,7 +48,9 @@ def as_remote_status(
         ]
     health: Health = "DEGRADED" if problems else "OK"
     states = {each["state"] for each in document["resources"]}
-    if not local.has_quorum or states & {"failed", "blocked"}:
+    if local.is_catching_up and not local.removal:
+        health = "UNKNOWN"
+    elif not local.has_quorum or states & {"failed", "blocked"}:
         health = "FAILED"
     witnesses = {each.name for each in view.members if each.is_witness}
     return {
@@ -62,7 +64,10 @@ def as_remote_status(
 
 def _connection_problems(local: LocalView) -> Iterator[ProblemDocument]:
     down = [each for each in local.links if each.state == "down"]
-    if local.has_quorum:
+    if local.is_catching_up:
+        text = f"this status may be stale: {local.node} is waiting for a current view"
+        yield _problem("warning", "freshness", text, "", "")
+    if local.has_majority:
         for each in down:
             text = f"no connection to the voter {each.peer}"
             yield _problem("warning", f"link {each.peer}", text, each.trouble, "")

@@ -10,14 +10,17 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.membership import MemberState
 from clusterd.model.resource import Clone, Primitive
 from clusterd.node.facts import local_view
-from clusterd.node.inputs import RaftReceived
+from clusterd.node.inputs import RaftReceived, VoterReceived
+from clusterd.node.remote.messages import View
 from clusterd.state.views.status import status_document
 from tests.unit.node.harness import N1, N2, N3, WALL, one_vip, three_with_vip
+from tests.unit.node.remote.site import R1, Site, compute_clone, placed
 
 
 def _status(world, node):
-    machine = world.machine(node)
+    machine = world.computers[node].machine
     local = local_view(machine.facts(world.now), machine.state, machine.settings)
+    local = replace(local, timing=world.timing.name, is_remote=node == R1)
     return status_document(machine.state, local, WALL)
 
 
@@ -52,6 +55,31 @@ def test_status_is_not_ok_before_the_missed_entries_are_applied(fault):
     world.passes = lambda *_: True
     world.run(3.0)
     assert [_status(world, each)["health"] for each in (N1, N2, N3)] == ["OK"] * 3
+
+
+@pytest.mark.parametrize("fault", ["power cut", "partition"])
+def test_remote_status_is_not_ok_before_a_current_view_arrives(fault):
+    world = Site()
+    world.configure(N1, placed(compute_clone(), R1))
+    world.run(10.0)
+    assert _status(world, R1)["health"] == "OK"
+    world.kill(R1) if fault == "power cut" else world.cut.add(R1)
+    world.run(40.0)
+    assert world.state(N1).member(R1).state is not MemberState.ONLINE
+
+    world.passes = lambda _sender, _to, event: (
+        not (isinstance(event, VoterReceived) and isinstance(event.message, View))
+    )
+    world.start(R1) if fault == "power cut" else world.cut.clear()
+    world.run(8.0)
+
+    status = _status(world, R1)
+    assert (status["health"], status["last_known"]) == ("UNKNOWN", True)
+    assert status["problems"][0]["text"].endswith("r1 is waiting for a current view")
+
+    world.passes = lambda *_: True
+    world.run(15.0)
+    assert _status(world, R1)["health"] == "OK"
 
 
 def test_start_scheduled_before_a_reboot_does_not_run_after_it():

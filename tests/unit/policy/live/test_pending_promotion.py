@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from clusterd.model.constraint import Colocation, Order
 from clusterd.model.resource import Clone, Role
+from clusterd.model.result import ExitCode
 from clusterd.model.transition import ActionKind
 from tests.unit.policy.cluster import Cluster, order, primitive, together
 from tests.unit.policy.live.test_promotion import (
@@ -104,3 +105,16 @@ def test_address_may_start_beside_an_already_promoted_instance() -> None:
 
     assert (start.instance, start.node) == ("vip", N1)
     assert dbs.promoted == {(N1, DB)}
+
+
+def test_promotion_waits_for_the_pending_stop_after_a_failed_demotion() -> None:
+    dbs = rate(a_database().settle(), n1=10, n2=5).settle()
+    rate(dbs, n1=5, n2=10)
+    dbs.fault = lambda each: (
+        ExitCode.GENERIC_ERROR if each.operation == "demote" else None
+    )
+    (demote,) = chosen(dbs.plan(), ActionKind.DEMOTE)
+    assert not dbs.do(demote)
+    begin(dbs, ActionKind.STOP)
+
+    assert chosen(dbs.plan(), ActionKind.PROMOTE) == []

@@ -201,7 +201,7 @@ class NodeHistory:
     @property
     def needs_probe(self) -> bool:
         """Whether the state is unknown until a probe; only `started` is still valid."""
-        return self.last is None and not self.pending and not self.recurring
+        return self.last is None and not self.pending
 
 
 def monitor_key(operation: str, interval: float) -> str:

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.agent import RELOAD
-from clusterd.model.backoff import is_refused_probe
+from clusterd.model.backoff import has_failed_stop, is_refused_probe
 from clusterd.model.exclusive import activating_operation
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Suspension
 from clusterd.model.result import NOTICED, ExitCode, OperationResult, Outcome
-from clusterd.model.status import NodeHistory, Operation, monitor_key
+from clusterd.model.status import NodeHistory, Operation, history_key, monitor_key
 from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
@@ -91,14 +91,33 @@ def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
     state = clear_count(state, command.node, name)
     status = state.status
     old = status.of(command.node, name)
-    if old is not None:
+    if old is not None and _needs_probe_after_expiry(state, old):
+        history = dict(status.history)
+        del history[history_key(command.node, name)]
+        status = replace(status, history=history)
+        if (kept := reset_for_probe(old)) is not None:
+            status = with_history(status, kept)
+    elif old is not None:
         status = with_history(status, replace(old, last_failure=old.failure))
     return replace(state, status=status), Accepted(index=state.index)
 
 
+def _needs_probe_after_expiry(state: Replicated, history: NodeHistory) -> bool:
+    """Tell whether a failed stop expires, which leaves the resource's state unknown."""
+    member = state.member(history.node)
+    return (
+        state.format >= FORMAT_3
+        and has_failed_stop(history)
+        and not history.pending
+        and member is not None
+        and member.state is MemberState.ONLINE
+        and state.configuration.top_of(history_name(history.instance)) is not None
+    )
+
+
 def _is_awaited(history: NodeHistory, result: OperationResult) -> bool:
     is_ordered = _pending(history, result) is not None
-    if history.failure is not None and history.failure.operation == "stop":
+    if has_failed_stop(history):
         # A late monitor result must not replace the failed stop and unblock it.
         return is_ordered
     if result.interval:
@@ -337,7 +356,9 @@ def _is_beyond_probing(history: NodeHistory) -> bool:
     """Tell whether the agent has only failed since the history was last reset.
 
     The parameters of the start may no longer work, for example for want of a secret. A
-    cleanup then gives them up, or there would be no way out.
+    cleanup then gives them up, or there would be no way out. A lost result says nothing
+    about them.
     """
-    has_failed = history.failure is not None and may_be_active(history)
-    return has_failed and history.last_start is None
+    failure = history.failure
+    has_failed = failure is not None and failure.outcome is not Outcome.LOST
+    return has_failed and may_be_active(history) and history.last_start is None

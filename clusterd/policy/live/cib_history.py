@@ -131,7 +131,7 @@ class _HistoryWriter:
             assert dispatched is not None, "checked by `history_resource`"
             yield self._assumed_start(history, dispatched)
             return
-        if not _is_last_result_lost(history):
+        if _is_state_known(history):
             for identity, result in results_in_order(history):
                 yield from self._result(identity, history, result)
         yield from self._pending(history)
@@ -253,14 +253,18 @@ def _migration_nodes(result: OperationResult) -> dict[str, str]:
     return {f"migrate_{here}": result.node, f"migrate_{there}": result.peer}
 
 
-def _is_last_result_lost(history: NodeHistory) -> bool:
-    """Tell whether the last result was lost, which leaves the state unknown."""
-    return history.last is not None and history.last.outcome is Outcome.LOST
+def _is_state_known(history: NodeHistory) -> bool:
+    """Tell whether there is a last result that was not lost.
+
+    A recurring monitor from a plan made before the history was reset does not replace
+    the probe.
+    """
+    return history.last is not None and history.last.outcome is not Outcome.LOST
 
 
 def _may_have_started(history: NodeHistory, changes: list[Operation]) -> bool:
     starting = any(each.operation in _CHANGES for each in changes)
-    known = history.last is not None and not _is_last_result_lost(history)
+    known = _is_state_known(history)
     return starting or (known and not is_surely_stopped(replace(history, pending=())))
 
 

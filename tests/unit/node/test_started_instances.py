@@ -1,6 +1,6 @@
 """What runs is remembered as it was started: through probes, cleanups and removal."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 
@@ -8,8 +8,11 @@ from clusterd.api.handlers.resources import cleanup
 from clusterd.api.protocol import Request
 from clusterd.executor.inputs import AgentExited, RunnerAttached, RunnerLost
 from clusterd.model.membership import MemberState
+from clusterd.model.result import Outcome
 from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.state.activity import reset_for_probe
 from clusterd.state.command import CleanUp, ClearHold, Restart, SetHold, StartMove
+from clusterd.state.results import clean_up
 from clusterd.state.views.removed import removed_problems
 from tests.unit.node.configured import apply, calls, loaded
 from tests.unit.node.harness import N1, N2, N3, three
@@ -294,6 +297,37 @@ def test_cleanup_after_a_failed_stop_still_removes_the_old_address():
     site.world.run(120.0)
 
     assert [each.ip for each in site.everywhere()] == ["new"] * 3
+
+
+def test_expired_stop_failure_is_followed_by_a_probe_and_the_change():
+    expiring = ", meta: {failure-timeout: 30s}"
+    site = Site(primitive("v: old", expiring))
+    _stops_fail(site)
+    site.apply(primitive("v: new", expiring))
+    site.fails = lambda *_: False
+
+    site.world.run(60.0)
+
+    assert [each.v for each in site.everywhere()] == ["new"]
+    assert site.world.state(N1).status.of(site.host(), "x").failure is None
+
+
+def test_cleanup_after_a_lost_probe_keeps_the_old_address():
+    site = Site(primitive("ip: old"))
+    site.request(MAINTENANCE)
+    site.apply(primitive("ip: new"))
+    host, state = site.host(), site.world.state(N1)
+    history = reset_for_probe(state.status.of(host, "x"))
+    lost = replace(
+        state.status.of(host, "x").last, operation="monitor", outcome=Outcome.LOST
+    )
+    failed = replace(history, last=lost, failure=lost)
+
+    after, _ = clean_up(
+        replace(state, status=state.status.with_history(failed)), CleanUp()
+    )
+
+    assert after.status.of(host, "x").started.params == {"ip": "old"}
 
 
 def test_second_cleanup_gives_up_parameters_that_no_longer_work():

@@ -18,8 +18,12 @@ from scripts.lab.openstack.cloud import Cloud
 
 REQUEST_INTERVAL = 1.0
 """Seconds between tokens, and between server lists."""
-BOOT_INTERVAL = 3
-"""An instance is booted with every third token."""
+BOOT_INTERVAL = 6
+"""An instance is booted with every sixth token.
+
+At twice this rate, two slow cores never work off the boots that a fault has delayed.
+"""
+POLL_INTERVAL = 2.0
 RETRY_PAUSE = 1.0
 BOOT_TIMEOUT = 30.0
 """Seconds from the request until the instance must be active."""
@@ -87,7 +91,7 @@ class Workload:
         while server and status not in ("ACTIVE", "ERROR"):
             if time.monotonic() - began > BOOT_TIMEOUT:
                 break
-            time.sleep(REQUEST_INTERVAL)
+            time.sleep(POLL_INTERVAL)
             found = self._request(lambda: self.cloud.api.server(server))
             status = found["status"] if found else status
         errors = [] if status == "ACTIVE" else [f"instance {server}: {status}"]

@@ -29,6 +29,10 @@ class CatchUp:
         """Record the leader's log position; None if it does not report one."""
         self._term, self._target = term, leader.last_index if leader else 0
 
+    def is_behind(self, applied: int) -> bool:
+        """Tell whether this node has not been current since it started or returned."""
+        return self._term is None or applied < self._target
+
     def is_done(self, term: int, applied: int) -> bool:
         """Tell whether a node that has applied this index is current."""
         return self.has_target(term) and applied >= self._target

@@ -30,6 +30,8 @@ class Facts:
     leader_age: float
     is_catching_up: bool = False
     """This node hears a leader again, but lacks the entries or view that it missed."""
+    is_behind: bool = False
+    """This node has not caught up since it started, with or without a leader."""
     is_coordinator: bool
     settled: bool
     lease_valid: bool
@@ -46,10 +48,11 @@ class Facts:
 def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:
     """Return the part of the local view that a `NodeMachine` knows."""
     is_recovering = facts.is_coordinator and not facts.settled
+    is_stale = facts.is_catching_up or facts.is_behind
     return LocalView(
         node=settings.name,
         has_quorum=facts.leader is not None,
-        freshness=None if facts.is_catching_up else facts.leader_age,
+        freshness=None if is_stale else facts.leader_age,
         is_catching_up=facts.is_catching_up,
         heartbeat_ages=facts.heard_ages,
         voters=frozenset(each.name for each in state.members if each.has_vote),

@@ -261,6 +261,7 @@ class NodeMachine:
             leader=leader if is_current else None,
             is_catching_up=leader is not None and not is_current,
             leader_age=0.0 if leader else now - self._leader_at,
+            is_behind=self._catch_up.is_behind(self.state.index),
             is_coordinator=self._coordinator.is_in_charge,
             settled=self._coordinator.is_settled,
             lease_valid=self._host.lease.is_valid(now),

@@ -170,4 +170,5 @@ class LocalView:
     @property
     def is_last_known(self) -> bool:
         """Tell whether the cluster may have changed without this node's knowledge."""
-        return not self.has_majority or self.is_catching_up or self.node in self.stalled
+        is_behind = not self.has_quorum and self.freshness is None
+        return not self.has_majority or is_behind or self.node in self.stalled

@@ -177,6 +177,9 @@ def _lease_ended(state: Replicated, local: LocalView) -> str:
 def _no_quorum(state: Replicated, local: LocalView) -> ProblemDocument:
     seen = local.reachable_voters()
     share = f"{len(seen)} of {len(local.voters)}"
+    if local.has_majority and local.freshness is None:
+        text = f"no coordinator (Raft leader) heard since {local.node} started"
+        return _problem("warning", "coordinator", text)
     if local.has_majority:
         text = (
             f"no coordinator (Raft leader): election in progress, {share} voters"

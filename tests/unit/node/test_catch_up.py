@@ -57,6 +57,18 @@ def test_status_is_not_ok_before_the_missed_entries_are_applied(fault):
     assert [_status(world, each)["health"] for each in (N1, N2, N3)] == ["OK"] * 3
 
 
+def test_status_is_last_known_until_the_first_leader_is_heard():
+    world = three_with_vip()
+    for each in (N1, N2, N3):
+        world.kill(each)
+    _reboot(world)
+
+    status = _status(world, N3)
+
+    assert (status["health"], status["last_known"]) == ("UNKNOWN", True)
+    assert any("heard since n3 started" in e["text"] for e in status["problems"])
+
+
 @pytest.mark.parametrize("fault", ["power cut", "partition"])
 def test_remote_status_is_not_ok_before_a_current_view_arrives(fault):
     world = Site()

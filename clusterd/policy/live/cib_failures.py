@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from clusterd.model.backoff import (
     WIDER_RETRIES_FORMAT,
+    has_failed_stop,
     is_unconfigured_probe,
     retries_enabled,
 )
@@ -20,7 +21,7 @@ from clusterd.policy.live.cib_rollouts import with_histories, without_fatal_erro
 
 
 def with_passing_failures(state: ClusterState) -> ClusterState:
-    """Keep "not configured" to its node, and drop failed stops that are over."""
+    """Keep "not configured" to its node, and a failed stop until it is over."""
     if state.log_format < WIDER_RETRIES_FORMAT:
         return state
     changed: dict[str, NodeHistory] = {}
@@ -37,6 +38,9 @@ def with_passing_failures(state: ClusterState) -> ClusterState:
             state.configuration, history_name(history.instance)
         ):
             changed[key] = without_fatal_errors(history)
+        if has_failed_stop(history) and _is_counted(state, history):
+            # It blocks until the log has cleared its count and asks for a probe.
+            changed[key] = _never_expiring(changed.get(key, history))
     return with_histories(state, changed)
 
 
@@ -64,6 +68,17 @@ def is_probe_set_aside(state: ClusterState, history: NodeHistory) -> bool:
 def with_only_result(history: NodeHistory, failure: OperationResult) -> NodeHistory:
     """Return the history with `failure` in place of its current failure."""
     return replace(history, last=failure, failure=failure, last_failure=failure)
+
+
+def _is_counted(state: ClusterState, history: NodeHistory) -> bool:
+    count = state.status.fail_count(history.node, history_name(history.instance))
+    return count is not None and count.count > 0
+
+
+def _never_expiring(history: NodeHistory) -> NodeHistory:
+    """Remove the time of the failure, so that the scheduler keeps it (HIS-44)."""
+    assert history.failure is not None, "its stop has failed"
+    return with_only_result(history, replace(history.failure, finished_wall=-1.0))
 
 
 def _has_stopped_since(history: NodeHistory, failure: OperationResult) -> bool:

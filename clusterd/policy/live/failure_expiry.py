@@ -35,7 +35,7 @@ def expired_fail_counts(context: DecisionContext) -> list[ExpiredFailCount]:
     """
     found: dict[tuple[NodeName, ResourceName], ExpiredFailCount] = {}
     for each in (*_decided(context), *_overdue(context)):
-        if not _times_a_retry(context, each):
+        if not _belongs_to_open_stop(context, each):
             found.setdefault((each.node, each.name), each)
     return [found[key] for key in sorted(found)]
 
@@ -55,13 +55,17 @@ def next_recheck(context: DecisionContext) -> float | None:
     )
 
 
-def _times_a_retry(context: DecisionContext, expired: ExpiredFailCount) -> bool:
-    """Tell whether the count of a removed resource has the backoff of its stop."""
+def _belongs_to_open_stop(context: DecisionContext, expired: ExpiredFailCount) -> bool:
+    """Tell whether the count of a failed stop is still needed.
+
+    That of a removed resource has the backoff. That of a configured one stays while an
+    operation is pending, because the probe after its expiry could not follow.
+    """
     status, place = context.state.status, (expired.node, expired.name)
     history, count = status.of(*place), status.fail_count(*place)
-    if expired.name in context.primitives or history is None or count is None:
+    if history is None or count is None or not has_failed_stop(history):
         return False
-    return bool(count.streak) and has_failed_stop(history)
+    return bool(history.pending if expired.name in context.primitives else count.streak)
 
 
 def _decided(context: DecisionContext) -> Iterator[ExpiredFailCount]:

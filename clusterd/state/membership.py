@@ -196,12 +196,15 @@ def _readmit_online(
     state = state.with_member(updated)
     if member.boot == command.boot:
         return state, accepted
-    # After a reboot nothing is running, which is not a resource failure.
-    changed = _reset_node_history(state, member, command.boot, clear_fail_counts=True)
-    changed = _end_reboot_holds(changed, member, command.boot)
+    # Without a reboot the resources still run, and their fail counts and promotion
+    # scores still hold.
     has_rebooted = machine_boot_id(member.boot) != machine_boot_id(command.boot)
-    if has_rebooted or state.format < FORMAT_3:
-        # Otherwise the resources still run, and their promotion scores still hold.
+    forgets = has_rebooted or state.format < FORMAT_3
+    changed = _reset_node_history(
+        state, member, command.boot, clear_fail_counts=forgets
+    )
+    changed = _end_reboot_holds(changed, member, command.boot)
+    if forgets:
         changed = drop_node_attributes(changed, member.name)
     event = entry(
         "runner-anew",

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from clusterd.model.backoff import is_retryable
 from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.result import OperationResult
@@ -28,11 +29,21 @@ def removed_problems(state: Replicated) -> Iterator[ProblemDocument]:
         cause = f"stop failed: {last.reason or f'exit {last.code.value}'}"
         if waiting := [each for each in needs.get(name, ()) if each in active]:
             cause += f"; the stop of {abbreviate(waiting)} waits for it"
+        hint = f"correct the cause, then: clusterctl cleanup {name}"
+        if all(_is_retried(state, each) for each in results):
+            hint = "correct the cause; the stop is retried automatically"
         yield {
             "severity": "error",
             "what": name,
             "text": f"{name} was removed, but may still be running on {nodes}",
             "cause": cause,
             "since_wall": last.finished_wall,
-            "next": f"correct the cause, then: clusterctl cleanup {name}",
+            "next": hint,
         }
+
+
+def _is_retried(state: Replicated, failure: OperationResult) -> bool:
+    place = (failure.node, history_name(failure.instance))
+    history, count = state.status.of(*place), state.status.fail_count(*place)
+    view = state.view(has_quorum=True, now_wall=0.0)
+    return bool(history and count and is_retryable(view, history, count))

@@ -312,6 +312,33 @@ def test_expired_stop_failure_is_followed_by_a_probe_and_the_change():
     assert site.world.state(N1).status.of(site.host(), "x").failure is None
 
 
+def test_probe_after_an_expired_stop_failure_may_find_the_resource_stopped():
+    expiring = ", meta: {failure-timeout: 30s}"
+    site = Site(primitive("v: old", expiring))
+    _stops_fail(site)
+    site.apply(primitive("v: new", expiring))
+    site.running[site.host()].clear()
+    site.order.clear()
+
+    site.world.run(35.0)
+
+    assert [action for action, _ in site.order[:2]] == ["monitor", "start"]
+    assert [each.v for each in site.everywhere()] == ["new"]
+    assert not site.world.state(N1).status.fail_counts
+
+
+def test_fail_count_outlasts_a_new_runner():
+    site = Site(primitive("v: a"))
+    host = site.host()
+    site.running[host].clear()
+    site.world.run(15.0)
+    assert site.world.state(N1).status.fail_count(host, "x").count == 1
+
+    site.replace_runner(host)
+
+    assert site.world.state(N1).status.fail_count(host, "x").count == 1
+
+
 def test_cleanup_after_a_lost_probe_keeps_the_old_address():
     site = Site(primitive("ip: old"))
     site.request(MAINTENANCE)
@@ -412,6 +439,7 @@ def test_failed_stop_of_a_removed_resource_is_an_error_until_it_is_given_up():
         state = site.world.state(N1)
         (problem,) = removed_problems(state)
         assert problem["text"].endswith(f"may still be running on {site.host()}")
+        assert problem["next"].endswith("the stop is retried automatically")
         assert problem["cause"].endswith("; the stop of a waits for it")
         request = Request(verb="cleanup", args={"resource": "b"})
         site.request(*cleanup(request, state, 0.0).commands)

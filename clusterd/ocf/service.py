@@ -61,7 +61,12 @@ class Service:
             )
         from clusterd.ocf.parent import end_of  # noqa: PLC0415  # See above.
 
-        raise NotRunning(end_of(process))
+        reason = end_of(process)
+        if self._call.is_probe:  # No stop follows a probe that finds nothing running.
+            from clusterd.ocf.termination import kill_parent  # noqa: PLC0415  # See above.
+
+            kill_parent(process, self._call)
+        raise NotRunning(reason)
 
     def start(
         self,

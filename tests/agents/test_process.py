@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.ocf.process import MARK, marked
+from clusterd.ocf.process import MARK, identify, marked
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
 
@@ -287,6 +287,20 @@ def test_monitor_reports_the_exit_status(
 
     assert reasons == [f"process {pid} is gone: {says}"] * 2
     assert told.run("stop").code == 0
+
+
+def test_probe_of_an_exited_process_leaves_no_parent(
+    daemon: Resource, tmp_path: Path
+) -> None:
+    go = tmp_path / "go"
+    told = daemon.having(command=f"sh -c 'while [ ! -e {go} ]; do sleep 0.05; done'")
+    stat = Path(f"/proc/{_ended(told, go)}/stat")
+    parent = identify(int(stat.read_text().rpartition(")")[2].split()[1]))
+    assert parent.is_alive
+
+    assert told.run("monitor", interval=0).code == 7
+
+    assert not parent.is_alive
 
 
 MEMORY = Path("/sys/fs/cgroup/memory")

@@ -202,12 +202,21 @@ def check_files(state: Tree, views: Views) -> list[str]:
     return found
 
 
-def check_processes(views: Views) -> list[str]:
-    """Check that no zombie, frozen, orphaned or second helper process is left."""
+def check_processes(views: Views, *, is_managed: bool = True) -> list[str]:
+    """Check that no zombie, frozen, orphaned or second helper process is left.
+
+    A service that exits in maintenance stays a zombie until it is monitored again.
+    """
     found = []
     for host, view in views.items():
         programs = {each.pid: each.program for each in view.processes}
-        parents = {each.parent for each in view.processes if each.state != "Z"}
+        keepers = {pid for pid, name in programs.items() if name.endswith(_KEEPER)}
+        zombies = {
+            each
+            for each in view.processes
+            if each.state == "Z" and (is_managed or each.parent not in keepers)
+        }
+        parents = {each.parent for each in view.processes if each not in zombies}
         # A child has its parent's command line until it executes another program.
         roots = [e for e in view.processes if programs.get(e.parent) != e.program]
         counts = Counter(each.program for each in roots)
@@ -219,8 +228,7 @@ def check_processes(views: Views) -> list[str]:
         found += [
             f"left behind: pid {each.pid} ({each.program}, {each.state}) on {host}"
             for each in view.processes
-            if each.state in "ZT"
-            or (each.program.endswith(_KEEPER) and each.pid not in parents)
+            if each in zombies or each.state == "T" or each.pid in keepers - parents
         ]
     return found
 

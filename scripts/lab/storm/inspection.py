@@ -39,7 +39,7 @@ def inspect(
             found = found or _check_services(site, state, expected, views)
         if found or has_faults:
             return found
-        found += checks.check_processes(views)
+        found += checks.check_processes(views, is_managed=is_managed)
         for node in NODES:
             status = site.ask(node, "status")
             found += checks.check_nodes(status, state)

@@ -185,6 +185,16 @@ def test_stray_process_is_left_behind(processes, violation):
     assert found == [f"left behind: {violation} on n4"]
 
 
+def test_zombie_of_a_service_is_left_behind_only_outside_maintenance():
+    keeper = Process(program="sleep infinity", pid=5)
+    views = hosts(
+        "n4", processes=(keeper, Process(program="", pid=6, parent=5, state="Z"))
+    )
+
+    assert checks.check_processes(views, is_managed=False) == []
+    assert len(checks.check_processes(views)) == 2
+
+
 def test_restart_must_replace_the_process_on_every_host():
     step = Step(line="resource restart pages", restarts=("page",))
     now = {name: HostView(processes=(replace(PAGE, started=9),)) for name in CORRECT}

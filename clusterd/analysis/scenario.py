@@ -40,7 +40,7 @@ from clusterd.state.documents import StatusDocument
 from clusterd.state.held_resources import leased_resources, release_bound
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
-from clusterd.state.views.failover import failover_conditions
+from clusterd.views.failover import failover_conditions
 from clusterd.wire.codec import from_data
 
 

@@ -12,13 +12,13 @@ from clusterd.state.documents import HealthCheckDocument
 from clusterd.state.file_reports import FileQuery
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.files import (
+from clusterd.views.files import (
     compared_by_node,
     compared_files,
     file_findings,
     managed_stamps,
 )
-from clusterd.state.views.health import check_documents
+from clusterd.views.health import check_documents
 
 METADATA_TIMEOUT = 1.0
 """Seconds; without an agent's metadata, the defaults of its parameters are skipped."""

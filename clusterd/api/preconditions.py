@@ -10,8 +10,8 @@ from clusterd.model.resource import Resource
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.resource_state import in_standby
-from clusterd.state.views.bans import is_banned
-from clusterd.state.views.resources import resource_document
+from clusterd.views.bans import is_banned
+from clusterd.views.resources import resource_document
 
 
 def require_other_eligible_node(nodes: frozenset[NodeName], state: Replicated) -> None:

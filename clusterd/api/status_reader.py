@@ -5,7 +5,7 @@ import asyncio
 from clusterd.api.backend import Backend
 from clusterd.state.documents import StatusDocument
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.status import describe_resources, status_document
+from clusterd.views.status import describe_resources, status_document
 
 INSTANCES_PER_STEP = 250
 STEP_PAUSE = 0.002

@@ -22,7 +22,7 @@ from clusterd.state.documents import (
     IncidentDocument,
     StatusDocument,
 )
-from clusterd.state.views.incidents import incidents
+from clusterd.views.incidents import incidents
 
 DEFAULT_TIMEOUT = 5.0
 """Seconds per request; long enough to outlast an election."""

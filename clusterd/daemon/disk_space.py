@@ -9,7 +9,7 @@ from clusterd.daemon.paths import Paths
 from clusterd.host.clock import wall_time
 from clusterd.model.note import Level, Note
 from clusterd.state.command import SetAttributes
-from clusterd.state.views.disks import disk_report, full_disk_text, has_full_disk
+from clusterd.views.disks import disk_report, full_disk_text, has_full_disk
 
 CHECK_INTERVAL = 2.0
 _COMMIT_TIMEOUT = 3.0

@@ -18,7 +18,7 @@ from clusterd.net.certificate_checks import (
 )
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.errors import NetworkError
-from clusterd.state.views.certificates import certificate_problems
+from clusterd.views.certificates import certificate_problems
 
 CHECK_INTERVAL = 60.0
 """Seconds between checks while the CA is too new to be extended."""

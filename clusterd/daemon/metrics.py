@@ -27,7 +27,7 @@ from clusterd.state.documents import (
 )
 from clusterd.state.local_view import CertificateEnds
 from clusterd.state.usage import Usage
-from clusterd.state.views.certificates import UserState, user_state
+from clusterd.views.certificates import UserState, user_state
 
 _Samples = Iterable[tuple[Mapping[str, str], float]]
 

@@ -17,7 +17,7 @@ from clusterd.sim.ground_truth import GroundTruth, promoted_role
 from clusterd.sim.scenario import STOP_TIMEOUTS
 from clusterd.state.documents import StatusDocument
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 
 MINORITY_WITHIN = 6.0
 """Loss timeouts within which a node in a minority must say so.

@@ -1,1 +1,1 @@
-"""The replicated state machine: log commands, `apply`, and read-only views."""
+"""The replicated state machine: the state, its log commands and `apply`."""

@@ -17,7 +17,7 @@ from typing import cast
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Fault, Json
 from clusterd.state.documents import HistoryDocument, StatusDocument
-from clusterd.state.views.failover import NEEDS_FENCING
+from clusterd.views.failover import NEEDS_FENCING
 from scripts.lab.host import Host, LabError
 from scripts.lab.topology import Lab
 from scripts.lab.waiting import wait_until

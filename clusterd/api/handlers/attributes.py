@@ -24,7 +24,7 @@ from clusterd.state.documents import AttributeDocument
 from clusterd.state.formats import FORMAT_1
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.attributes import (
+from clusterd.views.attributes import (
     STANDBY,
     attribute_documents,
     option_document,

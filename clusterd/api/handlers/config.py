@@ -54,7 +54,7 @@ from clusterd.state.load_balancers.api_records import (
 )
 from clusterd.state.protection import with_verifications_done
 from clusterd.state.replicated import ConfigVersion, Replicated
-from clusterd.state.views.protection import protection_documents
+from clusterd.views.protection import protection_documents
 from clusterd.wire.codec import to_data
 
 methods = MethodGroup("Configuration")

@@ -25,8 +25,8 @@ from clusterd.model.user import Role
 from clusterd.state.documents import NodeStateName, ResourceStateName
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby, is_managed
-from clusterd.state.views.load_balancers import are_proxies_synced, proxy_errors
-from clusterd.state.views.status import (
+from clusterd.views.load_balancers import are_proxies_synced, proxy_errors
+from clusterd.views.status import (
     history_document,
     is_recovering,
     node_state_name,

@@ -35,7 +35,7 @@ from clusterd.state.formats import FORMAT_1
 from clusterd.state.membership import has_no_links
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
-from clusterd.state.views.resources import resource_document
+from clusterd.views.resources import resource_document
 
 methods = MethodGroup("Nodes")
 

@@ -43,9 +43,9 @@ from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.restart import can_reload
-from clusterd.state.views.load_balancers import describe_wait
-from clusterd.state.views.relations import relation_documents
-from clusterd.state.views.resources import resource_document
+from clusterd.views.load_balancers import describe_wait
+from clusterd.views.relations import relation_documents
+from clusterd.views.resources import resource_document
 
 methods = MethodGroup("Resources")
 

@@ -21,12 +21,12 @@ from clusterd.host.build import LOADED_BUILD
 from clusterd.model.user import Role
 from clusterd.state.builds import build_checks
 from clusterd.state.resource_state import all_names
-from clusterd.state.views.health import (
+from clusterd.views.health import (
     health_document,
     removed_health_document,
     waiting_health_document,
 )
-from clusterd.state.views.status import history_since
+from clusterd.views.status import history_since
 
 methods = MethodGroup("Status")
 

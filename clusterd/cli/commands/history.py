@@ -20,7 +20,7 @@ from clusterd.cli.options import (
 from clusterd.cli.render.history import render_entry, render_incident, render_incidents
 from clusterd.cli.session import Session, now_wall
 from clusterd.state.documents import HistoryDocument, IncidentDocument
-from clusterd.state.views.incidents import incident_concerns, incidents
+from clusterd.views.incidents import incident_concerns, incidents
 
 HISTORY_MAX = 500
 """The number of history entries that the cluster keeps."""
@@ -163,7 +163,7 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
     """
     # Deferred: these load the scheduler.
     from clusterd.cli.replay import load_saved_input  # noqa: PLC0415
-    from clusterd.state.views.differences import differences  # noqa: PLC0415
+    from clusterd.views.differences import differences  # noqa: PLC0415
 
     states = [load_saved_input(each, saved).state for each in (old, new)]
     found = differences(*states)

@@ -19,7 +19,7 @@ from clusterd.cli.options import (
 from clusterd.cli.render.waits import render_waits
 from clusterd.cli.session import Session
 from clusterd.state.documents import HistoryDocument, OperationDocument, UsageDocument
-from clusterd.state.views.incidents import entry_concerns
+from clusterd.views.incidents import entry_concerns
 
 
 class OperationDetailDocument(OperationDocument):

@@ -20,7 +20,7 @@ from clusterd.cli.layout import (
     wrap_text,
 )
 from clusterd.state.documents import HistoryDocument, IncidentDocument
-from clusterd.state.views.incidents import entry_concerns
+from clusterd.views.incidents import entry_concerns
 
 _LISTED_MAX = 4
 """Decisions and failures listed per incident; `history show` prints all."""

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from clusterd.cli.layout import Line, Lines, Span, Style, line, table, wrap_text
 from clusterd.state.documents import ProtectionDocument
-from clusterd.state.views.protection_text import summaries
+from clusterd.views.protection_text import summaries
 
 _BASES = {
     "explicit": "`release:` setting",

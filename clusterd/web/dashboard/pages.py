@@ -18,7 +18,7 @@ from clusterd.state.documents import (
     ResourceDocument,
     StatusDocument,
 )
-from clusterd.state.views.incidents import incident_concerns, incidents
+from clusterd.views.incidents import incident_concerns, incidents
 from clusterd.web.dashboard import matrix
 from clusterd.web.dashboard.graph import build_graph
 from clusterd.web.dashboard.listing import PAGE_SIZE

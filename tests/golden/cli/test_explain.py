@@ -16,7 +16,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import NodeChange, NodeEvent
 from clusterd.state.command import SetHold
-from clusterd.state.views.failover import failover_conditions
+from clusterd.views.failover import failover_conditions
 from tests.fakes.backend import FakeBackend
 
 CASES = Path(__file__).parent / "cases"

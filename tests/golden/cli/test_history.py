@@ -6,7 +6,7 @@ from pathlib import Path
 
 from clusterd.cli.layout import BLANK_LINE, plain_text
 from clusterd.cli.render.history import render_incident, render_incidents
-from clusterd.state.views.incidents import incident_concerns, incidents
+from clusterd.views.incidents import incident_concerns, incidents
 
 CASES = Path(__file__).parent / "cases" / "history"
 

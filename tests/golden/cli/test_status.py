@@ -24,8 +24,8 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import SetHold
 from clusterd.state.documents import StatusDocument
-from clusterd.state.views.health import health_document
-from clusterd.state.views.status import history_since, status_document
+from clusterd.views.health import health_document
+from clusterd.views.status import history_since, status_document
 from tests.fakes.backend import FakeBackend
 
 CASES = Path(__file__).parent / "cases"

@@ -19,7 +19,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.state.command import StartFencing
 from clusterd.state.fencing_documents import FencingDocument, FencingTestDocument
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 N1, N2 = NodeName("n1"), NodeName("n2")

@@ -4,8 +4,8 @@ import pytest
 
 from clusterd.api.remote_units import remote_unit_metadata
 from clusterd.config.loader import load
-from clusterd.state.views.health import health_document
 from clusterd.state.vitals import Vitals, VitalsResponse
+from clusterd.views.health import health_document
 from tests.unit.state.remote_fleet import Fleet
 
 TEXT = """\

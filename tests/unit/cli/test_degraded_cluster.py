@@ -13,7 +13,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.plan import plan
 from clusterd.state.command import Intend, SetHold
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import CONFIGURATION, FakeBackend
 from tests.fakes.console import console

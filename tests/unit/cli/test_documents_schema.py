@@ -9,7 +9,7 @@ from jsonschema import Draft202012Validator
 from clusterd.cli.document_kinds import wrap_document, wrap_list
 from clusterd.cli.documents_schema import documents_schema
 from clusterd.state.documents import NodeDocument, StatusDocument
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 SCHEMA = documents_schema()

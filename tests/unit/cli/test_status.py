@@ -9,7 +9,7 @@ from clusterd.cli.commands.status import filter_status
 from clusterd.cli.layout import plain_text
 from clusterd.cli.render.status import StatusLayout, render_status
 from clusterd.state.documents import HoldDocument, StatusDocument
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 

@@ -11,7 +11,7 @@ from clusterd.model.transition import ActionKind, Transition
 from clusterd.node.machine import NodeMachine
 from clusterd.policy.plan import plan
 from clusterd.state.command import Intend, SetHold
-from clusterd.state.views.waits import wait_documents
+from clusterd.views.waits import wait_documents
 from tests.unit.coordinator.test_remote_scheduling import TEXT, settled
 from tests.unit.node.harness import World, three_with_vip
 

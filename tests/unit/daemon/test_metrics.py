@@ -10,7 +10,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from clusterd.daemon.metrics import Metrics
 from clusterd.daemon.proxy_metrics import proxy_metrics
 from clusterd.state.local_view import CertificateEnds
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 from tests.fakes.proxy_fleet import EXPIRES_WALL
 

@@ -12,7 +12,7 @@ from clusterd.model.resource import Clone, Primitive
 from clusterd.node.facts import local_view
 from clusterd.node.inputs import RaftReceived, VoterReceived
 from clusterd.node.remote.messages import View
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.unit.node.harness import N1, N2, N3, WALL, one_vip, three_with_vip
 from tests.unit.node.remote.site import R1, Site, compute_clone, placed
 

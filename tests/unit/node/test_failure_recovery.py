@@ -24,7 +24,7 @@ from clusterd.state.command import Proposal, Record, Restart
 from clusterd.state.formats import FORMAT_1, readable
 from clusterd.state.operations import with_history
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.failures import describe_failure, failures, restart_loops
+from clusterd.views.failures import describe_failure, failures, restart_loops
 from tests.unit.node.harness import N1, N2, N3, WALL, World, three
 
 NODES = (N1, N2, N3)

@@ -17,7 +17,7 @@ from clusterd.node.helper_watch import (
 from clusterd.node.inputs import GuardStalled, PlanFailed
 from clusterd.state.command import SetHold
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.unit.node.harness import WALL, three_with_vip
 
 

@@ -10,7 +10,7 @@ from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.membership import Member
 from clusterd.model.stop_plan import stop_plan
 from clusterd.state.formats import FORMAT_1, FORMAT_2, readable
-from clusterd.state.views.resources import resource_document
+from clusterd.views.resources import resource_document
 from tests.unit.node.configured import apply, calls, given, loaded, running
 from tests.unit.node.harness import N1
 

@@ -14,7 +14,7 @@ from clusterd.policy.live.incremental import plan_incrementally
 from clusterd.policy.plan import plan
 from clusterd.state import command
 from clusterd.state.formats import FORMAT_1
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.unit.node.configured import loaded
 from tests.unit.node.harness import N1, N2, N3, WALL, three
 

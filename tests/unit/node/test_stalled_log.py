@@ -16,7 +16,7 @@ from clusterd.raft.message import MessageKind
 from clusterd.safety.timing import FAST, REMOTE
 from clusterd.state.command import IssueToken, StartMove
 from clusterd.state.documents import ProblemDocument, StatusDocument
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.unit.node.harness import N1, N2, N3, VIP, WALL, World, three_with_vip
 from tests.unit.node.remote.site import R1, Site, compute_clone, placed
 

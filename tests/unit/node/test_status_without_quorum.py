@@ -7,7 +7,7 @@ from clusterd.node.facts import local_view
 from clusterd.state.command import SetVote
 from clusterd.state.documents import StatusDocument
 from clusterd.state.reply import Accepted
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.unit.node.harness import N1, N2, N3, WALL, World, three_with_vip
 
 N4 = NodeName("n4")

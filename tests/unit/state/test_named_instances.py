@@ -11,7 +11,7 @@ from clusterd.model.status import Move
 from clusterd.node.lease import exclusive_on
 from clusterd.state.command import Clear, Configure, Evict, StartMove
 from clusterd.state.held_resources import held_resources
-from clusterd.state.views.resources import resource_document
+from clusterd.views.resources import resource_document
 from tests.unit.state.log import N1, N2, N3, Log, a_primitive, admitted
 
 WEB = ResourceName("web")

@@ -11,7 +11,7 @@ from clusterd.model.result import ExitCode
 from clusterd.state.activity import is_promoted
 from clusterd.state.command import Clear, Configure, Evict
 from clusterd.state.held_resources import held_resources
-from clusterd.state.views.resources import resource_document
+from clusterd.views.resources import resource_document
 from tests.unit.state.log import N1, N2, N3, Log, a_primitive, admitted
 
 DB = ResourceName("db")

@@ -7,7 +7,7 @@ import pytest
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.score import INFINITY
 from clusterd.state.command import CleanUp, Evict, Forget, Record
-from clusterd.state.views.resources import resource_document
+from clusterd.views.resources import resource_document
 from tests.unit.state.log import DB, N1, N2, VIP, WEB, Log, a_result, admitted
 
 

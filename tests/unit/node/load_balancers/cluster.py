@@ -11,7 +11,7 @@ from clusterd.node.facts import local_view
 from clusterd.node.inputs import RunnerAttached, RunnerLost
 from clusterd.state.command import SetAttributes, SetHold
 from clusterd.state.reply import Accepted
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.unit.node.harness import N1, N2, N3, WALL, three
 
 NODES = (N1, N2, N3)

@@ -3,7 +3,7 @@
 from clusterd.model.status import Move
 from clusterd.node.inputs import ProxyFilesChanged, ProxySpecFound
 from clusterd.state.command import SetDrain, StartMove
-from clusterd.state.views.load_balancers import are_proxies_synced
+from clusterd.views.load_balancers import are_proxies_synced
 from tests.unit.node.harness import N1, N2, N3
 from tests.unit.node.load_balancers.cluster import CLONE, NODES, Cluster, text
 

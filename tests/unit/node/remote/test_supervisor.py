@@ -12,7 +12,7 @@ from clusterd.node.facts import local_view
 from clusterd.state.command import SetHold
 from clusterd.state.documents import StatusDocument
 from clusterd.state.reply import Refusal, Refused
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.unit.node.harness import N1, WALL
 from tests.unit.node.remote.site import COMPUTE, R1, Site, compute_clone, placed
 

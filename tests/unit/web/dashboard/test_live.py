@@ -9,7 +9,7 @@ from starlette.datastructures import QueryParams
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Fault
 from clusterd.model.user import Role, TokenKind
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from clusterd.web.dashboard.live import Content, PageViewer
 from clusterd.web.dashboard.lookups import RETRY_PAUSE, UNUSED_AFTER, Lookups, Result
 from tests.fakes import dashboard_scenes as scenes

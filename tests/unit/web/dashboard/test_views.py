@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.config.loader import load
-from clusterd.state.views.relations import relation_documents
+from clusterd.views.relations import relation_documents
 from clusterd.web.dashboard.graph import COLUMN_MAX, build_graph
 from clusterd.web.dashboard.templating import split_commands
 from clusterd.web.dashboard.traffic import Traffic

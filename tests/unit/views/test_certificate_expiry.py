@@ -8,10 +8,10 @@ from clusterd.model.user import Role, User
 from clusterd.state.command import SetUser
 from clusterd.state.local_view import CertificateEnds
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.certificates import certificate_problems
-from clusterd.state.views.health import health_document
-from clusterd.state.views.status import status_document
 from clusterd.state.vitals import Vitals, VitalsResponse
+from clusterd.views.certificates import certificate_problems
+from clusterd.views.health import health_document
+from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 DAY = 86_400.0

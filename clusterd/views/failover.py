@@ -24,7 +24,7 @@ from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
-from clusterd.state.views.bans import is_banned
+from clusterd.views.bans import is_banned
 
 NEEDS_FENCING = (
     "a lost node must be fenced before the resource can fail over, but there is no"

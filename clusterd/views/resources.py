@@ -33,7 +33,7 @@ from clusterd.state.resource_state import (
     why_stopped,
     why_unmanaged,
 )
-from clusterd.state.views.bans import Bans
+from clusterd.views.bans import Bans
 
 _ADDRESS_PARAMETERS = ("ip", "address")
 _STATE_NAMES: tuple[tuple[Presence, ResourceStateName], ...] = (

@@ -17,17 +17,17 @@ from clusterd.state.local_view import (
 )
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated, voting
-from clusterd.state.views.bans import is_banned
-from clusterd.state.views.certificates import (
+from clusterd.state.vitals import Vitals, VitalsResponse
+from clusterd.views.bans import is_banned
+from clusterd.views.certificates import (
     CERTIFICATE_DAYS,
     ca_findings,
     node_findings,
     user_findings,
 )
-from clusterd.state.views.failures import restart_loops
-from clusterd.state.views.protection import protection_documents
-from clusterd.state.views.protection_text import summaries
-from clusterd.state.vitals import Vitals, VitalsResponse
+from clusterd.views.failures import restart_loops
+from clusterd.views.protection import protection_documents
+from clusterd.views.protection_text import summaries
 
 CLOCK_SKEW_MAX = 1.0
 """Seconds. Safety does not depend on wall clocks, but comparing logs does."""

@@ -1,7 +1,7 @@
 """Grouping history entries into incidents."""
 
 from clusterd.state.documents import HistoryDocument
-from clusterd.state.views.incidents import incident_concerns, incidents
+from clusterd.views.incidents import incident_concerns, incidents
 
 
 def _entry(

@@ -10,7 +10,7 @@ from clusterd.model.constraint import RuledLocation
 from clusterd.model.names import ConstraintName, ResourceName
 from clusterd.model.score import INFINITY
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.bans import is_banned
+from clusterd.views.bans import is_banned
 from tests.unit.state.log import DB, N1, N2, a_primitive
 
 CONTROL = Expression(attribute="role", operation="eq", value="control")

@@ -21,7 +21,7 @@ from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.remotes.projection import project
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.bans import is_banned
+from clusterd.views.bans import is_banned
 
 _CONFIG_PARAMETER = re.compile(r"conf|cfg", re.IGNORECASE)
 _CONFIG_PATH = re.compile(r"^/etc/|\.(conf|cfg|cnf|ini|toml|ya?ml)$")

@@ -20,7 +20,7 @@ from clusterd.state.command import Release
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence, presence
-from clusterd.state.views.status import history_since, status_document
+from clusterd.views.status import history_since, status_document
 from tests.fakes.backend import FakeBackend
 
 N1, N2 = NodeName("n1"), NodeName("n2")

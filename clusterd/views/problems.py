@@ -19,9 +19,9 @@ from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
-from clusterd.state.views.bans import Bans
-from clusterd.state.views.failover import failover_condition, failover_obstacles
-from clusterd.state.views.failures import (
+from clusterd.views.bans import Bans
+from clusterd.views.failover import failover_condition, failover_obstacles
+from clusterd.views.failures import (
     Failure,
     describe_failure,
     failed_starts,
@@ -29,11 +29,11 @@ from clusterd.state.views.failures import (
     latest_first,
     restart_loops,
 )
-from clusterd.state.views.load_balancers import balancer_problems
-from clusterd.state.views.nodes import node_problems, stall_hint
-from clusterd.state.views.removed import removed_problems
-from clusterd.state.views.resources import lacks_promoted, presence_by_node
-from clusterd.state.views.rollouts import rollout_problems
+from clusterd.views.load_balancers import balancer_problems
+from clusterd.views.nodes import node_problems, stall_hint
+from clusterd.views.removed import removed_problems
+from clusterd.views.resources import lacks_promoted, presence_by_node
+from clusterd.views.rollouts import rollout_problems
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 STALE_AFTER = 5.0

@@ -9,7 +9,7 @@ from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.state.command import CleanUp, Configure, Intend, SetHold
 from clusterd.state.documents import StatusDocument
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 N1, N2, N3 = map(NodeName, ("n1", "n2", "n3"))

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clusterd.model.names import ResourceName
-from clusterd.state.views.resources import resource_document
+from clusterd.views.resources import resource_document
 from tests.fakes.backend import CONFIGURATION, FakeBackend
 
 

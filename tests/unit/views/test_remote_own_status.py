@@ -6,7 +6,7 @@ from clusterd.cli.render.status import StatusLayout, render_status
 from clusterd.state.local_view import Link, LocalView
 from clusterd.state.remotes.projection import project
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.status import status_document
+from clusterd.views.status import status_document
 from tests.unit.state.log import N1, N2, N3
 from tests.unit.state.remote_fleet import Fleet
 

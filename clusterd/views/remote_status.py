@@ -13,7 +13,7 @@ from clusterd.model.resource import names_within
 from clusterd.state.documents import Health, ProblemDocument, Severity, StatusDocument
 from clusterd.state.local_view import REJOIN_HINT, UNKNOWN_CA, LocalView
 from clusterd.state.replicated import Replicated
-from clusterd.state.views import certificates
+from clusterd.views import certificates
 
 
 def own_part(view: Replicated, local: LocalView) -> Replicated:

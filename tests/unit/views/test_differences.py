@@ -4,7 +4,7 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import SetHold
-from clusterd.state.views.differences import differences
+from clusterd.views.differences import differences
 from tests.fakes.backend import FakeBackend
 
 

@@ -7,10 +7,10 @@ from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import Admit, Evict, SetHold
 from clusterd.state.local_view import LocalView
 from clusterd.state.protection import with_verifications_done
-from clusterd.state.views.health import health_document
-from clusterd.state.views.protection import protection_documents
-from clusterd.state.views.status import status_document
 from clusterd.state.vitals import VitalsResponse
+from clusterd.views.health import health_document
+from clusterd.views.protection import protection_documents
+from clusterd.views.status import status_document
 from tests.unit.state.log import DB, N1, N2, N3, admitted
 from tests.unit.state.protected import configure, finalized, running
 

@@ -38,19 +38,19 @@ from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
-from clusterd.state.views.certificates import certificate_problems
-from clusterd.state.views.disks import disk_problems
-from clusterd.state.views.failures import failed_starts, failure_document, failures
-from clusterd.state.views.load_balancers import (
+from clusterd.views.certificates import certificate_problems
+from clusterd.views.disks import disk_problems
+from clusterd.views.failures import failed_starts, failure_document, failures
+from clusterd.views.load_balancers import (
     describe_wait,
     drain_documents,
     has_pool_outage,
 )
-from clusterd.state.views.problems import STALE_AFTER, problems
-from clusterd.state.views.protection import protection_documents
-from clusterd.state.views.remote_status import as_remote_status, own_part
-from clusterd.state.views.resources import lacks_promoted, resource_document
-from clusterd.state.views.waits import wait_documents
+from clusterd.views.problems import STALE_AFTER, problems
+from clusterd.views.protection import protection_documents
+from clusterd.views.remote_status import as_remote_status, own_part
+from clusterd.views.resources import lacks_promoted, resource_document
+from clusterd.views.waits import wait_documents
 
 _NODE_STATES: dict[MemberState, NodeStateName] = {
     MemberState.PENDING: "pending",

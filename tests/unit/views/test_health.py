@@ -7,8 +7,8 @@ import pytest
 from clusterd.model.names import NodeName
 from clusterd.state.documents import HealthCheckDocument
 from clusterd.state.replicated import Replicated
-from clusterd.state.views.health import health_document
 from clusterd.state.vitals import Vitals, VitalsResponse
+from clusterd.views.health import health_document
 from tests.fakes.backend import CONFIGURATION, START_WALL, FakeBackend
 
 N1, N2, N3 = map(NodeName, ("n1", "n2", "n3"))

@@ -29,20 +29,20 @@ from clusterd.api.errors import (
 )
 from clusterd.api.status_reader import read_status
 from clusterd.config.loader import Loaded
-from clusterd.daemon import peer_commands
-from clusterd.daemon.backup import DaemonBackupSupport
-from clusterd.daemon.balancers import Wanted, query_balancers
-from clusterd.daemon.base_engine import AnyEngine
-from clusterd.daemon.builds import collect_builds, request_reload
-from clusterd.daemon.engine import Engine
-from clusterd.daemon.file_calls import collect_reports
-from clusterd.daemon.lifecycle import Lifecycle
-from clusterd.daemon.machine_facts import collect_facts
-from clusterd.daemon.metrics import Metrics
+from clusterd.daemon.engine.base import AnyEngine
+from clusterd.daemon.engine.full import Engine
+from clusterd.daemon.engine.planner_client import PlannerError
+from clusterd.daemon.membership.backup import DaemonBackupSupport
+from clusterd.daemon.membership.lifecycle import Lifecycle
+from clusterd.daemon.monitoring.metrics import Metrics
+from clusterd.daemon.monitoring.proxy_metrics import proxy_metrics
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.planner_client import PlannerError
-from clusterd.daemon.proxy_metrics import proxy_metrics
-from clusterd.daemon.usage import collect_usage
+from clusterd.daemon.peers import peer_commands
+from clusterd.daemon.peers.builds import collect_builds, request_reload
+from clusterd.daemon.peers.file_calls import collect_reports
+from clusterd.daemon.peers.haproxy_servers import Wanted, query_balancers
+from clusterd.daemon.peers.machine_facts import collect_facts
+from clusterd.daemon.peers.usage import collect_usage
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits

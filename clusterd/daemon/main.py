@@ -27,14 +27,14 @@ from clusterd.daemon.exit_deadline import (
     cancel_exit,
     exit_after,
 )
-from clusterd.daemon.http_server import HttpServer
 from clusterd.daemon.identity import IdentityFileError
-from clusterd.daemon.lifecycle import Lifecycle
+from clusterd.daemon.membership.lifecycle import Lifecycle
+from clusterd.daemon.membership.unusable_data import UnusableDataError
+from clusterd.daemon.monitoring.http_server import HttpServer
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.reload import Reloader, ReloadRecord
+from clusterd.daemon.reload.daemon import Reloader, ReloadRecord
+from clusterd.daemon.reload.unit_options import adopt_unit_options
 from clusterd.daemon.systemd import notify
-from clusterd.daemon.unit_options import adopt_unit_options
-from clusterd.daemon.unusable_data import UnusableDataError
 from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.cgroups import create_resources_cgroup
 from clusterd.host.handover import Handover

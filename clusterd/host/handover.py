@@ -1,8 +1,8 @@
 """The successor's side of a reload, for the daemon, the guard and the runner.
 
 A successor starts beside the process that it replaces and loads its code. It then sends
-its PID to the daemon that started it (`daemon.successor`) and waits for `GO`. Finally
-it sends `SERVING`, or the reason why it cannot run.
+its PID to the daemon that started it (`daemon.reload.successor`) and waits for `GO`.
+Finally it sends `SERVING`, or the reason why it cannot run.
 """
 
 import fcntl

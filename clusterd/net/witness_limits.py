@@ -1,7 +1,7 @@
 """Drop the proposals with which a witness could get the CA key or run a program.
 
-`daemon.peer_rpc` does the same for requests. A witness remains a Raft voter, and Raft
-trusts its voters: docs/explanation/trust.md says what that leaves open.
+`daemon.peers.dispatch` does the same for requests. A witness remains a Raft voter, and
+Raft trusts its voters: docs/explanation/trust.md says what that leaves open.
 """
 
 from clusterd.raft.entry import EntryKind

@@ -2,7 +2,7 @@
 
 import shutil
 
-from clusterd.daemon.raft_storage import open_log
+from clusterd.daemon.engine.raft_storage import open_log
 
 
 def _restore(release, name, folder):

@@ -29,7 +29,7 @@ from clusterd.api.errors import RequestRefusedError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
-from clusterd.daemon.planner_client import PlannerClient
+from clusterd.daemon.engine.planner_client import PlannerClient
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits

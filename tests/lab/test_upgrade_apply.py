@@ -64,7 +64,7 @@ def build_wheels(directory):
         ".*", "__pycache__", "tests", "build", "*.egg-info"
     )
     shutil.copytree(TREE, source, ignore=ignored)
-    changed = source / "clusterd/daemon/runtime.py"
+    changed = source / "clusterd/daemon/engine/runtime.py"
     text, now, found = changed.read_text(), time.time_ns(), []
     for number, addition in enumerate(("", BREAK, "\n# The next build.\n")):
         changed.write_text(text + addition)

@@ -24,7 +24,7 @@ import sys
 
 from pathlib import Path
 
-from clusterd.daemon.reload import Reloader, ReloadRecord
+from clusterd.daemon.reload.daemon import Reloader, ReloadRecord
 from clusterd.host.handover import Handover
 
 {before}

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.daemon.agent_calls import AgentCalls
-from clusterd.daemon.fence_calls import FenceCalls
+from clusterd.daemon.engine.agent_calls import AgentCalls
+from clusterd.daemon.peers.fence_calls import FenceCalls
 from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.executor.inputs import Input as FromRunner
 from clusterd.fencing.agent_input import build_instruction

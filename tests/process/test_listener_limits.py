@@ -8,7 +8,7 @@ import grpc
 import pytest
 
 from clusterd.api.remote_server import HANDSHAKES_MAX
-from clusterd.daemon import http_server
+from clusterd.daemon.monitoring import http_server
 from clusterd.net import join_server
 from clusterd.net.addresses import (
     join_service_address,

@@ -14,7 +14,7 @@ from typing import TypeVar, cast
 import pytest
 
 from clusterd.config.loader import load
-from clusterd.daemon.planner_client import PlannerClient, PlannerError
+from clusterd.daemon.engine.planner_client import PlannerClient, PlannerError
 from clusterd.host.planner_frames import LoadRequest
 from clusterd.host.transition_store import TransitionStore, transition_digest
 from clusterd.model.agent import AgentName
@@ -107,7 +107,7 @@ def test_planner_load_for_an_older_daemon_equals_an_in_process_load() -> None:
 
 
 def test_planner_of_another_build_forks_no_worker(monkeypatch) -> None:
-    monkeypatch.setattr("clusterd.daemon.planner_client.LOADED_BUILD", "0.0.1")
+    monkeypatch.setattr("clusterd.daemon.engine.planner_client.LOADED_BUILD", "0.0.1")
 
     async def work(client: PlannerClient) -> Transition:
         with pytest.raises(PlannerError, match="systemctl reload clusterd"):

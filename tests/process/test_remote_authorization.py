@@ -19,12 +19,12 @@ from clusterd.api.client import ApiError
 from clusterd.api.handlers import METHODS
 from clusterd.api.remote_client import RemoteClient as ApiClient
 from clusterd.api.remote_member import SERVED
-from clusterd.daemon.certificates import SIGN, CertificateManager
-from clusterd.daemon.conversion import CONFIRM, CONVERT
-from clusterd.daemon.destroy import DestroyProtocol
 from clusterd.daemon.identity import load_identity
+from clusterd.daemon.membership.certificates import SIGN, CertificateManager
+from clusterd.daemon.membership.conversion import CONFIRM, CONVERT
+from clusterd.daemon.membership.destroy import DestroyProtocol
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peer_rpc import FORBIDDEN, PeerRpcDispatcher
+from clusterd.daemon.peers.dispatch import FORBIDDEN, PeerRpcDispatcher
 from clusterd.host.clock import wall_time
 from clusterd.model.membership import MemberKind
 from clusterd.net import tls

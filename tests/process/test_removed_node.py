@@ -7,8 +7,8 @@ import pytest
 
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Exit
-from clusterd.daemon.codec import WireCodec
-from clusterd.daemon.raft_storage import create_log
+from clusterd.daemon.engine.codec import WireCodec
+from clusterd.daemon.engine.raft_storage import create_log
 from clusterd.state.apply import apply
 from clusterd.state.command import Found, Proposal
 from clusterd.state.formats import FORMAT_1

@@ -13,7 +13,7 @@ from clusterd.api.authorization import Caller
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.server import LocalServer
 from clusterd.api.workers import WorkerLimits
-from clusterd.daemon.planner_client import PlannerClient
+from clusterd.daemon.engine.planner_client import PlannerClient
 from clusterd.model.user import Role
 from clusterd.planner.server import NICENESS
 from clusterd.planner.worker import PROCESS_NAME

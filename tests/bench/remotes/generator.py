@@ -16,7 +16,7 @@ from ipaddress import ip_address
 from pathlib import Path
 
 from clusterd import __version__
-from clusterd.daemon.runtime import Runtime
+from clusterd.daemon.engine.runtime import Runtime
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.host.clock import boot_time, wall_time

@@ -2,8 +2,8 @@
 
 import pytest
 
-from clusterd.daemon.address_overrides import AddressOverrides
 from clusterd.daemon.identity import IdentityFileError
+from clusterd.daemon.membership.address_overrides import AddressOverrides
 
 LOGGED = {"n1": "a:1", "n2": "b:1", "n3": "c:1"}
 

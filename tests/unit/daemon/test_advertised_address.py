@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.daemon.advertised_address import (
+from clusterd.daemon.membership.advertised_address import (
     AddressError,
     advertised_address,
     reject_loopback_names,

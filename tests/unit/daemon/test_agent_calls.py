@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.daemon import agent_calls
-from clusterd.daemon.agent_calls import PREFIX, AgentCalls
+from clusterd.daemon.engine import agent_calls
+from clusterd.daemon.engine.agent_calls import PREFIX, AgentCalls
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent
 from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.model.names import InstanceName

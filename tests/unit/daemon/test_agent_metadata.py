@@ -5,8 +5,8 @@ import os
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from clusterd.daemon.agent_calls import AgentCalls
-from clusterd.daemon.agent_metadata import MetadataCache, MetadataResult
+from clusterd.daemon.engine.agent_calls import AgentCalls
+from clusterd.daemon.engine.agent_metadata import MetadataCache, MetadataResult
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.agent import AgentName

@@ -5,7 +5,7 @@ import os
 from dataclasses import replace
 from types import SimpleNamespace
 
-from clusterd.daemon.file_writer import FileWriter, stored_content
+from clusterd.daemon.engine.file_writer import FileWriter, stored_content
 from clusterd.daemon.paths import Paths
 from clusterd.state.command import SetFile
 from tests.unit.state.log import N1, admitted

@@ -1,7 +1,7 @@
 """The secrets that `cluster health` looks for on each node."""
 
 from clusterd.config.loader import load
-from clusterd.daemon.health import possible_secret_references
+from clusterd.daemon.peers.health import possible_secret_references
 from clusterd.host.secret_files import missing_secrets, write_secret
 from tests.unit.config.balancers import SMALL
 

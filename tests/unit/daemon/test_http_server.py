@@ -7,8 +7,8 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from clusterd.daemon.api_backend import DaemonBackend
-from clusterd.daemon.http_server import HttpServer
-from clusterd.daemon.lifecycle import Lifecycle
+from clusterd.daemon.membership.lifecycle import Lifecycle
+from clusterd.daemon.monitoring.http_server import HttpServer
 from clusterd.daemon.paths import Paths
 from tests.fakes.backend import FakeBackend
 from tests.loopback import reserve_port

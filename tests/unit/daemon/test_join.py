@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.daemon.join import token_refusal
+from clusterd.daemon.membership.join import token_refusal
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.state.replicated import JoinToken, Replicated

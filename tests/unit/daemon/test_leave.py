@@ -4,8 +4,8 @@ import asyncio
 from dataclasses import dataclass, field, replace
 from typing import cast
 
-from clusterd.daemon.engine import Engine
-from clusterd.daemon.leave import leave_cluster, release_lease
+from clusterd.daemon.engine.full import Engine
+from clusterd.daemon.membership.leave import leave_cluster, release_lease
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.result import OperationResult

@@ -7,8 +7,8 @@ from pathlib import Path
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
-from clusterd.daemon.metrics import Metrics
-from clusterd.daemon.proxy_metrics import proxy_metrics
+from clusterd.daemon.monitoring.metrics import Metrics
+from clusterd.daemon.monitoring.proxy_metrics import proxy_metrics
 from clusterd.state.local_view import CertificateEnds
 from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend

@@ -6,18 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from clusterd.daemon import (
-    certificates,
-    destroy,
-    fence_calls,
-    peer_commands,
-    proxy_calls,
-)
-from clusterd.daemon.certificates import CertificateManager
-from clusterd.daemon.destroy import DestroyProtocol
-from clusterd.daemon.engine import Engine
+from clusterd.daemon.engine.full import Engine
+from clusterd.daemon.membership import certificates, destroy
+from clusterd.daemon.membership.certificates import CertificateManager
+from clusterd.daemon.membership.destroy import DestroyProtocol
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peer_rpc import PeerRpcDispatcher
+from clusterd.daemon.peers import fence_calls, peer_commands, proxy_calls
+from clusterd.daemon.peers.dispatch import PeerRpcDispatcher
 from clusterd.model.membership import Member
 from clusterd.state.formats import FORMAT_1, FORMAT_2
 from clusterd.state.replicated import Replicated

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.daemon import proxies
+from clusterd.daemon.engine import proxies
+from clusterd.daemon.engine.proxies import ProxyAdapter
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.proxies import ProxyAdapter
 from clusterd.executor.inputs import AgentExited
 from clusterd.host.secret_files import write_secret
 from clusterd.model.load_balancer import Listener, LoadBalancer, Pool, PoolMember

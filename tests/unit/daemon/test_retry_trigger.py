@@ -2,7 +2,7 @@
 
 from itertools import pairwise
 
-from clusterd.daemon.retry_trigger import RetryTrigger
+from clusterd.daemon.engine.retry_trigger import RetryTrigger
 
 DOWN, UP = frozenset({"link eth0"}), frozenset({"link eth0", "link pub0"})
 

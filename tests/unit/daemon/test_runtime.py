@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import cast
 
-from clusterd.daemon.runtime import Runtime
+from clusterd.daemon.engine.runtime import Runtime
 from clusterd.host.clock import boot_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note

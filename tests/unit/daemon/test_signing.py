@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from clusterd.daemon.certificates import SIGN, CertificateManager
+from clusterd.daemon.membership.certificates import SIGN, CertificateManager
 from clusterd.host.clock import wall_time
 from clusterd.model.membership import Member, MemberKind
 from clusterd.model.names import NodeName

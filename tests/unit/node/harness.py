@@ -11,7 +11,7 @@ from hashlib import sha256
 from itertools import count
 
 from clusterd import __version__
-from clusterd.daemon.codec import WireCodec
+from clusterd.daemon.engine.codec import WireCodec
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.fencing import agent_result as fencing

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from clusterd.daemon.codec import WireCodec
+from clusterd.daemon.engine.codec import WireCodec
 from clusterd.model.names import NodeName
 from clusterd.node.address_book import AddressBook
 from clusterd.node.effects import Effect, Persist, SendRaft

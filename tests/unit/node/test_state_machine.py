@@ -1,6 +1,6 @@
 """`StateMachine`: applying entries and tracking uncommitted evictions."""
 
-from clusterd.daemon.codec import WireCodec
+from clusterd.daemon.engine.codec import WireCodec
 from clusterd.model.names import NodeName
 from clusterd.node.state_machine import StateMachine
 from clusterd.raft.entry import Entry, EntryKind

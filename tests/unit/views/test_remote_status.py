@@ -7,7 +7,7 @@ import pytest
 
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.render.status import StatusLayout, render_status
-from clusterd.daemon.metrics import Metrics
+from clusterd.daemon.monitoring.metrics import Metrics
 from clusterd.model.names import ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.safety.timing import FAST, REMOTE

@@ -1,0 +1,1 @@
+"""Run a node's state machine and perform its I/O."""

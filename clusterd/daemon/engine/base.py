@@ -1,0 +1,334 @@
+"""The components that full and remote members share: runner, guard and runtime."""
+
+import asyncio
+import itertools
+import os
+import secrets
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
+from typing import Generic, TypeAlias, TypeVar, assert_never, cast
+
+from clusterd import __version__
+from clusterd.agents.invocation import agent_input
+from clusterd.daemon.engine.agent_calls import AgentCalls
+from clusterd.daemon.engine.effect_dispatch import LocalEffect
+from clusterd.daemon.engine.file_writer import ContentSource, FileWriter, stored_content
+from clusterd.daemon.engine.member_addresses import MemberAddresses
+from clusterd.daemon.engine.runtime import Runtime
+from clusterd.daemon.identity import NodeIdentity
+from clusterd.daemon.membership.address_overrides import AddressOverrides
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.reload.helpers import HelperReloader
+from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
+from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached, RunnerLost
+from clusterd.executor.inputs import Input as ExecutorInput
+from clusterd.host.clock import boot_time
+from clusterd.host.guard_client import GuardClient
+from clusterd.host.reserved_addresses import ReservedAddresses
+from clusterd.host.runner_client import RunnerClient, RunnerSettings
+from clusterd.host.tool_directory import write_tool_directory
+from clusterd.model.membership import Member
+from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.note import Level, Note
+from clusterd.model.status import Operation
+from clusterd.net.statistics import LinkStatistics
+from clusterd.node.effects import Effect, HoldLease, LogNote, Respond, SetTimeouts, Stop
+from clusterd.node.inputs import (
+    ClientRequest,
+    GuardAttached,
+    GuardReleased,
+    GuardStalled,
+    Input,
+    ReleaseRequested,
+)
+from clusterd.node.interface import Machine
+from clusterd.node.settings import NodeSettings
+from clusterd.safety.timing import Timing, parse_timing
+from clusterd.state.command import Command
+from clusterd.state.local_view import REMOVED_HINT, removed_text
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Reply
+from clusterd.state.usage import Usage
+
+M_co = TypeVar("M_co", bound=Machine, covariant=True)
+
+
+class BaseEngine(ABC, Generic[M_co]):
+    """Runs a node's I/O-free logic with the helper processes that run its resources.
+
+    A subclass adds the network and the storage, and then calls `_attach`.
+    """
+
+    def __init__(
+        self,
+        paths: Paths,
+        identity: NodeIdentity,
+        timing: Timing,
+        log: Callable[[Note], None],
+        on_stop: Callable[[Stop], None],
+    ) -> None:
+        """Create the helpers' clients; `timing` is that of this node's own lease."""
+        self.identity = identity
+        self._paths = paths
+        self._log = log
+        self._on_stop = on_stop
+        self._removal_reporter: NodeName | None = None
+        self.is_leaving = False
+        """This node asked for its own removal, so that is not an error."""
+        self._correlation_ids = itertools.count(1)
+        self._waiting: dict[int, asyncio.Future[Reply]] = {}
+        self._instance = instance = secrets.token_hex(4)
+        runner_settings = RunnerSettings(
+            socket=paths.runner,
+            agent_directories=paths.agents,
+            guard=paths.guard,
+            tools=paths.tools,
+            cgroup=paths.cgroup,
+            secrets=paths.secrets,
+        )
+        write_tool_directory(paths.tools, paths.api_socket)
+        self._runner = RunnerClient(runner_settings, self._on_runner, log)
+        self._guard = GuardClient(
+            paths.guard,
+            on_attached=self._on_guard,
+            on_released=self._on_released,
+            on_stalled=lambda: self._feed(GuardStalled()),
+            on_note=log,
+            stall_timeout=timing.lease,
+            arguments=guard_arguments(paths, timing),
+            logged_watchdog=self._logged_watchdog,
+        )
+        self.helpers = HelperReloader(
+            self._guard, self._runner, self._reload_obstacle, log
+        )
+        self._agent_calls = AgentCalls(instance, self._runner.perform)
+        self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
+        self.overrides = AddressOverrides(paths.address_overrides)
+        self.logged_addresses: Mapping[NodeName, str] = {}
+        """The members to connect to, with their addresses in the replicated state."""
+
+    def _settings(self) -> NodeSettings:
+        identity = self.identity
+        return NodeSettings(
+            name=identity.name,
+            raft_id=identity.raft_id,
+            instance=self._instance,
+            timing=parse_timing(identity.timing),
+            version=__version__,
+            seeds={number: (name, at) for number, name, at in identity.seeds},
+            is_witness=identity.is_witness,
+            cores=os.cpu_count() or 1,
+        )
+
+    def _attach(
+        self,
+        machine: Machine,
+        perform: Callable[[Effect], None],
+        content_of: ContentSource = stored_content,
+    ) -> None:
+        """Create the runtime; `perform` passes local effects to `_perform_local`."""
+        self.runtime = Runtime(
+            machine, perform, self._log, lambda text: self._on_stop(Stop(reason=text))
+        )
+        self.files = FileWriter(self._paths, self.runtime, content_of, self._log)
+
+    @property
+    def machine(self) -> M_co:
+        """The node's logic, for read-only access."""
+        return cast("M_co", self.runtime.machine)
+
+    @abstractmethod
+    def links(self) -> list[LinkStatistics]:
+        """Return the state of the links that this node dials."""
+
+    def addresses(self) -> dict[NodeName, str]:
+        """Return `logged_addresses` with this node's overrides."""
+        return self.overrides.resolve(self.logged_addresses)
+
+    @abstractmethod
+    def apply_addresses(self) -> None:
+        """Connect to the current `addresses`."""
+
+    def _connect(self, logged: Mapping[NodeName, str]) -> None:
+        self.logged_addresses = logged
+        self.apply_addresses()
+
+    @abstractmethod
+    def _recorded_removal(self) -> str:
+        """Return which local data says that this node was removed; empty if none."""
+
+    def _stop_machine(self) -> None:
+        self.runtime.stop()
+        self.helpers.cancel()
+        self.files.stop()
+        self.member_addresses.close()
+        for waiting in self._waiting.values():
+            waiting.cancel()
+
+    async def _close_helpers(self) -> None:
+        await self._runner.close()
+        await self._guard.close()
+        await self.files.close()
+
+    async def propose(self, command: Command, request: str = "") -> Reply:
+        """Commit a command and return the result of applying it."""
+        return await self._submit(
+            lambda correlation_id: ClientRequest(
+                correlation_id=correlation_id, command=command, request=request
+            )
+        )
+
+    async def _submit(self, ask: Callable[[int], Input]) -> Reply:
+        """Feed the input that `ask` builds for a correlation ID; await its reply."""
+        correlation_id = next(self._correlation_ids)
+        future: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
+        self._waiting[correlation_id] = future
+        try:
+            self.runtime.feed_batched(ask(correlation_id))
+            return await future
+        finally:
+            self._waiting.pop(correlation_id, None)
+
+    def state(self) -> Replicated:
+        """Return the latest state that this node has applied."""
+        return self.machine.state
+
+    async def wait_until(self, condition: Callable[[Replicated], bool]) -> None:
+        """Return as soon as the applied state satisfies `condition`."""
+        while not condition(state := self.state()):
+            await self.runtime.changed(state.index)
+
+    def local_member(self) -> Member | None:
+        """Return this node's member record, or None if the log has none yet."""
+        return self.state().member(self.identity.name)
+
+    def _logged_watchdog(self) -> float:
+        member = self.local_member()
+        return 0.0 if member is None else member.watchdog
+
+    def unreleased(self) -> tuple[str, ...]:
+        """Return the resources the guard failed to stop when the lease expired."""
+        return self._guard.unreleased
+
+    def _reload_obstacle(self) -> str:
+        """Return why the helpers cannot be replaced now, or ""."""
+        if not self.machine.facts(boot_time()).lease_valid:
+            return "this node has no valid lease"
+        # The runner keeps the result of a pending operation until the log has it.
+        for history in self.state().status.histories_on(self.identity.name):
+            for each in history.pending:
+                return f"{each.operation} of {each.instance} is still running"
+        return ""
+
+    def removal(self) -> str:
+        """Return how this node knows that it was removed; empty for a member."""
+        if recorded := self._recorded_removal():
+            return recorded
+        # A leader outranks the report: the peer may have split off by `recover`.
+        reporter = self._removal_reporter
+        if reporter is not None and self.machine.facts(boot_time()).leader is None:
+            return f"reported by {reporter}"
+        return ""
+
+    async def usage(self) -> tuple[Usage, ...]:
+        """Return the resource usage on this node."""
+        return tuple(
+            Usage(
+                node=self.identity.name,
+                instance=InstanceName(each.instance),
+                pids=each.pids,
+                cpu=each.cpu,
+                memory=each.memory,
+            )
+            for each in await self._runner.measure()
+        )
+
+    async def call_agent(self, operation: Operation) -> AgentExited:
+        """Run an agent action locally, without recording it in the log."""
+        invocation = agent_input(operation, self.identity.name)
+        request = RunAgent(
+            run="",
+            agent=operation.agent,
+            action=operation.operation,
+            instance=operation.instance,
+            environment=invocation.environment,
+            stdin=invocation.stdin,
+            timeout=operation.timeout,
+        )
+        return await self._agent_calls.run(request)
+
+    def kill_agent(self, operation: str) -> None:
+        """Kill the agent of an operation, which then counts as failed."""
+        self._runner.perform(KillAgent(run=operation))
+
+    def release_exclusive(self) -> None:
+        """Release all exclusive resources before this node leaves."""
+        self.runtime.feed(ReleaseRequested())
+
+    def stop_helpers(self) -> None:
+        """Stop the runner and the guard, when this node's membership ends."""
+        self.files.end_membership()
+        self._runner.shut_down_runner()
+        self._guard.shut_down_guard()
+
+    def _feed(self, event: Input) -> None:
+        self.runtime.feed(event)
+
+    def _resolve_reply(self, effect: Respond) -> None:
+        waiting = self._waiting.get(effect.correlation_id)
+        if waiting is not None and not waiting.done():
+            waiting.set_result(effect.reply)
+
+    def _perform_local(self, effect: LocalEffect) -> None:
+        match effect:
+            case HoldLease(until=until, session=session, exclusive=exclusive):
+                asked, stops = effect.asked, effect.stops
+                self._guard.send_lease(until, session, exclusive, asked, stops)
+            case RunAgent() | KillAgent() | CollectedAgent() | Unwatch():
+                self._runner.perform(effect)
+            case SetTimeouts(lease=lease):
+                self._guard.stall_timeout = lease
+            case Respond():
+                self._resolve_reply(effect)
+            case LogNote(note=note):
+                self._log(note)
+            case Stop():
+                self._on_stop(effect)
+            case _:
+                assert_never(effect)
+
+    def _on_removed(self, reporter: NodeName) -> None:
+        if self._removal_reporter is None and not self.is_leaving:
+            removed = removed_text(self.identity.name)
+            text = f"{reporter} reports that {removed}; {REMOVED_HINT}"
+            self._log(Note(name="removed", level=Level.ERROR, text=text))
+        self._removal_reporter = reporter
+
+    def _on_runner(self, event: ExecutorInput) -> None:
+        if isinstance(event, AgentExited) and self._agent_calls.handle_exit(event):
+            return
+        if isinstance(event, RunnerAttached):
+            self._agent_calls.on_attached(event)
+        if isinstance(event, AgentExited | Noticed | RunnerAttached | RunnerLost):
+            self.runtime.feed(event)
+
+    def _on_guard(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
+        guard = GuardAttached(
+            has_filter=has_filter, forfeited=forfeited, watchdog=watchdog
+        )
+        self.runtime.feed(guard)
+
+    def _on_released(self, at: float, session: int, asked: float) -> None:
+        self.runtime.feed(GuardReleased(at=at, session=session, asked=asked))
+
+
+AnyEngine: TypeAlias = BaseEngine[Machine]
+
+
+def guard_arguments(paths: Paths, timing: Timing) -> tuple[str, ...]:
+    """Return the options with which a new guard is started."""
+    watchdog = ("--watchdog", f"{paths.watchdog}", "--timeout", f"{timing.watchdog}")
+    return (
+        *(watchdog if paths.watchdog else ()),
+        *(("--cgroup", f"{paths.cgroup}") if paths.cgroup else ()),
+    )

@@ -1,0 +1,1 @@
+"""Bootstrap, join, start and leave a cluster; certificates and addresses."""

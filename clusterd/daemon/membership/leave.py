@@ -1,0 +1,111 @@
+"""Leave the cluster gracefully, or hand over leadership before the daemon stops."""
+
+import asyncio
+import contextlib
+
+from clusterd.daemon.engine.base import AnyEngine
+from clusterd.daemon.engine.full import Engine
+from clusterd.daemon.peers import peer_commands
+from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.activity import may_be_active
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.command import RemoveMember, SetHold
+from clusterd.state.membership import check_remaining_voters
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Refused, Reply
+
+POLL_INTERVAL = 0.05
+TRANSFER_TIMEOUT = 0.3
+"""Seconds that a stopping coordinator waits for the leadership transfer."""
+
+
+async def leave_cluster(engine: Engine, author: str) -> Reply:
+    """Enter standby, wait until drained, release the lease, then remove this member.
+
+    A removal that would be refused is detected before any resource stops. If the wait
+    is cancelled, the node stays in standby, as `status` shows.
+    """
+    name = engine.identity.name
+    left = engine.peers()
+    refused = check_remaining_voters(f"without {name}", left) if left else None
+    if refused is not None:
+        return refused
+    if (refused := await drain(engine, author)) is not None:
+        return refused
+    reply = await engine.propose(
+        RemoveMember(node=name, author=author, wall=wall_time())
+    )
+    if not isinstance(reply, Refused):
+        grace = engine.machine.settings.timing.removal_grace
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(grace):
+                await _wait_until_removed(engine)
+    return reply
+
+
+async def drain(engine: AnyEngine, author: str) -> Refused | None:
+    """Enter standby, wait until nothing runs here, and release the lease."""
+    name = engine.identity.name
+    hold = Hold(
+        kind=HoldKind.STANDBY,
+        node=name,
+        author=author,
+        message="leaving the cluster",
+        since_wall=wall_time(),
+    )
+    reply = await engine.propose(SetHold(hold=hold))
+    if isinstance(reply, Refused):
+        return reply
+    await engine.wait_until(lambda state: _is_drained(state, name))
+    engine.release_exclusive()
+    return None
+
+
+async def step_down(engine: Engine) -> None:
+    """Transfer leadership before this node stops, if it is the leader.
+
+    Otherwise the cluster has no coordinator until an election timeout has passed.
+    """
+    own = engine.identity.name
+    candidates = [
+        each.name
+        for each in engine.state().hosts
+        if each.state is MemberState.ONLINE and each.name != own and not each.is_remote
+    ]
+    if not candidates or not engine.machine.facts(boot_time()).is_leader:
+        return
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(TRANSFER_TIMEOUT):
+            await peer_commands.send(engine, candidates[0], peer_commands.CAMPAIGN)
+            await engine.wait_until(lambda state: state.coordinator != own)
+
+
+async def release_lease(engine: AnyEngine) -> None:
+    """Release all exclusive resources and wait until the lease has ended.
+
+    For a node without quorum, which cannot drain through the log.
+    """
+    engine.release_exclusive()
+    while True:
+        if not engine.machine.facts(boot_time()).lease_valid:
+            return
+        await asyncio.sleep(POLL_INTERVAL)
+
+
+async def _wait_until_removed(engine: Engine) -> None:
+    """Wait until this node is no longer in the Raft voter configuration.
+
+    Its vote may be needed to commit that very change. The leader stops contacting a
+    removed node, so losing the leader also counts as removal.
+    """
+    while True:
+        facts = engine.machine.facts(boot_time())
+        if not facts.is_raft_member or facts.leader is None:
+            return
+        await asyncio.sleep(POLL_INTERVAL)
+
+
+def _is_drained(state: Replicated, name: NodeName) -> bool:
+    return not any(may_be_active(each) for each in state.status.histories_on(name))

@@ -1,0 +1,735 @@
+"""Manage this node's cluster membership: bootstrap, join, start, leave, destroy."""
+
+import asyncio
+import contextlib
+import shutil
+import socket
+import ssl
+import traceback
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+from clusterd.api.backend import (
+    BootstrapOptions,
+    ClusterMembership,
+    IssuedToken,
+    JoinOptions,
+    Rotation,
+    TokenOptions,
+    UserCredentials,
+)
+from clusterd.api.errors import (
+    from_refusal,
+    no_cluster,
+    not_safe,
+    request_error,
+    waiting_error,
+)
+from clusterd.api.protocol import Exit
+from clusterd.api.remote_server import RemoteServer
+from clusterd.daemon.engine.base import AnyEngine
+from clusterd.daemon.engine.boot_blocks import keep_boot_blocks
+from clusterd.daemon.engine.codec import WireCodec
+from clusterd.daemon.engine.disk_space import watch_disk_space
+from clusterd.daemon.engine.full import Engine
+from clusterd.daemon.engine.raft_storage import FIRST_RAFT_ID, create_log
+from clusterd.daemon.engine.retry_trigger import trigger_retries
+from clusterd.daemon.identity import NodeIdentity, load_identity, save_identity
+from clusterd.daemon.membership import conversion, enrolment
+from clusterd.daemon.membership.address_changes import (
+    ANNOUNCE,
+    ListeningAddressFollower,
+    check_addresses,
+)
+from clusterd.daemon.membership.advertised_address import (
+    AddressError,
+    advertised_address,
+    reject_loopback_names,
+)
+from clusterd.daemon.membership.ca_rotation import CaRotation
+from clusterd.daemon.membership.certificates import CertificateManager
+from clusterd.daemon.membership.destroy import DestroyProtocol
+from clusterd.daemon.membership.expiry import watch_expiry
+from clusterd.daemon.membership.join import JoinHandler
+from clusterd.daemon.membership.leave import leave_cluster, release_lease, step_down
+from clusterd.daemon.membership.remote import RemoteMembership
+from clusterd.daemon.membership.startup import Startup
+from clusterd.daemon.membership.unusable_data import (
+    UnusableDataError,
+    explaining_unusable_data,
+)
+from clusterd.daemon.membership.witness import discard_keys
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.peers import peer_commands
+from clusterd.daemon.peers.dispatch import PeerRpcDispatcher
+from clusterd.daemon.peers.health import collect_vitals
+from clusterd.daemon.peers.proxy_calls import ProxyCalls
+from clusterd.daemon.systemd import notify
+from clusterd.host.clock import wall_time
+from clusterd.host.helper_shutdown import shut_down_helpers
+from clusterd.host.storage_errors import (
+    StorageError,
+    is_disk_full,
+)
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
+from clusterd.model.note import Level, Note
+from clusterd.net import tls
+from clusterd.net.addresses import (
+    join_service_address,
+    links_of,
+    remote_api_address,
+    split_address,
+)
+from clusterd.net.certificate_checks import issuing_ca
+from clusterd.net.certificate_files import (
+    load_ca,
+    load_credentials,
+    reload_context,
+    remote_api_context,
+    save_ca,
+    save_credentials,
+    stored_certificate_ends,
+)
+from clusterd.net.errors import NetworkError
+from clusterd.net.join_server import JoinServer
+from clusterd.net.token import (
+    parse_token,
+)
+from clusterd.node.effects import Stop
+from clusterd.safety.timing import DEFAULT, FAST, parse_timing
+from clusterd.state.apply import apply
+from clusterd.state.command import Found, Proposal
+from clusterd.state.formats import FORMAT
+from clusterd.state.local_view import CertificateEnds
+from clusterd.state.name_lists import abbreviate
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Refused, Reply
+from clusterd.state.vitals import VitalsResponse
+from clusterd.wire.codec import encode
+
+
+class Lifecycle:
+    """Starts and stops the engine; `engine` is None except on a full member."""
+
+    def __init__(
+        self,
+        paths: Paths,
+        log: Callable[[Note], None],
+        on_stop: Callable[[Stop], None],
+        *,
+        is_realtime: bool,
+    ) -> None:
+        """With `is_realtime` priority, the short timers of `fast` are safe."""
+        self._paths = paths
+        self._log = log
+        self._on_stop = on_stop
+        self._is_realtime = is_realtime
+        self._busy = asyncio.Lock()
+        self._join_server: JoinServer | None = None
+        self._remote: RemoteServer | None = None
+        self._certificates: CertificateManager | None = None
+        self._renewal: asyncio.Task[None] | None = None
+        self._witness_cleanup: asyncio.Task[None] | None = None
+        self._joins: set[asyncio.Task[ClusterMembership]] = set()
+        self._boot_blocks: asyncio.Task[None] | None = None
+        self._retries: asyncio.Task[None] | None = None
+        self._destruction: DestroyProtocol | None = None
+        self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
+        self._remote_membership: RemoteMembership | None = None
+        self._followers: list[asyncio.Task[None]] = []
+        self._service_link = ""
+        self._delayed_start: asyncio.Task[None] | None = None
+        self.startup: Startup | None = None
+        """Set while this member waits for space, its address or a valid certificate."""
+        self.engine: Engine | None = None
+        self.proxy_calls: ProxyCalls | None = None
+
+    @property
+    def any_engine(self) -> AnyEngine | None:
+        """The engine of a full or remote member; None outside a cluster."""
+        remote = self._remote_membership
+        return self.engine if remote is None else remote.engine
+
+    @property
+    def identity(self) -> NodeIdentity | None:
+        """This member's identity, also while it waits; None outside a cluster."""
+        holder = self.any_engine or self.startup
+        return None if holder is None else holder.identity
+
+    @property
+    def member_engine(self) -> Engine:
+        """The engine, for operations that are only called on a full member."""
+        assert self.engine is not None, "only called inside a cluster"
+        return self.engine
+
+    async def start(self, remote: RemoteServer, *, was_disk_full: bool = False) -> None:
+        """Resume this node's membership, if it has one. Raises UnusableDataError.
+
+        `remote` listens whenever the node is a member, including after a later join.
+        """
+        self._remote = remote
+        identity = load_identity(self._paths.identity)
+        if identity is None:
+            return
+        startup = Startup(self._paths, identity, self._log, was_disk_full=was_disk_full)
+        with explaining_unusable_data(identity, self._paths.data):
+            if await startup.check():
+                await self._start_membership(identity, startup.links)
+            else:
+                self.startup = startup
+                self._delayed_start = asyncio.create_task(self._start_later(startup))
+
+    async def _start_later(self, startup: Startup) -> None:
+        identity = startup.identity
+        try:
+            with explaining_unusable_data(identity, self._paths.data):
+                await startup.wait()
+                async with self._busy:
+                    await self._start_membership(identity, startup.links)
+        except (UnusableDataError, StorageError, NetworkError, OSError) as error:
+            self._on_stop(Stop(reason=str(error), restart=is_disk_full(error)))
+        except Exception:  # noqa: BLE001  # A bug must not leave the node waiting.
+            self._on_stop(Stop(reason=traceback.format_exc()))
+        else:
+            address = (*startup.links, identity.address)[0]
+            text = f"{identity.name} of cluster {identity.cluster} at {address}"
+            self._log(Note(name="started", level=Level.NOTICE, text=text))
+
+    async def override_addresses(
+        self, wanted: Mapping[NodeName, str], author: str
+    ) -> None:
+        """Use these addresses until the log has them. Raises RequestRefusedError."""
+        async with self._busy:
+            engine, startup = self.any_engine, self.startup
+            holder: AnyEngine | Startup
+            if engine is not None:
+                holder, logged = engine, engine.logged_addresses
+            elif startup is not None:
+                holder, logged = startup, startup.logged_addresses()
+            else:
+                raise no_cluster()
+            own, current = holder.identity.name, holder.overrides.resolve(logged)
+            await check_addresses(wanted, current, own, engine)
+            holder.overrides.update(wanted, logged, author)
+            if engine is not None:
+                engine.apply_addresses()
+
+    def certificate_ends(self) -> CertificateEnds | None:
+        """Return until when this member's certificates are usable, if it has any."""
+        try:
+            return stored_certificate_ends(self._paths.keys)
+        except (NetworkError, OSError):
+            return None
+
+    async def stop(self) -> None:
+        """Stop the engine and the listeners; resources keep running."""
+        if self._delayed_start is not None:
+            async with self._busy if self.startup else contextlib.nullcontext():
+                self._delayed_start.cancel()
+        if self._remote is not None:
+            await self._remote.close()
+        await self._stop_membership()
+
+    async def _stop_membership(self) -> None:
+        """Stop the engine and the listeners; open API requests are still answered."""
+        watcher = self._destroyed
+        if watcher is not None and watcher is not asyncio.current_task():
+            watcher.cancel()
+        if self._remote_membership is not None:
+            await self._remote_membership.stop()
+        if self.engine is not None and not self.engine.state().destroyed_by:
+            await step_down(self.engine)
+        tasks = (self._renewal, self._witness_cleanup, self._boot_blocks, self._retries)
+        for task in filter(None, (*tasks, *self._followers)):
+            task.cancel()
+        await self._stop_services()
+        if self.engine is not None:
+            await self.engine.stop()
+
+    async def _stop_services(self) -> None:
+        self._service_link = ""
+        if self._join_server is not None:
+            await self._join_server.stop()
+            self._join_server = None
+        if self._remote is not None:
+            await self._remote.stop_listening()
+
+    async def bootstrap(self, options: BootstrapOptions) -> ClusterMembership:
+        """Create the CA, the initial log and the identity, and start the engine."""
+        async with self._busy:
+            self._require_no_cluster()
+            name = options.node or _host_name()
+            timing = self._timing_profile(options.timing)
+            address = await _address(options.address, None)
+            now = wall_time()
+            authority = tls.create_ca(options.cluster, now)
+            credentials = tls.issue_node_credentials(
+                authority, name, links_of(address), now
+            )
+            save_ca(self._paths.keys, authority)
+            save_credentials(self._paths.keys, credentials)
+            command = Found(
+                cluster=options.cluster,
+                node=name,
+                address=address,
+                raft_id=FIRST_RAFT_ID,
+                wall=now,
+                format=FORMAT,
+            )
+            state, _ = apply(Replicated(), 1, Proposal(request="", command=command))
+            create_log(self._paths.log, WireCodec().state_to_bytes(state))
+            identity = NodeIdentity(
+                cluster=options.cluster,
+                name=name,
+                raft_id=FIRST_RAFT_ID,
+                address=address,
+                timing=timing,
+            )
+            save_identity(self._paths.identity, identity)
+            engine = await self._start_full_membership(identity, links_of(address))
+            await _wait_until_online(engine)
+            return self._membership(identity, (name,))
+
+    async def join(self, options: JoinOptions) -> ClusterMembership:
+        """Join an existing cluster with a token and start the engine."""
+        if (identity := self.identity) is not None and identity.is_witness:
+            return await self._recertify_witness(identity, options.token)
+        if self.any_engine is not None:
+            return await asyncio.shield(self._start_joining_again(options.token))
+        async with self._busy:
+            self._require_no_cluster()
+            try:
+                return await self._join(options)
+            except NetworkError as error:
+                raise request_error("E-JOIN", str(error)) from error
+
+    async def _join(self, options: JoinOptions) -> ClusterMembership:
+        token = parse_token(options.token)
+        name = options.node or _host_name()
+        address = await _address(options.address, token.addresses[0])
+        identity = await enrolment.enrol(
+            self._paths, token, name, address, is_witness=options.is_witness
+        )
+        await self._start_membership(identity)
+        return self._membership(identity, tuple(node for _, node, _ in identity.seeds))
+
+    async def _recertify_witness(
+        self, identity: NodeIdentity, token: str
+    ) -> ClusterMembership:
+        """Get a new certificate for a witness's key; it keeps its log and its vote."""
+        try:
+            joined = await enrolment.enrol_again(
+                self._paths, parse_token(token), identity
+            )
+        except NetworkError as error:
+            text = f"this node is already a member of {identity.cluster}: {error}"
+            raise request_error("E-IN-CLUSTER", text, "", Exit.CONFLICT) from error
+        save_credentials(self._paths.keys, joined.credentials)
+        if self._certificates is not None:
+            self._certificates.reload()
+        return self._membership(identity, tuple(e.node for e in joined.reply.members))
+
+    def _start_joining_again(self, token: str) -> asyncio.Task[ClusterMembership]:
+        """Run `_join_again` in a task: it must not be cancelled between two engines."""
+        task = asyncio.create_task(self._join_again(token))
+        self._joins.add(task)
+        task.add_done_callback(self._on_joined_again)
+        return task
+
+    def _on_joined_again(self, task: asyncio.Task[ClusterMembership]) -> None:
+        self._joins.discard(task)
+        if not task.cancelled() and (error := task.exception()) is not None:
+            text = f"cannot join as a remote member: {error}"
+            self._log(Note(name="not-joined", level=Level.ERROR, text=text))
+
+    async def _join_again(self, token: str) -> ClusterMembership:
+        """Get a remote member's certificate, and restart the engine with it."""
+        async with self._busy:
+            engine = self.any_engine
+            if engine is None:
+                raise no_cluster()
+            old, paths = engine.identity, self._paths
+            engine.is_leaving = True  # The voters report a converted node as removed.
+            try:
+                joined = await enrolment.enrol_again(paths, parse_token(token), old)
+            except NetworkError as error:
+                engine.is_leaving = False
+                text = f"this node is already a member of {old.cluster}: {error}"
+                raise request_error("E-IN-CLUSTER", text, "", Exit.CONFLICT) from error
+            await self._stop_membership()
+            try:
+                identity = enrolment.save_remote_membership(paths, joined, old.address)
+                await self._start_membership(identity)
+            except OSError as error:
+                self._on_stop(
+                    Stop(reason=f"cannot restart as a remote member: {error}")
+                )
+                raise
+            return self._membership(identity, tuple(n for _, n, _ in identity.seeds))
+
+    async def convert(self, node: NodeName, author: str) -> None:
+        """Convert a non-voter to a remote member. Raises RequestRefusedError."""
+        await conversion.convert(self.member_engine, self._paths, node, author)
+
+    async def _serve_conversion(self, sender: NodeName, request: bytes) -> bytes:
+        text = f"converting this node to a remote member at the request of {sender}"
+        self._log(Note(name="audit", level=Level.NOTICE, text=text))
+        token = request.removeprefix(conversion.CONVERT).decode()
+        _ = self._start_joining_again(token)
+        return peer_commands.DONE
+
+    def secret_names(self) -> tuple[str, ...]:
+        """Return the names of the secrets that this node stores."""
+        files = _all_files(self._paths.secrets)
+        return tuple(sorted(e.name for e in files if not e.name.startswith(".")))
+
+    async def leave(self, author: str, *, is_alone: bool) -> Reply:
+        """Drain this node, remove it from the cluster and delete its local data.
+
+        With `is_alone` there is no quorum, so the removal is not committed.
+        """
+        async with self._busy:
+            if self.startup is not None:
+                await self._abandon(self.startup)
+                return Accepted(index=0)
+            engine, remote = self.any_engine, self._remote_membership
+            assert engine is not None, "only called inside a cluster"
+            reply: Reply = Accepted(index=engine.state().index)
+            if is_alone:
+                await release_lease(engine)
+            else:
+                engine.is_leaving = True
+                try:
+                    if remote is None:
+                        reply = await leave_cluster(self.member_engine, author)
+                    else:
+                        reply = await remote.leave(author)
+                finally:
+                    engine.is_leaving = engine.local_member() is None
+            if not isinstance(reply, Refused):
+                await self._end_membership(engine)
+            return reply
+
+    async def destroy(self, author: str) -> tuple[NodeName, ...]:
+        """Destroy the cluster; return the members that did not confirm.
+
+        Raises RequestRefusedError.
+        """
+        if self.startup is not None:
+            async with self._busy:
+                if (startup := self.startup) is not None:
+                    _require_only_member(startup)
+                    await self._abandon(startup)
+                    self._delete(_all_files(self._paths.secrets))
+                    return ()
+        destruction, destroyed = self._destruction, self._destroyed
+        assert destruction is not None, "only called inside a cluster"
+        assert destroyed is not None, "created with the engine"
+        refusal = await destruction.request(author)
+        if refusal is not None:
+            raise from_refusal(refusal)
+        return await asyncio.shield(destroyed)
+
+    async def _delete_when_destroyed(
+        self, engine: Engine, destruction: DestroyProtocol
+    ) -> tuple[NodeName, ...]:
+        origin, missed = await destruction.wait()
+        await self._delete_destroyed(engine, origin)
+        return missed
+
+    async def _delete_remote_when_destroyed(
+        self, remote: RemoteMembership
+    ) -> tuple[NodeName, ...]:
+        await self._delete_destroyed(remote.engine, await remote.wait_until_destroyed())
+        return ()
+
+    async def _delete_destroyed(self, engine: AnyEngine, origin: str) -> None:
+        text = (
+            f"cluster {engine.identity.cluster} destroyed by {origin}; deleting this"
+            " node's identity, keys, Raft log, secrets and saved scheduler inputs"
+        )
+        self._log(Note(name="audit", level=Level.NOTICE, text=text))
+        async with self._busy:
+            await release_lease(engine)
+            # Delete secrets before the log: after a crash, replay resumes the deletion.
+            self._delete(_all_files(self._paths.secrets))
+            await self._end_membership(engine)
+
+    async def _end_membership(self, engine: AnyEngine) -> None:
+        """Stop the engine and helpers, and delete the identity, keys and log."""
+        engine.stop_helpers()
+        await self._stop_membership()
+        self.engine = self.proxy_calls = self._remote_membership = None
+        self._delete_membership(engine.identity)
+
+    async def _abandon(self, startup: Startup) -> None:
+        """End the membership of a node that is waiting, and so has no engine."""
+        assert self._delayed_start is not None, "it is set together with `startup`"
+        self._delayed_start.cancel()
+        await asyncio.wait([self._delayed_start])
+        paths = self._paths
+        self._delete([paths.file_index])
+        self._delete_membership(startup.identity)
+        self.startup = None
+        notify("STATUS=")
+        await asyncio.to_thread(shut_down_helpers, paths.guard, paths.runner)
+
+    def _delete_membership(self, identity: NodeIdentity) -> None:
+        paths = self._paths
+        if identity.is_remote:
+            self._delete(_all_files(paths.secrets))
+        self._delete(_all_files(paths.transitions))
+        self._delete([paths.address_overrides])
+        paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
+        log_files = paths.log.parent.glob(paths.log.name + "*")
+        self._delete([*_all_files(paths.keys), *log_files, paths.view])
+        paths.reserve().delete()
+        shutil.rmtree(paths.boot_blocks, ignore_errors=True)
+        shutil.rmtree(paths.balancers, ignore_errors=True)
+
+    def _delete(self, files: list[Path]) -> None:
+        for file in files:
+            try:
+                file.unlink(missing_ok=True)
+            except OSError as error:
+                text = f"cannot delete {file}: {error.strerror}; delete it by hand"
+                self._log(Note(name="not-deleted", level=Level.ERROR, text=text))
+
+    async def issue_token(self, options: TokenOptions) -> IssuedToken:
+        """Create a join token."""
+        return await enrolment.issue_token(self.member_engine, self._paths, options)
+
+    def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
+        """Issue a user certificate; it is valid once `SetUser` is committed."""
+        engine = self.member_engine
+        authority = load_ca(self._paths.keys)
+        issued = tls.issue_user_credentials(authority, user, valid_for, wall_time())
+        return UserCredentials(
+            pem=(issued.certificate + issued.key + issued.trusted_cas).decode(),
+            fingerprint=tls.fingerprint(issued.certificate),
+            endpoints=tuple(
+                (each.name, remote_api_address(each.address))
+                for each in engine.state().full_members
+                if not each.is_witness
+            ),
+        )
+
+    async def _start_membership(
+        self, identity: NodeIdentity, links: tuple[str, ...] = ()
+    ) -> None:
+        self.engine = self.proxy_calls = self._remote_membership = None
+        if not identity.is_remote:
+            links = links or links_of(identity.address)
+            await self._start_full_membership(identity, links)
+            return
+        enrolment.delete_full_member_data(self._paths)
+        remote = RemoteMembership(self._paths, identity, self._log, self._on_stop)
+        remote.start()
+        self._remote_membership, self.startup = remote, None
+        self._destroyed = asyncio.create_task(
+            self._delete_remote_when_destroyed(remote)
+        )
+
+    async def _start_full_membership(
+        self, identity: NodeIdentity, links: tuple[str, ...]
+    ) -> Engine:
+        """Start the engine and its services, listening on `links` at first."""
+        self._certificates = certificates = CertificateManager(
+            self._paths.keys, links_of(identity.address), self._log
+        )
+        certificates.renew()
+
+        async def serve_peer(sender: NodeName, request: bytes) -> bytes:
+            return await dispatcher.serve(sender, request)
+
+        async def serve_remote(sender: NodeName, request: bytes) -> bytes:
+            return await dispatcher.serve_remote(sender, request)
+
+        engine = Engine(
+            self._paths,
+            identity,
+            self._log,
+            self._on_stop,
+            serve_peer,
+            serve_remote,
+            links,
+        )
+        self._destruction = destruction = DestroyProtocol(engine)
+        dispatcher = PeerRpcDispatcher(
+            engine, self._paths, certificates, destruction, self._log
+        )
+        dispatcher.register(conversion.CONVERT, self._serve_conversion)
+        context = remote_api_context(self._paths.keys)
+
+        async def on_listening(bound: tuple[str, ...]) -> None:
+            certificates.set_addresses(links_of(engine.identity.address))
+            await self._move_services(engine, bound[0], context)
+
+        addresses = ListeningAddressFollower(
+            engine, self._paths, self._log, on_listening
+        )
+        dispatcher.register(ANNOUNCE, addresses.serve_announcement)
+        await engine.start()
+        self.engine, self.proxy_calls = engine, dispatcher.proxy_calls
+        self.startup = None
+        await self._move_services(engine, links[0], context)
+        certificates.subscribe(
+            engine.network.set_credentials,
+            self._set_join_credentials,
+            lambda _: reload_context(context, self._paths.keys),
+            lambda _: engine.proxies.on_ca_changed(),
+            network=engine.network,
+            reconnect=engine.network.reconnect_all,
+        )
+        self._renewal = asyncio.create_task(
+            certificates.renew_periodically(engine.state)
+        )
+        expiry = watch_expiry(engine, self._paths, certificates, self._log)
+        space = watch_disk_space(engine, self._paths, self._log)
+        self._followers = [*map(asyncio.create_task, (addresses.run(), expiry, space))]
+        if identity.is_witness:
+            self._witness_cleanup = asyncio.create_task(
+                discard_keys(engine, self._paths, self._log)
+            )
+        self._boot_blocks = asyncio.create_task(
+            keep_boot_blocks(engine, self._paths.boot_blocks, self._log)
+        )
+        self._retries = asyncio.create_task(
+            trigger_retries(engine, self._paths.agents, self._log)
+        )
+        self._destroyed = asyncio.create_task(
+            self._delete_when_destroyed(engine, destruction)
+        )
+        return engine
+
+    async def _move_services(
+        self, engine: Engine, link: str, context: ssl.SSLContext
+    ) -> None:
+        """Run the join service and the remote API on `link`. Raises NetworkError."""
+        if link == self._service_link:
+            return
+        if self._service_link:
+            await self._stop_services()
+        self._service_link = link
+        self._join_server = JoinServer(
+            load_credentials(self._paths.keys),
+            join_service_address(link),
+            on_join=JoinHandler(engine, self._paths.keys).on_join,
+            log=self._log,
+        )
+        await self._start_remote_api(remote_api_address(link), context)
+        await self._join_server.start()
+
+    def _set_join_credentials(self, credentials: tls.Credentials) -> None:
+        if self._join_server is not None:
+            self._join_server.set_credentials(credentials)
+
+    async def _start_remote_api(self, address: str, context: ssl.SSLContext) -> None:
+        """Start the remote API; a failure to listen is only a warning."""
+        assert self._remote is not None, "`start` comes first"
+        host, port = split_address(address)
+        try:
+            await self._remote.start(host, port, context)
+        except OSError as error:
+            text = f"remote API disabled: cannot listen on {address}: {error.strerror}"
+            self._log(Note(name="no-remote", level=Level.WARNING, text=text))
+
+    async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
+        """Store a secret on every full member; return those that missed it."""
+        engine = self.member_engine
+        engine.store_secret(name, value)
+        secret = peer_commands.Secret(name=name, value=value)
+        request = peer_commands.SECRET + encode(secret, peer_commands.Secret)
+        # A witness may hold secrets from an older version, so it gets the deletions.
+        return await peer_commands.broadcast(
+            engine, request, peer_commands.SECRET_TIMEOUT, to_witnesses=value is None
+        )
+
+    async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
+        """Rotate the cluster CA. Raises RequestRefusedError."""
+        async with self._busy:
+            assert self._certificates is not None, "created with the engine"
+            rotation = CaRotation(
+                self.member_engine,
+                self._certificates,
+                leaves_out_online=leaves_out_online,
+            )
+            return await rotation.run()
+
+    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
+        """Collect health data from all members, or only this node if it has none."""
+        return await collect_vitals(self.any_engine, self._paths)
+
+    def _require_no_cluster(self) -> None:
+        if self.startup is not None and self.startup.obstacle is not None:
+            raise waiting_error(self.startup.obstacle, may_abandon=True)
+        if self.any_engine is not None:
+            cluster = self.any_engine.identity.cluster
+            raise request_error(
+                "E-IN-CLUSTER", f"this node is already a member of {cluster}"
+            )
+
+    def _timing_profile(self, requested: str) -> str:
+        if not requested:
+            return (FAST if self._is_realtime else DEFAULT).name
+        try:
+            timing = parse_timing(requested)
+        except ValueError as error:
+            raise request_error("E-USAGE", str(error)) from None
+        if timing.is_strict and not self._is_realtime:
+            raise not_safe(
+                f"timing profile {timing.name} needs real-time priority, which this"
+                " daemon does not have",
+                "start the daemon with the packaged clusterd.service",
+            )
+        return timing.name
+
+    def _membership(
+        self, identity: NodeIdentity, members: tuple[NodeName, ...]
+    ) -> ClusterMembership:
+        authority = issuing_ca(load_credentials(self._paths.keys))
+        return ClusterMembership(
+            cluster=identity.cluster,
+            node=identity.name,
+            fingerprint=tls.fingerprint(authority),
+            members=members,
+            is_remote=identity.is_remote,
+        )
+
+
+def _require_only_member(startup: Startup) -> None:
+    """Raise RequestRefusedError if other members would have to agree."""
+    own = startup.identity.name
+    known = {each.name for each in startup.stored_state().members}
+    if others := (known or {name for _, name, _ in startup.identity.seeds}) - {own}:
+        raise not_safe(
+            f"{own} is waiting to take part, and cannot destroy the cluster on"
+            f" {abbreviate(sorted(others))}",
+            "run on each node: clusterctl cluster leave --override quorum",
+        )
+
+
+async def _wait_until_online(engine: Engine) -> None:
+    """Wait until the first member is online and can therefore admit others."""
+    member = engine.local_member()
+    while member is None or member.state is not MemberState.ONLINE:
+        await engine.runtime.changed(engine.state().index)
+        member = engine.local_member()
+
+
+async def _address(requested: str, peer_address: str | None) -> str:
+    try:
+        address = advertised_address(requested, peer_address)
+        await asyncio.to_thread(reject_loopback_names, address, peer_address)
+    except AddressError as error:
+        raise request_error("E-ADDRESS", str(error)) from error
+    return address
+
+
+def _host_name() -> NodeName:
+    return NodeName(socket.gethostname().partition(".")[0])
+
+
+def _all_files(directory: Path) -> list[Path]:
+    return [each for each in directory.glob("*") if each.is_file()]

@@ -1,0 +1,1 @@
+"""Serve metrics and health checks to monitoring systems and load balancers."""

@@ -1,0 +1,1 @@
+"""Requests between members, outside the Raft log."""

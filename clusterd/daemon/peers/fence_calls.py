@@ -1,0 +1,148 @@
+"""Run fence agents on this node or a peer, as requested by the coordinator (the DC).
+
+Agent options may contain passwords. They are sent over TLS (the `Ask` RPC), passed on
+standard input, and masked in the agent's output.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+
+from clusterd.agents import fence
+from clusterd.daemon.engine.agent_calls import AgentCalls
+from clusterd.executor.effects import RunAgent
+from clusterd.executor.inputs import AgentExited
+from clusterd.fencing.agent_input import InstructionError, encode
+from clusterd.fencing.agent_result import Answer
+from clusterd.fencing.traits import AgentTraits, traits_of
+from clusterd.model.agent import AgentMetadata, AgentName, Standard
+from clusterd.model.names import InstanceName, NodeName
+from clusterd.net.errors import PeerUnreachableError
+from clusterd.net.peer_network import PeerNetwork
+from clusterd.node.effects import CallFenceAgent, DescribeFenceAgents, KillFenceAgent
+from clusterd.node.inputs import FenceAgentAnswered, FenceAgentsDescribed, Input
+from clusterd.wire.codec import Codec
+
+REQUEST = Codec[CallFenceAgent](CallFenceAgent)
+RESPONSE = Codec[Answer](Answer)
+PREFIX = b"fence "
+"""Prefix of the peer request."""
+GRACE = 1.0
+"""Seconds a peer gets beyond the agent's timeout; its runner gets half of that."""
+
+
+class FenceCalls:
+    """Performs the fencing effects of the node machine."""
+
+    def __init__(
+        self,
+        node: NodeName,
+        network: PeerNetwork,
+        agent_calls: AgentCalls,
+        describe: Callable[[Iterable[AgentName]], Awaitable[Iterable[AgentMetadata]]],
+        feed: Callable[[Input], None],
+    ) -> None:
+        """`describe` returns the metadata of the usable agents among its input."""
+        self._node = node
+        self._network = network
+        self._agent_calls = agent_calls
+        self._describe = describe
+        self._feed = feed
+        self.traits: Mapping[AgentName, AgentTraits] = {}
+        """The capabilities of the configured agents, from their metadata."""
+        self._calls: dict[str, asyncio.Task[None]] = {}
+
+    def perform(
+        self, effect: CallFenceAgent | KillFenceAgent | DescribeFenceAgents
+    ) -> None:
+        """Start one effect; its result is fed to the node machine later."""
+        match effect:
+            case CallFenceAgent(run=run):
+                self._spawn(run, self._call_and_report(effect))
+            case KillFenceAgent(run=run):
+                if run in self._calls:
+                    self._calls[run].cancel()  # gRPC propagates the cancellation.
+            case DescribeFenceAgents(agents=agents):
+                self._spawn("describe", self._load_traits(agents))
+
+    def close(self) -> None:
+        """Cancel all calls in progress."""
+        for task in self._calls.values():
+            task.cancel()
+
+    async def serve(self, body: bytes) -> bytes:
+        """Run an agent for a remote coordinator. Raises DecodingError."""
+        return RESPONSE.encode(
+            await self._call_local(REQUEST.decode(body.removeprefix(PREFIX)))
+        )
+
+    def _spawn(self, name: str, work: Awaitable[None]) -> None:
+        task = asyncio.ensure_future(work)
+        self._calls[name] = task
+        task.add_done_callback(lambda done: self._remove_task(name, done))
+
+    def _remove_task(self, name: str, done: asyncio.Task[None]) -> None:
+        if self._calls.get(name) is done:
+            del self._calls[name]
+
+    async def call(self, call: CallFenceAgent) -> Answer:
+        """Call an agent on the node that `call` names, and wait."""
+        here = call.node == self._node
+        return await (self._call_local(call) if here else self._call_remote(call))
+
+    async def _call_and_report(self, call: CallFenceAgent) -> None:
+        result = await self.call(call)
+        self._feed(FenceAgentAnswered(run=call.run, answer=result))
+
+    async def _call_remote(self, call: CallFenceAgent) -> Answer:
+        try:
+            response = await self._network.request(
+                call.node, PREFIX + REQUEST.encode(call), call.timeout + GRACE
+            )
+        except PeerUnreachableError as error:
+            return Answer(error=str(error))
+        return RESPONSE.decode(response)
+
+    async def _call_local(self, call: CallFenceAgent) -> Answer:
+        instruction = call.instruction
+        try:
+            lines = encode(instruction)
+        except InstructionError as error:
+            return Answer(error=str(error))
+        request = RunAgent(
+            run="",
+            agent=str(AgentName(Standard.FENCE.value, "", instruction.agent)),
+            action=instruction.action.value,
+            instance=InstanceName(f"fencing-by-{call.device}"),
+            environment=fence.ENVIRONMENT,
+            timeout=call.timeout,
+            stdin=lines.decode(),
+        )
+        try:
+            async with asyncio.timeout(call.timeout + GRACE / 2):
+                exited = await self._agent_calls.run(request)
+        except TimeoutError:
+            return Answer(
+                error=f"the process that runs fence agents on {self._node} did not"
+                " respond",
+                timed_out=True,
+            )
+        return _redacted_result(exited, instruction.secrets())
+
+    async def _load_traits(self, agents: frozenset[AgentName]) -> None:
+        described = await self._describe(agents)
+        self.traits = {each.name: traits_of(each) for each in described}
+        self._feed(FenceAgentsDescribed(traits=self.traits))
+
+
+def _redacted_result(exited: AgentExited, secrets: Iterable[str]) -> Answer:
+    stdout, stderr = exited.stdout, exited.stderr
+    for each in sorted(secrets, key=len, reverse=True):
+        stdout, stderr = stdout.replace(each, "***"), stderr.replace(each, "***")
+    return Answer(
+        status=exited.status,
+        timed_out=exited.timed_out,
+        error=exited.error if exited.errno is not None else "",
+        stdout=stdout,
+        stderr=stderr,
+        duration=exited.duration,
+    )

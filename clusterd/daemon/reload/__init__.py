@@ -1,0 +1,1 @@
+"""Replace the daemon, the guard and the runner while resources keep running."""

@@ -4,16 +4,16 @@ from collections.abc import Iterable, Iterator
 
 from clusterd.analysis.documents import BreakDocument
 from clusterd.analysis.durations import format_seconds, format_span
-from clusterd.state.balancer_documents import (
-    CertificateDocument,
-    LoadBalancerSummary,
-    PoolServerDocument,
-)
 from clusterd.state.documents import (
     HoldDocument,
     NodeDocument,
     ResourceDocument,
     StatusDocument,
+)
+from clusterd.state.load_balancers.documents import (
+    CertificateDocument,
+    LoadBalancerSummary,
+    PoolServerDocument,
 )
 
 FRESH_WITHIN = 2.0

@@ -1,4 +1,4 @@
-"""Read and write access files, the credentials of remote API users.
+"""Read and write access files, the credentials of TLS API users.
 
 A header names the cluster, the user and the API endpoints (under the key `doors`). PEM
 blocks follow: client certificate, private key and CA certificate. OpenSSL skips the

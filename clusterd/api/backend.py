@@ -17,10 +17,10 @@ from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxySpec
 from clusterd.model.transition import Transition
-from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
 from clusterd.state.file_reports import FileQuery, NodeFiles
+from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
@@ -93,7 +93,7 @@ class Rotation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UserCredentials:
-    """The credentials of a remote API user.
+    """The credentials of a TLS API user.
 
     `pem` holds the certificate, its key and the CA certificate. `fingerprint` is the
     certificate's SHA-256. `endpoints` are the members' (node, `host:port`) pairs.

@@ -12,10 +12,10 @@ from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Note
 from clusterd.model.proxy import ProxySpec
-from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
 from clusterd.state.file_reports import FileQuery, NodeFiles
+from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.reply import Reply
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import VitalsResponse

@@ -26,8 +26,8 @@ from clusterd.model.proxy import ProxyProblem
 from clusterd.model.score import INFINITY
 from clusterd.model.transition import ActionKind, Transition
 from clusterd.model.user import Role
-from clusterd.state.balancers import ProxyCheck
 from clusterd.state.command import Configure
+from clusterd.state.haproxy_reports import ProxyCheck
 from clusterd.state.load_balancers.followed import proxy_nodes
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.replicated import Replicated

@@ -32,8 +32,8 @@ from clusterd.model.agent import AgentName
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxySpec
 from clusterd.model.user import Role
-from clusterd.state.balancers import ProxyCheck, ProxyStatistics
 from clusterd.state.command import Command
+from clusterd.state.haproxy_reports import ProxyCheck, ProxyStatistics
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 

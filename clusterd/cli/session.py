@@ -82,7 +82,7 @@ class Session:
     def client(self, grace: float = 1.0) -> Client:
         """Return a client for the local daemon or the selected context."""
         if self.context:
-            from clusterd.cli.remote import connect_context  # noqa: PLC0415  # Loads TLS.
+            from clusterd.cli.context_client import connect_context  # noqa: PLC0415  # Loads TLS.
 
             return connect_context(self.context, grace)
         return LocalClient(self.socket_path, author(), grace)

@@ -55,10 +55,10 @@ class Cluster:
     def elsewhere(cls, access: Path, *, timeout: float = DEFAULT_TIMEOUT) -> "Cluster":
         """Connect to a remote cluster with a file from `clusterctl user create`."""
         from clusterd.api.access_file import parse_access_file  # noqa: PLC0415  # Slow import.
-        from clusterd.api.remote_client import RemoteClient  # noqa: PLC0415
+        from clusterd.api.tls_client import TlsClient  # noqa: PLC0415
 
         cluster = cls(timeout=timeout)
-        cluster._client = RemoteClient(parse_access_file(access.read_text()), access)
+        cluster._client = TlsClient(parse_access_file(access.read_text()), access)
         return cluster
 
     def ask(

@@ -55,11 +55,11 @@ from clusterd.model.proxy import ProxySpec
 from clusterd.model.transition import Transition
 from clusterd.net.statistics import LinkStatistics
 from clusterd.node.facts import Facts, local_view
-from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
 from clusterd.state.documents import StatusDocument
 from clusterd.state.file_reports import FileQuery, NodeFiles
+from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.local_view import Link, LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply

@@ -16,8 +16,8 @@ from pathlib import Path
 from clusterd import __version__
 from clusterd.api.backend import JoinOptions
 from clusterd.api.errors import RequestRefusedError
-from clusterd.api.remote_server import RemoteServer
 from clusterd.api.server import LocalServer
+from clusterd.api.tls_server import TlsServer
 from clusterd.api.web_server import WebServer
 from clusterd.daemon import journal
 from clusterd.daemon.api_backend import DaemonBackend
@@ -170,7 +170,7 @@ async def _serve(
     )
     backend = DaemonBackend(lifecycle, paths)
     local = LocalServer(backend, on_error=_log_api_error, log=journal.log)
-    remote = RemoteServer(backend, on_error=_log_api_error, log=journal.log)
+    tls_server = TlsServer(backend, on_error=_log_api_error, log=journal.log)
     web = WebServer(backend, on_error=_log_api_error, log=journal.log)
     http_server = HttpServer(backend.metrics, backend.status, backend.state)
     reloader = Reloader(
@@ -181,7 +181,7 @@ async def _serve(
     )
     loop.add_signal_handler(signal.SIGHUP, lambda: None)  # Until the API is up.
     terminated.add_done_callback(lambda _: _stop(ended, reloader))
-    await lifecycle.start(remote, was_disk_full=was_disk_full)
+    await lifecycle.start(tls_server, was_disk_full=was_disk_full)
     await local.start(str(paths.api_socket), listening)
     _start_web_socket(web, paths)
     if options.metrics:

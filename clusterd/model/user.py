@@ -1,4 +1,4 @@
-"""Remote API users, their roles and their tokens."""
+"""TLS API users, their roles and their tokens."""
 
 from dataclasses import dataclass
 from enum import Enum

@@ -74,7 +74,7 @@ def join_service_address(peer_address: str) -> str:
     return format_address(host, port + 1)
 
 
-def remote_api_address(peer_address: str) -> str:
-    """Return the address of a member's remote API: its peer port plus two."""
+def tls_api_address(peer_address: str) -> str:
+    """Return the address of a member's TLS API: its peer port plus two."""
     host, port = split_address(links_of(peer_address)[0])
     return format_address(host, port + 2)

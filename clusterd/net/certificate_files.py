@@ -114,8 +114,8 @@ def load_ca(directory: Path) -> CertificateAuthority:
     )
 
 
-def remote_api_context(directory: Path) -> ssl.SSLContext:
-    """Return the remote API's TLS context, which requires client certificates."""
+def tls_api_context(directory: Path) -> ssl.SSLContext:
+    """Return the TLS API's TLS context, which requires client certificates."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.verify_mode = ssl.CERT_REQUIRED

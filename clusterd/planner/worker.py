@@ -43,8 +43,8 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxySpec
 from clusterd.model.transition import Transition
 from clusterd.policy.live.incremental import Planned, plan_incrementally
-from clusterd.state.balancers import ProxyCheck, ProxyStatistics
 from clusterd.state.command import Command
+from clusterd.state.haproxy_reports import ProxyCheck, ProxyStatistics
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted

@@ -6,7 +6,7 @@ has the contract. Fields named `wall` are Unix time; ages and durations are seco
 
 from typing import Literal, NotRequired, TypedDict
 
-from clusterd.state.balancer_documents import LoadBalancerSummary
+from clusterd.state.load_balancers.documents import LoadBalancerSummary
 
 Health = Literal["OK", "DEGRADED", "FAILED", "UNKNOWN"]
 NodeStateName = Literal[

@@ -70,7 +70,7 @@ class Replicated:
     status: Status = Status()  # noqa: RUF009  # Frozen.
     tokens: tuple[JoinToken, ...] = ()
     users: tuple[User, ...] = ()
-    """The remote API users, sorted by name."""
+    """The TLS API users, sorted by name."""
     history: tuple[HistoryEntry, ...] = ()
     """The newest last; at most HISTORY_KEPT."""
     fencings: tuple[Fencing, ...] = ()

@@ -1,4 +1,4 @@
-"""Apply the commands that add, change and remove remote API users.
+"""Apply the commands that add, change and remove TLS API users.
 
 Their history entries are an audit trail. Replaying a log of format 1 therefore gives
 the text that version 0.1.0 recorded.

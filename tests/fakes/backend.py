@@ -53,7 +53,6 @@ from clusterd.net.tls import (
 from clusterd.node.recovery import without_others
 from clusterd.policy.plan import plan
 from clusterd.state.apply import apply
-from clusterd.state.balancers import Balancer, ProxyCheck, ProxyStatistics, Server
 from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import (
     AddMember,
@@ -78,6 +77,7 @@ from clusterd.state.command import (
 )
 from clusterd.state.file_reports import FileQuery, FileReport, FileState, NodeFiles
 from clusterd.state.formats import FORMAT
+from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics, Server
 from clusterd.state.load_balancers.followed import running_proxy
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
@@ -158,7 +158,7 @@ class FakeBackend:
         default_factory=lambda: create_ca("prod", wall_time())
     )
     remote: tuple[tuple[str, str], ...] = (("n1", "192.0.2.1:7702"),)
-    """The remote API endpoints to put in access files."""
+    """The TLS API endpoints to put in access files."""
     unfit: dict[str, Vitals | None] = field(default_factory=dict)
     """Health data of unhealthy nodes; None means no response."""
     installations: FakeInstallations = field(default_factory=FakeInstallations)

@@ -8,7 +8,7 @@ from clusterd.balancing.haproxy_config import render
 from clusterd.balancing.syntax import frontend_name
 from clusterd.model.names import NodeName
 from clusterd.model.proxy import ProxyProblem, ProxyServer, ProxySpec, ServerMode
-from clusterd.state.balancers import ProxyCheck, ProxyRow, ProxyStatistics
+from clusterd.state.haproxy_reports import ProxyCheck, ProxyRow, ProxyStatistics
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.replicated import Replicated
 

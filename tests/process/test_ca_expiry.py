@@ -12,7 +12,7 @@ import pytest
 from clusterd.api.access_file import parse_access_file
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
-from clusterd.api.remote_client import RemoteClient
+from clusterd.api.tls_client import TlsClient
 from clusterd.host.clock import wall_time
 from clusterd.net import tls
 from clusterd.net.certificate_files import (
@@ -91,10 +91,10 @@ def _expire_certificate(node: LocalDaemon, signer: LocalDaemon) -> None:
     save_credentials(keys, replace(old, certificate=expired))
 
 
-def _user(node: LocalDaemon) -> RemoteClient:
+def _user(node: LocalDaemon) -> TlsClient:
     file = node.directory / "alice.access"
     file.write_text(node.must(*command("user create"), *LONG_TIMEOUT).stdout)
-    return RemoteClient(parse_access_file(file.read_text()), file)
+    return TlsClient(parse_access_file(file.read_text()), file)
 
 
 def _has_logged(node: LocalDaemon, text: str) -> bool:

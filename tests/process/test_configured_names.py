@@ -6,7 +6,7 @@ import os
 import pytest
 
 from clusterd.api.access_file import parse_access_file
-from clusterd.api.remote_client import RemoteClient
+from clusterd.api.tls_client import TlsClient
 from tests.process.local_daemon import machines
 
 pytestmark = pytest.mark.process
@@ -54,7 +54,7 @@ def test_role_read_neither_runs_nor_detects_a_file(nodes, tmp_path):
     os.mkfifo(tmp_path / "fifo")
     file = tmp_path / "eve.access"
     file.write_text(first.must("user", "create", "eve", "--role", "read").stdout)
-    reader = RemoteClient(parse_access_file(file.read_text()), file)
+    reader = TlsClient(parse_access_file(file.read_text()), file)
 
     for standard in ("lsb", "service", "heartbeat", "fence"):
         answers = {

@@ -7,13 +7,13 @@ import socket
 import grpc
 import pytest
 
-from clusterd.api.remote_server import HANDSHAKES_MAX
+from clusterd.api.tls_server import HANDSHAKES_MAX
 from clusterd.daemon.monitoring import http_server
 from clusterd.net import join_server
 from clusterd.net.addresses import (
     join_service_address,
-    remote_api_address,
     split_address,
+    tls_api_address,
 )
 from clusterd.wire.join import JoinRequest, request_to_bytes, response_from_bytes
 from tests.loopback import reserve_port
@@ -65,11 +65,11 @@ def test_metrics_port_rejects_oversized_headers(daemon):
     assert b"200 OK" in _get(daemon.metrics, "/metrics", b"a: b\r\n" * 100)
 
 
-@pytest.mark.parametrize("port", ["metrics", "remote API", "enrolment"])
+@pytest.mark.parametrize("port", ["metrics", "TLS API", "enrolment"])
 def test_idle_connections_are_limited(daemon, port):
     address, limit = {
         "metrics": (daemon.metrics, http_server.CONNECTIONS_MAX),
-        "remote API": (remote_api_address(daemon.address), HANDSHAKES_MAX),
+        "TLS API": (tls_api_address(daemon.address), HANDSHAKES_MAX),
         "enrolment": (
             join_service_address(daemon.address),
             join_server.CONNECTIONS_MAX,

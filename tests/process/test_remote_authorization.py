@@ -17,8 +17,8 @@ import pytest
 from clusterd.api.access_file import Access
 from clusterd.api.client import ApiError
 from clusterd.api.handlers import METHODS
-from clusterd.api.remote_client import RemoteClient as ApiClient
 from clusterd.api.remote_member import SERVED
+from clusterd.api.tls_client import TlsClient
 from clusterd.daemon.identity import load_identity
 from clusterd.daemon.membership.certificates import SIGN, CertificateManager
 from clusterd.daemon.membership.conversion import CONFIRM, CONVERT
@@ -28,7 +28,7 @@ from clusterd.daemon.peers.dispatch import FORBIDDEN, PeerRpcDispatcher
 from clusterd.host.clock import wall_time
 from clusterd.model.membership import MemberKind
 from clusterd.net import tls
-from clusterd.net.addresses import join_service_address, remote_api_address
+from clusterd.net.addresses import join_service_address, tls_api_address
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.channels import open_channel
 from clusterd.net.local_node import LocalNode
@@ -132,8 +132,8 @@ def test_every_api_method_is_refused_on_the_api_port(nodes, tmp_path):
     own = load_credentials(remote.data / "tls")
     pem, file = (own.certificate + own.key + own.trusted_cas).decode(), tmp_path / "pem"
     file.write_text(pem)
-    endpoints = (("n1", remote_api_address(voter.address)),)
-    api = ApiClient(
+    endpoints = (("n1", tls_api_address(voter.address)),)
+    api = TlsClient(
         Access(cluster="demo", user="r1", endpoints=endpoints, pem=pem), file
     )
 

@@ -8,7 +8,7 @@ import pytest
 from clusterd.api.access_file import parse_access_file
 from clusterd.api.client import ApiError
 from clusterd.api.handlers import METHODS
-from clusterd.api.remote_client import RemoteClient
+from clusterd.api.tls_client import TlsClient
 from clusterd.model.user import Role
 from tests.process.local_daemon import ROOT, machines
 
@@ -101,7 +101,7 @@ def node():
 def reader(node):
     file = node.directory / "reader.access"
     file.write_text(node.must("user", "create", "eve", "--role", "read").stdout)
-    return RemoteClient(parse_access_file(file.read_text()), file)
+    return TlsClient(parse_access_file(file.read_text()), file)
 
 
 def ask(client, method, arguments):

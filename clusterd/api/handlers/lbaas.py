@@ -45,10 +45,10 @@ from clusterd.config.load_balancers.trees import balancer_tree
 from clusterd.config.schema_load_balancers import SECTION
 from clusterd.model.configuration import Configuration
 from clusterd.model.user import Role
-from clusterd.state.balancer_documents import LoadBalancerDocument
 from clusterd.state.command import SetApiBalancer, SetDrain
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.load_balancers.api_records import split, taken_claims
+from clusterd.state.load_balancers.documents import LoadBalancerDocument
 from clusterd.state.load_balancers.servers import find_balancer, iter_servers
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal

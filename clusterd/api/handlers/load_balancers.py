@@ -11,11 +11,11 @@ from typing import cast
 
 from clusterd.api.arguments import Arguments
 from clusterd.api.authorization import PARAMETER_ROLE
-from clusterd.api.balancer_view import balancer_document, summary_of
 from clusterd.api.change import Change
 from clusterd.api.context import RequestContext
 from clusterd.api.drain_targets import DrainTarget, drain_target, known_balancer
 from clusterd.api.errors import request_error
+from clusterd.api.load_balancer_view import balancer_document, summary_of
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import MethodGroup, Web
@@ -24,9 +24,9 @@ from clusterd.balancing.site import PEER_FILE
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
-from clusterd.state.balancer_documents import LoadBalancerDocument
-from clusterd.state.balancers import ProxyStatistics
 from clusterd.state.command import SetDrain
+from clusterd.state.haproxy_reports import ProxyStatistics
+from clusterd.state.load_balancers.documents import LoadBalancerDocument
 from clusterd.state.load_balancers.followed import address_holder, proxy_nodes
 from clusterd.state.load_balancers.servers import can_serve, iter_servers, proxy_spec
 from clusterd.state.replicated import Replicated

@@ -1,4 +1,4 @@
-"""API methods that manage the users of the remote API."""
+"""API methods that manage the users of the TLS API."""
 
 from clusterd.api.access_file import Access, format_access_file
 from clusterd.api.context import RequestContext

@@ -5,7 +5,10 @@ from collections.abc import Iterable
 from clusterd.api.lbaas import kinds
 from clusterd.api.lbaas.consistency import pool_ids
 from clusterd.api.lbaas.objects import ObjectTree
-from clusterd.state.balancer_documents import LoadBalancerDocument, PoolServerDocument
+from clusterd.state.load_balancers.documents import (
+    LoadBalancerDocument,
+    PoolServerDocument,
+)
 from clusterd.state.load_balancers.followed import address_holder, proxy_nodes
 from clusterd.state.load_balancers.servers import find_balancer
 from clusterd.state.replicated import Replicated

@@ -1,7 +1,7 @@
 """Read traffic counters, backend health and certificates from the local HAProxy.
 
-The result is the JSON form of `state.balancers.ProxyStatistics`. It is built without
-the codec, because every Prometheus scrape would pay for that import.
+The result is the JSON form of `state.haproxy_reports.ProxyStatistics`. It is built
+without the codec, because every Prometheus scrape would pay for that import.
 """
 
 import calendar

@@ -9,11 +9,11 @@ from typing import TypedDict, Unpack, cast
 import click
 
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.balancer_completion import complete_pools, complete_servers
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.layout import BLANK_LINE
+from clusterd.cli.load_balancer_completion import complete_pools, complete_servers
 from clusterd.cli.options import (
     FORMATS,
     change_command,
@@ -24,16 +24,16 @@ from clusterd.cli.options import (
     message_option,
     session_options,
 )
-from clusterd.cli.render.balancers import render_balancers, render_servers
+from clusterd.cli.render.haproxy_servers import render_balancers, render_servers
 from clusterd.cli.render.load_balancers import render_load_balancer, render_summaries
 from clusterd.cli.session import Session, now_wall
-from clusterd.state.balancer_documents import (
+from clusterd.state.documents import BalancerDocument
+from clusterd.state.load_balancers.documents import (
     ExportAnswer,
     LoadBalancerDocument,
     LoadBalancerSummary,
     ProxyConfigurationAnswer,
 )
-from clusterd.state.documents import BalancerDocument
 
 STATISTICS_TIMEOUT = 6.0
 """Seconds; long enough for the daemon to report a proxy that does not respond."""

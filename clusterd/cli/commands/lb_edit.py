@@ -7,21 +7,21 @@ import click
 
 from clusterd.api.protocol import Exit
 from clusterd.cli.assignments import parse_assignments
-from clusterd.cli.balancer_completion import (
+from clusterd.cli.click_types import Command, Group
+from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.errors import CommandLineError, api_error
+from clusterd.cli.load_balancer_completion import (
     complete_listeners,
     complete_members,
     complete_pools,
 )
-from clusterd.cli.click_types import Command, Group
-from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
-from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import combine, complete_balancers
 from clusterd.cli.session import Session
-from clusterd.config.editing import balancer_parts
+from clusterd.config.editing import load_balancer_parts
 from clusterd.config.editing.assignments import Drop, Edit, Put
-from clusterd.config.editing.balancer_parts import MemberName
 from clusterd.config.editing.document import Path, YamlDocument
 from clusterd.config.editing.edits import plain_of
+from clusterd.config.editing.load_balancer_parts import MemberName
 from clusterd.config.editing.objects import path_of, remove_object
 from clusterd.config.emitter import Block, Items, Tree, quoted
 from clusterd.config.schema_load_balancers import (
@@ -77,7 +77,7 @@ _listener_options = combine(
 
 def _parse_member(text: str) -> MemberName:
     try:
-        return balancer_parts.parse_member(text)
+        return load_balancer_parts.parse_member(text)
     except ValueError as error:
         raise CommandLineError(str(error)) from None
 
@@ -89,7 +89,7 @@ def _pool_and_member(text: str) -> tuple[str, MemberName]:
 
 def _new_listener(options: ListenerOptions, settings: Mapping[str, str]) -> Tree:
     members = [
-        balancer_parts.member_tree(_parse_member(name), parse_assignments(keys))
+        load_balancer_parts.member_tree(_parse_member(name), parse_assignments(keys))
         for name, *keys in (each.split(",") for each in options["members"])
     ]
     checks = dict.fromkeys(("check", "check/path"), options["check"])
@@ -100,7 +100,7 @@ def _new_listener(options: ListenerOptions, settings: Mapping[str, str]) -> Tree
             )
     if options["check"]:
         settings = {"check/path": options["check"], **settings}
-    return balancer_parts.new_listener(options["port"], members, settings)
+    return load_balancer_parts.new_listener(options["port"], members, settings)
 
 
 def _create(text: str, path: Path, tree: Tree, noun: str, hint: str) -> list[Edit]:
@@ -209,12 +209,12 @@ def set_keys(session: Session, name: str, **options: Unpack[SetOptions]) -> int:
     def edit(text: str) -> Iterator[Edit]:
         path, shape = path_of(text, name, SECTION), LISTENER  # It has a pool's keys.
         if listener_name:
-            path = balancer_parts.listener_path(text, name, listener_name)
+            path = load_balancer_parts.listener_path(text, name, listener_name)
         elif pool:
-            path = balancer_parts.pool_path(text, name, pool)
+            path = load_balancer_parts.pool_path(text, name, pool)
         else:
             shape = LOAD_BALANCER
-        return balancer_parts.setting_edits(shape, path, settings)
+        return load_balancer_parts.setting_edits(shape, path, settings)
 
     return edit_config(session, edit, options)
 
@@ -269,7 +269,7 @@ def remove_listener(
     """
 
     def edit(text: str) -> list[Edit]:
-        return [Drop(balancer_parts.listener_path(text, name, listener_name))]
+        return [Drop(load_balancer_parts.listener_path(text, name, listener_name))]
 
     return edit_config(session, edit, options)
 
@@ -310,7 +310,7 @@ def add_member(
     place, pairs = _pool_and_member(member), parse_assignments(settings)
 
     def edit(text: str) -> Iterable[Edit]:
-        return balancer_parts.add_member(text, name, *place, pairs)
+        return load_balancer_parts.add_member(text, name, *place, pairs)
 
     return edit_config(session, edit, options)
 
@@ -335,7 +335,7 @@ def set_member(
     place, pairs = _pool_and_member(member), parse_assignments(settings)
 
     def edit(text: str) -> Iterable[Edit]:
-        return balancer_parts.update_member(text, name, *place, pairs)
+        return load_balancer_parts.update_member(text, name, *place, pairs)
 
     return edit_config(session, edit, options)
 
@@ -355,6 +355,6 @@ def remove_member(
     place = _pool_and_member(member)
 
     def edit(text: str) -> Iterable[Edit]:
-        return [balancer_parts.remove_member(text, name, *place)]
+        return [load_balancer_parts.remove_member(text, name, *place)]
 
     return edit_config(session, edit, options)

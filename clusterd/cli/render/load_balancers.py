@@ -21,7 +21,7 @@ from clusterd.cli.layout import (
     table,
     wrap_lines,
 )
-from clusterd.state.balancer_documents import (
+from clusterd.state.load_balancers.documents import (
     ListenerDocument,
     LoadBalancerDocument,
     LoadBalancerSummary,

@@ -26,7 +26,7 @@ from clusterd.api.errors import (
     waiting_error,
 )
 from clusterd.api.protocol import Exit
-from clusterd.api.remote_server import RemoteServer
+from clusterd.api.tls_server import TlsServer
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.boot_blocks import keep_boot_blocks
 from clusterd.daemon.engine.codec import WireCodec
@@ -78,18 +78,18 @@ from clusterd.net import tls
 from clusterd.net.addresses import (
     join_service_address,
     links_of,
-    remote_api_address,
     split_address,
+    tls_api_address,
 )
 from clusterd.net.certificate_checks import issuing_ca
 from clusterd.net.certificate_files import (
     load_ca,
     load_credentials,
     reload_context,
-    remote_api_context,
     save_ca,
     save_credentials,
     stored_certificate_ends,
+    tls_api_context,
 )
 from clusterd.net.errors import NetworkError
 from clusterd.net.join_server import JoinServer
@@ -127,7 +127,7 @@ class Lifecycle:
         self._is_realtime = is_realtime
         self._busy = asyncio.Lock()
         self._join_server: JoinServer | None = None
-        self._remote: RemoteServer | None = None
+        self._tls_server: TlsServer | None = None
         self._certificates: CertificateManager | None = None
         self._renewal: asyncio.Task[None] | None = None
         self._witness_cleanup: asyncio.Task[None] | None = None
@@ -163,12 +163,14 @@ class Lifecycle:
         assert self.engine is not None, "only called inside a cluster"
         return self.engine
 
-    async def start(self, remote: RemoteServer, *, was_disk_full: bool = False) -> None:
+    async def start(
+        self, tls_server: TlsServer, *, was_disk_full: bool = False
+    ) -> None:
         """Resume this node's membership, if it has one. Raises UnusableDataError.
 
-        `remote` listens whenever the node is a member, including after a later join.
+        `tls_server` listens whenever the node is a member, also after a later join.
         """
-        self._remote = remote
+        self._tls_server = tls_server
         identity = load_identity(self._paths.identity)
         if identity is None:
             return
@@ -227,8 +229,8 @@ class Lifecycle:
         if self._delayed_start is not None:
             async with self._busy if self.startup else contextlib.nullcontext():
                 self._delayed_start.cancel()
-        if self._remote is not None:
-            await self._remote.close()
+        if self._tls_server is not None:
+            await self._tls_server.close()
         await self._stop_membership()
 
     async def _stop_membership(self) -> None:
@@ -252,8 +254,8 @@ class Lifecycle:
         if self._join_server is not None:
             await self._join_server.stop()
             self._join_server = None
-        if self._remote is not None:
-            await self._remote.stop_listening()
+        if self._tls_server is not None:
+            await self._tls_server.stop_listening()
 
     async def bootstrap(self, options: BootstrapOptions) -> ClusterMembership:
         """Create the CA, the initial log and the identity, and start the engine."""
@@ -509,7 +511,7 @@ class Lifecycle:
             pem=(issued.certificate + issued.key + issued.trusted_cas).decode(),
             fingerprint=tls.fingerprint(issued.certificate),
             endpoints=tuple(
-                (each.name, remote_api_address(each.address))
+                (each.name, tls_api_address(each.address))
                 for each in engine.state().full_members
                 if not each.is_witness
             ),
@@ -560,7 +562,7 @@ class Lifecycle:
             engine, self._paths, certificates, destruction, self._log
         )
         dispatcher.register(conversion.CONVERT, self._serve_conversion)
-        context = remote_api_context(self._paths.keys)
+        context = tls_api_context(self._paths.keys)
 
         async def on_listening(bound: tuple[str, ...]) -> None:
             certificates.set_addresses(links_of(engine.identity.address))
@@ -606,7 +608,7 @@ class Lifecycle:
     async def _move_services(
         self, engine: Engine, link: str, context: ssl.SSLContext
     ) -> None:
-        """Run the join service and the remote API on `link`. Raises NetworkError."""
+        """Run the join service and the TLS API on `link`. Raises NetworkError."""
         if link == self._service_link:
             return
         if self._service_link:
@@ -618,21 +620,21 @@ class Lifecycle:
             on_join=JoinHandler(engine, self._paths.keys).on_join,
             log=self._log,
         )
-        await self._start_remote_api(remote_api_address(link), context)
+        await self._start_tls_api(tls_api_address(link), context)
         await self._join_server.start()
 
     def _set_join_credentials(self, credentials: tls.Credentials) -> None:
         if self._join_server is not None:
             self._join_server.set_credentials(credentials)
 
-    async def _start_remote_api(self, address: str, context: ssl.SSLContext) -> None:
-        """Start the remote API; a failure to listen is only a warning."""
-        assert self._remote is not None, "`start` comes first"
+    async def _start_tls_api(self, address: str, context: ssl.SSLContext) -> None:
+        """Start the TLS API; a failure to listen is only a warning."""
+        assert self._tls_server is not None, "`start` comes first"
         host, port = split_address(address)
         try:
-            await self._remote.start(host, port, context)
+            await self._tls_server.start(host, port, context)
         except OSError as error:
-            text = f"remote API disabled: cannot listen on {address}: {error.strerror}"
+            text = f"TLS API disabled: cannot listen on {address}: {error.strerror}"
             self._log(Note(name="no-remote", level=Level.WARNING, text=text))
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:

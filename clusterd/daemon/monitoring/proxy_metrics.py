@@ -10,11 +10,14 @@ from prometheus_client.core import Metric
 from prometheus_client.exposition import generate_latest
 from prometheus_client.registry import Collector
 
-from clusterd.api.balancer_view import balancer_document
+from clusterd.api.load_balancer_view import balancer_document
 from clusterd.daemon.monitoring.metrics import metric_family
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.state.balancer_documents import LoadBalancerDocument, TrafficDocument
-from clusterd.state.balancers import ProxyStatistics
+from clusterd.state.haproxy_reports import ProxyStatistics
+from clusterd.state.load_balancers.documents import (
+    LoadBalancerDocument,
+    TrafficDocument,
+)
 from clusterd.state.load_balancers.followed import running_proxy
 from clusterd.state.replicated import Replicated
 

@@ -17,7 +17,7 @@ from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.status import Operation
 from clusterd.net.errors import PeerUnreachableError
 from clusterd.state.activity import is_active
-from clusterd.state.balancers import Balancer, Server
+from clusterd.state.haproxy_reports import Balancer, Server
 from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError
 from clusterd.wire.untrusted import decode_for_display

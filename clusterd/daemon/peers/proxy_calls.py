@@ -19,7 +19,7 @@ from clusterd.model.proxy import ProxyProblem, ProxySpec
 from clusterd.model.status import Operation
 from clusterd.net.errors import CertificateError, PeerUnreachableError
 from clusterd.node.load_balancers.proxy import proxy_call
-from clusterd.state.balancers import ProxyCheck, ProxyStatistics
+from clusterd.state.haproxy_reports import ProxyCheck, ProxyStatistics
 from clusterd.state.load_balancers.servers import find_balancer
 from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
 
-from clusterd.state.balancer_documents import LoadBalancerDocument
+from clusterd.state.load_balancers.documents import LoadBalancerDocument
 
 SAMPLES_MAX = 61
 CHART_WIDTH, CHART_HEIGHT = 120, 32

@@ -1,4 +1,4 @@
-"""Remote API users in the replicated state."""
+"""TLS API users in the replicated state."""
 
 from dataclasses import replace
 

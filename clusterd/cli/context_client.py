@@ -1,20 +1,20 @@
-"""Create the API client for a remote cluster from the user's saved credentials.
+"""Create the API client for a context from the user's saved credentials.
 
 The credentials and endpoints are in the access file of a context, which is a named
-remote cluster (see `cli.contexts`).
+cluster on other machines (see `cli.contexts`).
 """
 
 from clusterd.api.access_file import AccessFileError, parse_access_file
-from clusterd.api.remote_client import RemoteClient
+from clusterd.api.tls_client import TlsClient
 from clusterd.cli import contexts
 from clusterd.cli.errors import CommandLineError
 
 
-def connect_context(name: str, grace: float) -> RemoteClient:
+def connect_context(name: str, grace: float) -> TlsClient:
     """Return a client. Raises CommandLineError if the context is missing or invalid."""
     file = contexts.access_file(name)
     try:
-        return RemoteClient(parse_access_file(file.read_text()), file, grace)
+        return TlsClient(parse_access_file(file.read_text()), file, grace)
     except FileNotFoundError:
         known = ", ".join(contexts.list_names()) or "none"
         raise CommandLineError(f'no context "{name}"; available: {known}') from None

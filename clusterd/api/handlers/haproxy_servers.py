@@ -10,7 +10,7 @@ from clusterd.api.errors import request_error, usage_error
 from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup
 from clusterd.model.user import Role
-from clusterd.state.balancers import Balancer
+from clusterd.state.haproxy_reports import Balancer
 from clusterd.state.resource_state import parts_of
 
 methods = MethodGroup("HAProxy resources with a hand-written haproxy.cfg")

@@ -1,4 +1,4 @@
-"""The server of the remote API, over mutual TLS.
+"""The server of the TLS API, over mutual TLS.
 
 The client certificate identifies the user. Roles are kept in the replicated state, so a
 change or revocation takes effect immediately on every node.
@@ -27,7 +27,7 @@ REMOTE_BUDGET = Budget(loop_share=0.25, loop_burst=0.1)
 """Larger than that of the web socket, because `clusterctl` waits only for a second."""
 
 
-class RemoteServer(BudgetedServer):
+class TlsServer(BudgetedServer):
     """Serves users whose certificate was issued by the cluster CA, within a budget."""
 
     def __init__(

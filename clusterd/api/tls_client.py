@@ -1,4 +1,4 @@
-"""The client of the remote API, over mutual TLS."""
+"""The client of the TLS API, over mutual TLS."""
 
 import socket
 import ssl
@@ -23,7 +23,7 @@ _HAS_EXPIRED = 10
 """OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED."""
 
 
-class RemoteClient(Client):
+class TlsClient(Client):
     """Connects to the first reachable node; `file` is the path of `access`."""
 
     def __init__(self, access: Access, file: Path, grace: float = GRACE) -> None:

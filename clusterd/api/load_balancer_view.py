@@ -8,7 +8,8 @@ from clusterd.model.balancer_state import BalancerState, ProxyReport
 from clusterd.model.load_balancer import Listener, LoadBalancer, Pool
 from clusterd.model.names import NodeName
 from clusterd.model.proxy import ServerMode
-from clusterd.state.balancer_documents import (
+from clusterd.state.haproxy_reports import ProxyRow, ProxyStatistics
+from clusterd.state.load_balancers.documents import (
     BalancerAddressDocument,
     BalancerStateName,
     ListenerDocument,
@@ -20,7 +21,6 @@ from clusterd.state.balancer_documents import (
     ProxyDocument,
     TrafficDocument,
 )
-from clusterd.state.balancers import ProxyRow, ProxyStatistics
 from clusterd.state.load_balancers.followed import (
     address_holder,
     instance_key,

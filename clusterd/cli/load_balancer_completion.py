@@ -5,7 +5,7 @@ from typing import cast
 import click
 
 from clusterd.cli.options import COMPLETION_TIMEOUT, completer, completion_session
-from clusterd.state.balancer_documents import LoadBalancerDocument
+from clusterd.state.load_balancers.documents import LoadBalancerDocument
 
 
 def _describe(ctx: click.Context) -> LoadBalancerDocument:

@@ -1,4 +1,4 @@
-"""Authentication, roles and revocation on the remote API."""
+"""Authentication, roles and revocation on the TLS API."""
 
 import asyncio
 import contextlib
@@ -11,15 +11,15 @@ import pytest
 from clusterd.api.access_file import parse_access_file
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault, Json
-from clusterd.api.remote_client import RemoteClient
-from clusterd.api.remote_server import RemoteServer
+from clusterd.api.tls_client import TlsClient
+from clusterd.api.tls_server import TlsServer
 from clusterd.host.clock import wall_time
 from clusterd.model.note import Note
 from clusterd.model.user import Role, User
 from clusterd.net.certificate_files import (
     reload_context,
-    remote_api_context,
     save_credentials,
+    tls_api_context,
 )
 from clusterd.net.tls import create_ca, issue_node_credentials
 from clusterd.state.command import RemoveUser, SetUser
@@ -29,7 +29,7 @@ pytestmark = pytest.mark.process
 
 
 class Site:
-    """A fake cluster with a real remote API server on loopback."""
+    """A fake cluster with a real TLS API server on loopback."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -54,11 +54,11 @@ class Site:
             self.backend.authority, FIRST, ["127.0.0.1"], wall_time()
         )
         save_credentials(keys, own)
-        service = RemoteServer(
+        service = TlsServer(
             self.backend, lambda _, error: self.faults.append(error), self.notes.append
         )
         self.service = service
-        self.context = remote_api_context(keys)
+        self.context = tls_api_context(keys)
         await service.start("127.0.0.1", 0, self.context)
         # The first endpoint is down, so the client must try the next.
         here = (FIRST, f"127.0.0.1:{service.port}")
@@ -68,7 +68,7 @@ class Site:
         finally:
             await service.close()
 
-    def client(self, name: str, role: Role) -> RemoteClient:
+    def client(self, name: str, role: Role) -> TlsClient:
         """Create a user and return a client that uses their access file."""
         issued = self.backend.issue_credentials(name, 60.0)
         user = User(
@@ -80,12 +80,12 @@ class Site:
         self.backend.commit(SetUser(user=user))
         return self.client_with_pem(name, issued.pem)
 
-    def client_with_pem(self, name: str, pem: str) -> RemoteClient:
+    def client_with_pem(self, name: str, pem: str) -> TlsClient:
         """Return a client with these credentials."""
         endpoints = " ".join(f"{node}={at}" for node, at in self.backend.remote)
         file = self.directory / f"{name}.access"
         file.write_text(f"cluster: prod\nuser: {name}\ndoors: {endpoints}\n{pem}")
-        return RemoteClient(parse_access_file(file.read_text()), file)
+        return TlsClient(parse_access_file(file.read_text()), file)
 
 
 @pytest.fixture
@@ -93,12 +93,12 @@ def site(tmp_path: Path) -> Site:
     return Site(tmp_path)
 
 
-async def call(client: RemoteClient, verb: str, **args: Json) -> Json:
+async def call(client: TlsClient, verb: str, **args: Json) -> Json:
     """Send a request as `clusterctl` does, in a thread."""
     return await asyncio.to_thread(client.request, verb, args, 5.0)
 
 
-async def refused(client: RemoteClient, verb: str, **args: Json) -> Fault:
+async def refused(client: TlsClient, verb: str, **args: Json) -> Fault:
     """Send a request that must fail, and return its error."""
     with pytest.raises(ApiError) as caught:
         await call(client, verb, **args)

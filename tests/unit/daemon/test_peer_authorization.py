@@ -1,0 +1,131 @@
+"""Who may make which peer request: the whole matrix, with the bytes of each refusal.
+
+Each word of a row is one of RECEIVERS, and each letter one of SENDERS. The dispatcher
+runs alone: `net` lets no non-member through, and no remote member reach another one.
+"""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from clusterd.daemon.identity import NodeIdentity
+from clusterd.daemon.membership.address_changes import ANNOUNCE
+from clusterd.daemon.membership.certificates import CertificateManager
+from clusterd.daemon.membership.conversion import CONVERT
+from clusterd.daemon.membership.destroy import DestroyProtocol
+from clusterd.daemon.membership.remote import RemoteMembership
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.peers.dispatch import PeerRpcDispatcher
+from clusterd.host.clock import wall_time
+from clusterd.model.membership import Member
+from clusterd.net import tls
+from clusterd.net.certificate_files import save_credentials
+from clusterd.state.formats import FORMAT_1, FORMAT_2, FORMAT_3
+from clusterd.state.replicated import Replicated
+
+SENDERS = ("voter", "non-voter", "witness", "remote", "non-member")
+RECEIVERS = (
+    *(("full", leader) for leader in ("own", "voter", None)),
+    *(("witness", leader) for leader in ("own", "voter", None)),
+    *(("remote", leader) for leader in ("voter", None)),
+)
+"""The kind of the receiver, whose name is `own`, and the leader that it knows."""
+MEMBERS = (
+    Member(name="voter", raft_id=1, address="a:1"),
+    Member(name="non-voter", raft_id=2, address="b:1", has_vote=False),
+    Member(name="witness", raft_id=3, address="c:1", is_witness=True),
+    Member(name="remote", raft_id=4, address="d", is_remote=True, has_vote=False),
+)
+LETTERS = {
+    b"served": "+",
+    b"{}": ".",
+    b"it has no quorum": "q",
+    b"a witness may not make this request": "w",
+    b"only a full member may make this request": "f",
+    b"remote members may not make this request": "r",
+}
+
+MATRIX = {
+    b"usage": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ +++++ +++++",
+    b"vitals": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ +++++ +++++",
+    b"report": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ..... .....",
+    b"builds": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ +++++ +++++",
+    b"reload ": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ++f+f ++f+f",
+    b"file-report:": "++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++f+f ++f+f",
+    b"file-content:": "...+. ...+. ...+. ...+. ...+. ...+. ..... .....",
+    b"balancer ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",
+    b"proxy-check ": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ..... .....",
+    b"proxy-statistics ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ..... .....",
+    b"fence ": "++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ..... .....",
+    b"lead": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ..... .....",
+    b"end ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",
+    b"secret ": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ..... .....",
+    b"keys:": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ++f+f ++f+f",
+    b"sign:": "+++++ +++++ qqq+q +++++ +++++ qqq+q ..... .....",
+    b"address:": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ..... .....",
+    b"convert ": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ..... .....",
+    b"converted": "...r. ...r. ...r. ...r. ...r. ...r. ++f+f ++f+f",
+    b"destroyed": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ +++++ +++++",
+    b"forget": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ..... .....",
+    b"from the future": "...r. ...r. ...r. ...r. ...r. ...r. ..... .....",
+}
+BEFORE_FORMAT_2 = {
+    b"reload ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ++f+f ++f+f",
+    b"file-report:": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",
+    b"proxy-check ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ..... .....",
+    b"fence ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ..... .....",
+    b"secret ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ..... .....",
+    b"keys:": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ++f+f ++f+f",
+    b"convert ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ..... .....",
+}
+"""The rows that differ while a witness may be a daemon of 0.1.0."""
+
+
+async def _served(*_):
+    return b"served"
+
+
+def _receiver(paths, kind, leader, log_format):
+    """Return the functions that serve other members and remote members."""
+    state = Replicated(format=log_format, members=MEMBERS)
+    machine = SimpleNamespace(facts=lambda _: SimpleNamespace(leader=leader))
+    engine = SimpleNamespace(state=lambda: state, machine=machine)
+    if kind == "remote":
+        identity = NodeIdentity(
+            cluster="c", name="own", raft_id=5, address="e", timing="default"
+        )
+        remote = RemoteMembership(paths, identity, print, print)
+        remote.engine = engine
+        remote._handlers = dict.fromkeys(remote._handlers, _served)
+        return remote._serve, remote._serve
+    own = CertificateManager(paths.keys, (), print)
+    full = PeerRpcDispatcher(engine, paths, own, DestroyProtocol(engine), print)
+    full._handlers = dict.fromkeys((*full._handlers, CONVERT, ANNOUNCE), _served)
+    full._remote_handlers = dict.fromkeys(full._remote_handlers, _served)
+    return full.serve, full.serve_remote
+
+
+async def _matrix(directory, log_format, prefixes):
+    paths, now = Paths(data=directory, run=directory), wall_time()
+    authority = tls.create_ca("c", now)
+    save_credentials(paths.keys, tls.issue_node_credentials(authority, "own", (), now))
+    receivers = [_receiver(paths, *each, log_format) for each in RECEIVERS]
+
+    async def word(prefix, serve, serve_remote):
+        answers = await asyncio.gather(
+            *((serve_remote if e == "remote" else serve)(e, prefix) for e in SENDERS)
+        )
+        return "".join(LETTERS[each] for each in answers)
+
+    async def row(prefix):
+        return " ".join(await asyncio.gather(*(word(prefix, *e) for e in receivers)))
+
+    return dict(zip(prefixes, await asyncio.gather(*map(row, prefixes)), strict=True))
+
+
+@pytest.mark.parametrize("log_format", [FORMAT_1, FORMAT_2, FORMAT_3])
+def test_every_request_is_served_or_refused_as_recorded(tmp_path, log_format):
+    expected = MATRIX | (BEFORE_FORMAT_2 if log_format < FORMAT_2 else {})
+
+    assert asyncio.run(_matrix(tmp_path, log_format, expected)) == expected

@@ -2,30 +2,26 @@
 
 import os
 import socket
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Protocol, TypeVar
 
 from clusterd.api.backup_support import BackupSupport
 from clusterd.config.loader import Loaded
-from clusterd.fencing.agent_result import Answer
-from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import MemberKind
-from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.proxy import ProxySpec
+from clusterd.model.names import NodeName
 from clusterd.model.transition import Transition
-from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
-from clusterd.state.file_reports import FileQuery, NodeFiles
-from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
-from clusterd.state.usage import Usage
-from clusterd.state.vitals import VitalsResponse
+from clusterd.wire.peer_calls import PeerCall, Responses
+
+Q = TypeVar("Q")
+R = TypeVar("R")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -182,54 +178,16 @@ class Backend(Protocol):
         Proxies that do not respond within `proxy_timeout` seconds are left out.
         """
 
-    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        """Collect health data from every member; this node comes first."""
-
-    async def builds(self, nodes: Collection[str]) -> list[BuildsDocument]:
-        """Return the builds on `nodes`, or on all members if it is empty."""
-
-    async def reload_processes(self, node: str, processes: Sequence[str]) -> str:
-        """Have a node begin to replace processes; return why it does not, or ""."""
-
-    async def inspect_files(
-        self, queries: Mapping[NodeName, FileQuery]
-    ) -> tuple[NodeFiles, ...]:
-        """Ask each of these nodes about its files."""
-
-    async def usage(self, remotes: Collection[str] | None = None) -> tuple[Usage, ...]:
-        """Return the resource usage on every reachable node.
-
-        Of the remote members, only `remotes` are asked; None means all.
-        """
-
-    async def facts(self) -> dict[str, dict[str, str]]:
-        """Return system information as text, by node and file name."""
-
-    async def balancers(
-        self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
-    ) -> tuple[Balancer, ...]:
-        """Query the load balancers among `resources` on every node.
-
-        With `server` (`backend/name`), set that server to `state` instead: `ready`,
-        `drain` or `maint`.
-        """
-
-    async def check_proxy(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
-        """Run `haproxy -c` for a spec on its node; None if that is unreachable."""
-
-    async def proxy_statistics(
-        self, node: NodeName, balancer: ResourceName
-    ) -> ProxyStatistics:
-        """Return the statistics of a declared load balancer's proxy on `node`."""
+    async def gather(
+        self, call: PeerCall[Q, R], requests: Mapping[NodeName, Q]
+    ) -> Responses[R]:
+        """Run a peer request on each of these nodes; see `api.peers`."""
 
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
         """Return the IP addresses of the host names in members' addresses."""
 
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
         """Return the known capabilities of the configured fence agents."""
-
-    async def call_fence_agent(self, call: CallAgent) -> Answer:
-        """Call a fence agent on the node that `call` names."""
 
     async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
         """Bootstrap a cluster with this node as its first member."""
@@ -248,15 +206,6 @@ class Backend(Protocol):
 
         With `is_alone` there is no quorum, so the removal is not committed.
         """
-
-    async def transfer_leadership(self, node: NodeName) -> None:
-        """Ask a member to take over as leader. Best effort; watch the state."""
-
-    async def kill_agent(self, node: NodeName, operation: str) -> None:
-        """Kill the agent of an operation on `node`. Best effort; watch the state."""
-
-    async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
-        """Store a secret (None deletes it); return the members that missed it."""
 
     async def override_addresses(
         self, wanted: Mapping[NodeName, str], author: str

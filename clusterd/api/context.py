@@ -164,7 +164,7 @@ class RequestContext:
 
     async def retry_until(
         self,
-        attempt: Callable[[], Awaitable[None]],
+        attempt: Callable[[], Awaitable[object]],
         is_done: Callable[[Replicated], bool],
         failed: str,
     ) -> None:

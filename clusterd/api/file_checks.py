@@ -5,6 +5,7 @@ import contextlib
 from collections.abc import Collection
 
 from clusterd.api.backend import Backend
+from clusterd.api.peers import inspect_files
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -58,7 +59,7 @@ async def check_files(
         and each.state is MemberState.ONLINE
         and (stamps[each.name] or each.name in names)
     }
-    findings = file_findings(state, compared, await backend.inspect_files(queries))
+    findings = file_findings(state, compared, await inspect_files(backend, queries))
     ok_text = "agents and configuration files are the same on every node"
     if live.is_remote:
         ok_text = "this node's managed files are current"

@@ -13,6 +13,7 @@ from dataclasses import replace
 from clusterd.api.authorization import may_see_parameters
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError
+from clusterd.api.peers import ask
 from clusterd.api.preview import simulate_commands
 from clusterd.config.diagnostic import Diagnostic, Severity
 from clusterd.config.load_balancers.locate import locate_problems
@@ -32,6 +33,7 @@ from clusterd.state.load_balancers.followed import proxy_nodes
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
+from clusterd.wire.peer_calls import PROXY_CHECK, CheckRequest, Failure
 
 TIME_SHARE = 0.5
 """The part of the request's remaining time that the checks may take."""
@@ -196,7 +198,9 @@ async def _check_nodes(
     async def check(node: NodeName, limit: asyncio.Timeout) -> None:
         spec = proxy_spec(state, balancer.name, node)
         assert spec is not None, "the simulated state has the load balancer"
-        results[node] = await context.backend.check_proxy(spec, seconds)
+        request = CheckRequest(spec=spec, seconds=seconds)
+        found = await ask(context.backend, PROXY_CHECK, node, request)
+        results[node] = None if isinstance(found, Failure) else found
         if node in placed and results[node] == _PASSED and not limit.expired():
             soon = loop.time() + max(STRAGGLER_WAIT, loop.time() - began)
             limit.reschedule(min(soon, limit.when() or soon))

@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import os
 from collections import defaultdict
-from collections.abc import Callable, Collection, Coroutine
+from collections.abc import Callable, Collection, Coroutine, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
 
@@ -29,13 +29,12 @@ from clusterd.api.worker_protocol import (
     send,
 )
 from clusterd.model.agent import AgentName
-from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.proxy import ProxySpec
+from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.state.command import Command
-from clusterd.state.haproxy_reports import ProxyCheck, ProxyStatistics
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
+from clusterd.wire.peer_calls import CALLS, Responses
 
 KILL_GRACE = 0.25
 """Seconds past the deadline, so that a worker can report a more specific error."""
@@ -259,12 +258,8 @@ class DaemonCalls:
         """See `Backend`."""
         return await self._context.backend.describe_agents(names)
 
-    async def check_proxy(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
-        """See `Backend`."""
-        return await self._context.backend.check_proxy(spec, seconds)
-
-    async def proxy_statistics(
-        self, node: NodeName, balancer: ResourceName
-    ) -> ProxyStatistics:
-        """See `Backend`."""
-        return await self._context.backend.proxy_statistics(node, balancer)
+    async def gather(
+        self, prefix: bytes, requests: Mapping[NodeName, object]
+    ) -> Responses[object]:
+        """See `Backend`; a `PeerCall` cannot be pickled, so its prefix names it."""
+        return await self._context.backend.gather(CALLS[prefix], requests)

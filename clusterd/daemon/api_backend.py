@@ -4,8 +4,10 @@
 """
 
 import asyncio
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import replace
+from functools import partial
+from typing import TypeVar
 
 from clusterd import __version__
 from clusterd.api.backend import (
@@ -27,8 +29,10 @@ from clusterd.api.errors import (
     not_safe,
     request_error,
 )
+from clusterd.api.peers import proxy_statistics
 from clusterd.api.status_reader import read_status
 from clusterd.config.loader import Loaded
+from clusterd.daemon import journal
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.engine.planner_client import PlannerError
@@ -37,34 +41,26 @@ from clusterd.daemon.membership.lifecycle import Lifecycle
 from clusterd.daemon.monitoring.metrics import Metrics
 from clusterd.daemon.monitoring.proxy_metrics import proxy_metrics
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers import peer_commands
-from clusterd.daemon.peers.builds import collect_builds, request_reload
-from clusterd.daemon.peers.file_calls import collect_reports
-from clusterd.daemon.peers.haproxy_servers import Wanted, query_balancers
-from clusterd.daemon.peers.machine_facts import collect_facts
-from clusterd.daemon.peers.usage import collect_usage
-from clusterd.fencing.agent_result import Answer
-from clusterd.fencing.effects import CallAgent
+from clusterd.daemon.peers.dispatch import Handlers
+from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.fencing.traits import AgentTraits
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import Member
-from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.proxy import ProxySpec
+from clusterd.model.names import NodeName
 from clusterd.model.transition import Transition
 from clusterd.net.statistics import LinkStatistics
 from clusterd.node.facts import Facts, local_view
-from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import Command
 from clusterd.state.documents import StatusDocument
-from clusterd.state.file_reports import FileQuery, NodeFiles
-from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.local_view import Link, LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
-from clusterd.state.usage import Usage
-from clusterd.state.vitals import VitalsResponse
+from clusterd.wire.peer_calls import PeerCall, Responses
+
+Q = TypeVar("Q")
+R = TypeVar("R")
 
 SCRAPE_PROXY_TIMEOUT = 2.0
 """Seconds that a Prometheus scrape waits for HAProxy."""
@@ -242,7 +238,7 @@ class DaemonBackend:
         """Return the metrics in the Prometheus text format."""
         if (engine := self._any_engine) is None:
             return self._metrics.text(await self.status())
-        node, read = engine.identity.name, self.proxy_statistics
+        node, read = engine.identity.name, partial(proxy_statistics, self)
         usage, proxies = await asyncio.gather(
             engine.usage(), proxy_metrics(engine.state(), node, read, proxy_timeout)
         )
@@ -255,58 +251,17 @@ class DaemonBackend:
             return None
         return await read_status(self, state)
 
-    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        """Collect health data from every member; this node comes first."""
-        return await self._lifecycle.collect_vitals()
-
-    async def builds(self, nodes: Collection[str]) -> list[BuildsDocument]:
-        """Return the builds on `nodes`, or on all members if it is empty."""
-        return await collect_builds(self._any_engine, self._paths, nodes)
-
-    async def reload_processes(self, node: str, processes: Sequence[str]) -> str:
-        """Have a node begin to replace processes; return why it does not, or ""."""
-        return await request_reload(self._any_engine, self._paths, node, processes)
-
-    async def inspect_files(
-        self, queries: Mapping[NodeName, FileQuery]
-    ) -> tuple[NodeFiles, ...]:
-        """Ask each of these nodes about its files."""
-        engine = self._any_engine
-        return () if engine is None else await collect_reports(engine, queries)
-
-    async def usage(self, remotes: Collection[str] | None = None) -> tuple[Usage, ...]:
-        """Return the resource usage on the full members and on `remotes`."""
-        if self._engine is not None:
-            return await collect_usage(self._engine, remotes)
-        return () if self._any_engine is None else await self._any_engine.usage()
-
-    async def facts(self) -> dict[str, dict[str, str]]:
-        """Return system information as text, by node and file name."""
-        engine = self._any_engine
-        return {} if engine is None else await collect_facts(engine)
-
-    async def balancers(
-        self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
-    ) -> tuple[Balancer, ...]:
-        """Query the load balancers, or set the state of one of their servers."""
-        if self._engine is None:
-            return ()
-        query = Wanted(resources=resources, server=server, state=state)
-        return await query_balancers(self._engine, query)
-
-    async def check_proxy(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
-        """Run `haproxy -c` for a spec on its node; None if that is unreachable."""
-        calls = self._lifecycle.proxy_calls
-        return None if calls is None else await calls.check(spec, seconds)
-
-    async def proxy_statistics(
-        self, node: NodeName, balancer: ResourceName
-    ) -> ProxyStatistics:
-        """Return the statistics of a declared load balancer's proxy on `node`."""
-        calls = self._lifecycle.proxy_calls
-        if calls is None:
-            return ProxyStatistics(trouble="this node has left the cluster")
-        return await calls.statistics(node, balancer)
+    async def gather(
+        self, call: PeerCall[Q, R], requests: Mapping[NodeName, Q]
+    ) -> Responses[R]:
+        """Run a peer request on each of these nodes; outside a cluster, on this one."""
+        if (engine := self._any_engine) is not None:
+            return await engine.calls.gather(call, requests)
+        handlers = Handlers()
+        add_handlers(handlers, None, self._paths, journal.log)
+        return Responses(
+            {k: await handlers.run(call, k, v) for k, v in requests.items()}
+        )
 
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
         """Return the IP addresses of the host names in members' addresses."""
@@ -315,10 +270,6 @@ class DaemonBackend:
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
         """Return the known capabilities of the configured fence agents."""
         return self._engine.fencing.traits if self._engine is not None else {}
-
-    async def call_fence_agent(self, call: CallAgent) -> Answer:
-        """Call a fence agent on the node that `call` names."""
-        return await self._lifecycle.member_engine.fencing.call(call)
 
     async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
         """Bootstrap a cluster with this node as its first member."""
@@ -339,20 +290,6 @@ class DaemonBackend:
     async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:
         """Release all resources, leave the cluster and delete its local data."""
         return await self._lifecycle.leave(author, is_alone=is_alone)
-
-    async def transfer_leadership(self, node: NodeName) -> None:
-        """Ask a member to take over as leader."""
-        engine = self._lifecycle.member_engine
-        await peer_commands.send(engine, node, peer_commands.CAMPAIGN)
-
-    async def kill_agent(self, node: NodeName, operation: str) -> None:
-        """Kill the agent of an operation on `node`."""
-        request = peer_commands.CANCEL + operation.encode()
-        await peer_commands.send(self._lifecycle.member_engine, node, request)
-
-    async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
-        """Store a secret on every member; return those that missed it."""
-        return await self._lifecycle.set_secret(name, value)
 
     async def override_addresses(
         self, wanted: Mapping[NodeName, str], author: str

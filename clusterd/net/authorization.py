@@ -1,10 +1,13 @@
-"""Authorization of peers: the one policy for everything that another node sends.
+"""Authorization of peers by their standing: whether the sender is still a member.
 
 | Standing         | Heartbeats, Raft, snapshots | Forwarded proposals, requests |
 | ---------------- | --------------------------- | ----------------------------- |
 | member           | yes                         | yes                           |
 | leaving, unknown | yes                         | no                            |
 | removed          | no                          | no                            |
+
+What each kind of member may then ask is declared in `wire.peer_calls` for requests,
+and in `state.command_table` for proposals.
 
 Heartbeats and Raft replication give a non-member nothing: it gets no lease, and its
 vote counts only while it is in the Raft configuration.

@@ -7,7 +7,7 @@ timer and logs nothing, because there may be a thousand.
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 
 import grpc
@@ -171,29 +171,6 @@ class RemoteStreams:
         if stream is None:
             raise PeerUnreachableError(to, f"it is not connected to {self._local.node}")
         return await stream.calls.request(body, seconds)
-
-    async def request_all(
-        self, nodes: Iterable[NodeName], body: bytes, seconds: float
-    ) -> dict[NodeName, bytes | PeerUnreachableError]:
-        """Send a request to many remote members, one per event loop iteration.
-
-        All of them together have `seconds`; silent ones do not delay the others.
-        """
-        deadline = _now() + seconds
-
-        async def ask(node: NodeName) -> bytes | PeerUnreachableError:
-            try:
-                return await self.request(node, body, deadline - _now())
-            except PeerUnreachableError as error:
-                return error
-
-        tasks = {}
-        async with asyncio.TaskGroup() as group:
-            for node in nodes:
-                tasks[node] = group.create_task(ask(node))
-                if _now() < deadline:
-                    await asyncio.sleep(0)
-        return {node: task.result() for node, task in tasks.items()}
 
     def resend_secret(self, name: str, *, is_deleted: bool) -> None:
         """Have a new view sent to the remote members whose last one had this secret."""

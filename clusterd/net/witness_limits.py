@@ -1,6 +1,6 @@
 """Drop the proposals with which a witness could get the CA key or run a program.
 
-`daemon.peers.dispatch` does the same for requests. A witness remains a Raft voter, and
+`wire.peer_calls` does the same for requests. A witness remains a Raft voter, and
 Raft trusts its voters: docs/explanation/trust.md says what that leaves open.
 """
 

@@ -17,7 +17,7 @@ import traceback
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 from clusterd.api.backend import Backend, InstalledAgents
 from clusterd.api.config_loading import load_with_agents
@@ -39,15 +39,17 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.host.clock import wall_time
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
-from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.proxy import ProxySpec
+from clusterd.model.names import NodeName
 from clusterd.model.transition import Transition
 from clusterd.policy.live.incremental import Planned, plan_incrementally
 from clusterd.state.command import Command
-from clusterd.state.haproxy_reports import ProxyCheck, ProxyStatistics
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
+from clusterd.wire.peer_calls import PeerCall, Responses
+
+Q = TypeVar("Q")
+R = TypeVar("R")
 
 PART_BYTES = 128 * 1024
 """The daemon relays a response in parts of this size, with heartbeats in between."""
@@ -239,13 +241,8 @@ class WorkerBackend:
         """Ask the daemon for the metadata of agents."""
         return cast("InstalledAgents", await self.call("describe_agents", names))
 
-    async def check_proxy(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
-        """Have the daemon run `haproxy -c` for a spec on its node."""
-        return cast("ProxyCheck | None", await self.call("check_proxy", spec, seconds))
-
-    async def proxy_statistics(
-        self, node: NodeName, balancer: ResourceName
-    ) -> ProxyStatistics:
-        """Have the daemon ask a node for the statistics of its proxy."""
-        found = await self.call("proxy_statistics", node, balancer)
-        return cast("ProxyStatistics", found)
+    async def gather(
+        self, call: PeerCall[Q, R], requests: Mapping[NodeName, Q]
+    ) -> Responses[R]:
+        """Have the daemon run a peer request on each of these nodes."""
+        return cast("Responses[R]", await self.call("gather", call.prefix, requests))

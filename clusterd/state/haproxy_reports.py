@@ -1,10 +1,14 @@
 """Message types in which a node reports HAProxy statistics and `haproxy -c` results."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.agent import AgentName
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.proxy import ProxyProblem
+from clusterd.model.status import Operation
+from clusterd.state.activity import is_active
+from clusterd.state.replicated import Replicated
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,3 +75,18 @@ class ProxyCheck:
     problems: tuple[ProxyProblem, ...] = ()
     trouble: str = ""
     """Why the check itself failed."""
+
+
+def running_balancers(
+    state: Replicated, node: NodeName, resources: tuple[ResourceName, ...]
+) -> Iterator[Operation]:
+    """Yield the start operation of each HAProxy resource that is active on `node`."""
+    for history in state.status.histories_on(node):
+        started = history.started
+        if (
+            started is not None
+            and history_name(history.instance) in resources
+            and AgentName.parse(started.agent).type == "HAProxy"
+            and is_active(history)
+        ):
+            yield started

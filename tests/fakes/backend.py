@@ -5,9 +5,10 @@ loop then plans and executes transitions until the cluster has converged.
 """
 
 import asyncio
+import json
 import subprocess
 import sys
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
@@ -40,7 +41,6 @@ from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import MemberKind, MemberState, Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
-from clusterd.model.proxy import ProxySpec
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition
@@ -53,7 +53,6 @@ from clusterd.net.tls import (
 from clusterd.node.recovery import without_others
 from clusterd.policy.plan import plan
 from clusterd.state.apply import apply
-from clusterd.state.builds import BuildsDocument
 from clusterd.state.command import (
     AddMember,
     Admit,
@@ -77,13 +76,15 @@ from clusterd.state.command import (
 )
 from clusterd.state.file_reports import FileQuery, FileReport, FileState, NodeFiles
 from clusterd.state.formats import FORMAT
-from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics, Server
+from clusterd.state.haproxy_reports import Balancer, Server
 from clusterd.state.load_balancers.followed import running_proxy
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
-from clusterd.state.vitals import Vitals, VitalsResponse
+from clusterd.state.vitals import Vitals
+from clusterd.wire import peer_calls as calls
+from clusterd.wire.peer_calls import Cause, Failure, PeerCall, Responses
 from tests.fakes.backup import FakeBackupSupport
 from tests.fakes.installations import FakeInstallations
 from tests.fakes.proxy_fleet import FakeProxies
@@ -91,6 +92,7 @@ from tests.fakes.proxy_fleet import FakeProxies
 START_WALL = 1_700_000_000.0
 ROUNDS_MAX = 100
 FIRST = NodeName("n1")
+NO_ANSWER = Failure("no answer", Cause.UNREACHABLE)
 
 CONFIGURATION = """\
 cluster:
@@ -359,17 +361,37 @@ class FakeBackend:
     async def metrics(self, proxy_timeout: float) -> bytes:
         return b"clusterd_quorum 1.0\n"
 
-    async def balancers(
-        self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
-    ) -> tuple[Balancer, ...]:
-        """Simulate HAProxy with one backend, `api`, and a server per node."""
-        if server:
-            self.drained[server] = state
-        return tuple(
-            self._balancer(member.name, ResourceName("haproxy"), server)
-            for member in self.replicated.hosts
-            if "haproxy" in resources and (member.name, "haproxy") in self.running
+    async def gather(self, call: PeerCall, requests: Mapping) -> Responses:
+        """Answer for each node."""
+        return Responses(
+            {k: await self.respond(call, k, v) for k, v in requests.items()}
         )
+
+    async def respond(self, call: PeerCall, node: NodeName, request):
+        """Return a node's result of a peer request, or a `Failure`."""
+        if call is calls.PROXY_CHECK:
+            return await self.proxies.check(request.spec, request.seconds)
+        if call is calls.PROXY_STATISTICS:
+            return await self.proxies.statistics(self.replicated, node, request)
+        return {
+            calls.BALANCERS: self._balancers,
+            calls.BUILDS: lambda *_: self.installations.builds(node),
+            calls.CAMPAIGN: self._campaign,
+            calls.FACTS: self._facts,
+            calls.FENCE: self._call_fence_agent,
+            calls.FILE_REPORT: self._inspect_files,
+            calls.KILL_AGENT: self._kill_agent,
+            calls.RELOAD: self.installations.reload,
+            calls.SECRET: self._store_secret,
+            calls.USAGE: self._usage,
+            calls.VITALS: lambda *_: self.vitals(node) or NO_ANSWER,
+        }[call](node, request)
+
+    def _balancers(self, node: NodeName, query: calls.Wanted) -> tuple[Balancer, ...]:
+        """Simulate HAProxy with one backend, `api`, and a server per node."""
+        if query.server:
+            self.drained[query.server] = query.state
+        return (self._balancer(node, ResourceName("haproxy"), query.server),)
 
     def _balancer(
         self, node: NodeName, resource: ResourceName, operation: str
@@ -391,14 +413,6 @@ class FakeBackend:
         front = Server(proxy="public", name="", status="OPEN", sessions=6)
         return Balancer(node=node, resource=resource, servers=(front, *servers))
 
-    async def check_proxy(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
-        return await self.proxies.check(spec, seconds)
-
-    async def proxy_statistics(
-        self, node: NodeName, balancer: ResourceName
-    ) -> ProxyStatistics:
-        return await self.proxies.statistics(self.replicated, node, balancer)
-
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
         """Resolve no names."""
         return {}
@@ -407,47 +421,21 @@ class FakeBackend:
         """Assume the default capabilities for every agent."""
         return {}
 
-    async def call_fence_agent(self, call: CallAgent) -> Answer:
+    def _call_fence_agent(self, node: NodeName, call: CallAgent) -> Answer:
         """Succeed, except when called from an `unfit` node."""
         self.fence_calls.append(call)
-        if call.node in self.unfit:
+        if node in self.unfit:
             return Answer(status=1, stderr="connection timed out")
         return Answer(status=0)
 
-    async def inspect_files(
-        self, queries: Mapping[NodeName, FileQuery]
-    ) -> tuple[NodeFiles, ...]:
+    def _inspect_files(self, node: NodeName, query: FileQuery) -> NodeFiles:
         """Report the files as written, except on the nodes in `file_reports`."""
-        return tuple(
-            NodeFiles(
-                node=node,
-                managed={
-                    name: self.file_reports.get(node)
-                    or FileReport(
-                        state=FileState.CURRENT if stamp else FileState.REMOVED
-                    )
-                    for name, stamp in query.stamps.items()
-                },
-            )
-            for node, query in queries.items()
-        )
-
-    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        """Report every member as healthy, except those in `unfit`."""
-        names = [each.name for each in self.replicated.members] or [self.node]
-        return tuple(
-            VitalsResponse(node=each, vitals=self.vitals(each), error="no answer")
-            for each in sorted(names, key=lambda name: name != self.node)
-        )
-
-    async def builds(self, nodes: Collection[str]) -> list[BuildsDocument]:
-        """Report the builds in `installations`."""
-        names = [each.name for each in self.replicated.members] or [self.node]
-        return [self.installations.report(e) for e in names if e in (nodes or names)]
-
-    async def reload_processes(self, node: str, processes: Sequence[str]) -> str:
-        """Reload at once."""
-        return self.installations.reload(node, processes)
+        managed = {
+            name: self.file_reports.get(node)
+            or FileReport(state=FileState.CURRENT if stamp else FileState.REMOVED)
+            for name, stamp in query.stamps.items()
+        }
+        return NodeFiles(node=node, managed=managed)
 
     def vitals(self, node: NodeName) -> Vitals | None:
         """Return a node's health data."""
@@ -457,15 +445,15 @@ class FakeBackend:
             node=node, version="0.1.0", wall=self.wall, disk_free=2**34, disk_size=2**35
         )
 
-    async def facts(self) -> dict[str, dict[str, str]]:
-        """Return one file for each online node."""
-        return {
-            each.name: {"uname-a.txt": f"Linux {each.name}\n"}
-            for each in self.state().members
-            if each.state is MemberState.ONLINE
-        }
+    def _facts(self, node: NodeName, _: None) -> bytes | Failure:
+        """Return one file; lost nodes do not respond."""
+        facts = {"uname-a.txt": f"Linux {node}\n"}
+        return NO_ANSWER if self._is_lost(node) else json.dumps(facts).encode()
 
-    async def usage(self, remotes: object = None) -> tuple[Usage, ...]:
+    def _is_lost(self, node: NodeName) -> bool:
+        return self.replicated.member(node).state is MemberState.LOST
+
+    def _usage(self, asked: NodeName, _: None) -> tuple[Usage, ...]:
         """Report one small process for each running resource."""
         return tuple(
             Usage(
@@ -476,6 +464,7 @@ class FakeBackend:
                 memory=2**20,
             )
             for number, (node, name) in enumerate(sorted(self.running))
+            if node == asked
         )
 
     async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
@@ -512,14 +501,14 @@ class FakeBackend:
         left = RemoveMember(node=self.node, author=author, wall=self.wall)
         return await self.propose(left)
 
-    async def transfer_leadership(self, node: NodeName) -> None:
+    def _campaign(self, node: NodeName, _: str) -> None:
         """Succeed on the second attempt."""
         self.candidates.append(node)
         if self.candidates[-2:] == [node, node]:
             term = self.replicated.term + 1
             self.commit(TakeOver(node=node, term=term, wall=self.wall))
 
-    async def kill_agent(self, node: NodeName, operation: str) -> None:
+    def _kill_agent(self, node: NodeName, operation: str) -> None:
         """Record the operation as failed."""
         for history in self.replicated.status.history.values():
             for each in history.pending:
@@ -527,11 +516,10 @@ class FakeBackend:
                     killed = replace(self._result(each), code=ExitCode.GENERIC_ERROR)
                     self.commit(Record(results=(killed,)))
 
-    async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
+    def _store_secret(self, node: NodeName, secret: calls.Secret) -> Failure | None:
         """Store the secret; lost nodes do not confirm."""
-        self.secrets[name] = value
-        members = self.replicated.members
-        return tuple(m.name for m in members if m.state is MemberState.LOST)
+        self.secrets[secret.name] = secret.value
+        return NO_ANSWER if self._is_lost(node) else None
 
     async def override_addresses(
         self, wanted: Mapping[NodeName, str], author: str

@@ -1,8 +1,9 @@
 """The installed and running builds of a fake cluster's nodes."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from clusterd.state.builds import PROCESSES, BuildsDocument
+from clusterd.wire.peer_calls import BuildReport, Cause, Failure
 
 OLD, NEW = "0.2.0.post1+gaaaa", "0.2.0.post2+gbbbb"
 
@@ -17,7 +18,6 @@ class FakeInstallations:
         self.refusals: dict[str, list[str]] = {}
         """By node, the answers to its next requests; an empty one accepts."""
         self.reloads: list[str] = []
-        self.on_reload: Callable[[str], object] = lambda _: None
 
     def report(self, node: str) -> BuildsDocument:
         """Return a node's document, which the caller may change."""
@@ -32,15 +32,27 @@ class FakeInstallations:
         )
         return self.nodes.setdefault(node, default)
 
-    def reload(self, node: str, processes: Sequence[str]) -> str:
+    def builds(self, node: str) -> BuildReport | Failure:
+        """Return the response from which the API makes the node's document."""
+        report = self.report(node)
+        if report["unavailable"]:
+            cause = Cause.UNSUPPORTED if report["manual"] else Cause.UNREACHABLE
+            return Failure(report["unavailable"], cause)
+        return BuildReport(
+            installed=report["installed"],
+            running=report["running"],
+            is_reloading=report["reloading"],
+            error=report["error"],
+        )
+
+    def reload(self, node: str, processes: Sequence[str]) -> Failure | None:
         """Replace the processes, unless one of them is broken."""
         if self.refusals.get(node) and (refusal := self.refusals[node].pop(0)):
-            return refusal
+            return Failure(refusal)
         self.reloads.append(f"{node} {' '.join(processes)}")
         report = self.report(node)
         is_broken = any((node, each) in self.broken for each in processes)
         report["error"] = "reload failed: ImportError: no" if is_broken else ""
         if not is_broken:
             report["running"] |= dict.fromkeys(processes, report["installed"])
-        self.on_reload(node)
-        return ""
+        return None

@@ -3,10 +3,12 @@
 import asyncio
 from collections.abc import Iterable
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from clusterd.daemon.engine.agent_calls import AgentCalls
+from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.daemon.peers.fence_calls import FenceCalls
 from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.executor.inputs import Input as FromRunner
@@ -20,6 +22,8 @@ from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.node.effects import CallFenceAgent
 from clusterd.node.inputs import FenceAgentAnswered, Input
+from clusterd.state.replicated import Replicated
+from clusterd.wire.peer_calls import FENCE
 from tests.process.net_cluster import N1, N2, Endpoint, meshed
 
 pytestmark = pytest.mark.process
@@ -40,16 +44,23 @@ class FencingNode(Endpoint):
         )
         self._runner = RunnerClient(settings, self._on_runner, self._log)
         self._errands = AgentCalls("test", self._runner.perform)
-        self.calls = FenceCalls(
-            name, self.network, self._errands, _no_metadata, self._take_answer
+        engine = SimpleNamespace(
+            identity=SimpleNamespace(name=name, is_remote=False),
+            state=Replicated,
+            request=self.network.request,
         )
+        self._peers = PeerDispatcher(engine, self._log)
+        self.calls = FenceCalls(
+            name, self._peers, self._errands, _no_metadata, self._take_answer
+        )
+        self._peers.handlers.add(FENCE, lambda _, call: self.calls.run_agent(call))
         self._has_runner = asyncio.Event()
         self._answers: asyncio.Queue[FenceAgentAnswered] = asyncio.Queue()
 
     async def answer(self, sender: NodeName, body: bytes) -> bytes:
         """Answer the coordinator."""
         assert sender == N1
-        return await self.calls.serve(body)
+        return await self._peers.serve(sender, body)
 
     async def call(self, call: CallFenceAgent) -> Answer:
         """Execute the effect and wait for the agent's result."""

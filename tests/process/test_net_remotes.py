@@ -143,9 +143,9 @@ def test_messages_and_requests_travel_both_ways():
             voter.remotes.send(R1, ACK)
 
             assert await remote.client.request(N1, b"sign", 5) == b"sign for r1"
-            found = await voter.remotes.request_all([R1, R2], b"usage", 5)
-            assert found[R1] == b"USAGE"
-            assert "not connected" in found[R2].cause
+            assert await voter.remotes.request(R1, b"usage", 5) == b"USAGE"
+            with pytest.raises(PeerUnreachableError, match="not connected"):
+                await voter.remotes.request(R2, b"usage", 5)
             assert remote.messages == [ACK]
             assert voter.messages == [(R1, MEMBER_ID, e) for e in (RENEW, Subscribe())]
             with pytest.raises(PeerUnreachableError, match="timed out"):

@@ -9,7 +9,6 @@ import contextlib
 import importlib
 import pkgutil
 import typing
-from types import SimpleNamespace
 
 import grpc
 import pytest
@@ -20,11 +19,7 @@ from clusterd.api.handlers import METHODS
 from clusterd.api.remote_member import SERVED
 from clusterd.api.tls_client import TlsClient
 from clusterd.daemon.identity import load_identity
-from clusterd.daemon.membership.certificates import SIGN, CertificateManager
-from clusterd.daemon.membership.conversion import CONFIRM, CONVERT
-from clusterd.daemon.membership.destroy import DestroyProtocol
-from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers.dispatch import FORBIDDEN, PeerRpcDispatcher
+from clusterd.daemon.peers.dispatch import FORBIDDEN
 from clusterd.host.clock import wall_time
 from clusterd.model.membership import MemberKind
 from clusterd.net import tls
@@ -38,6 +33,7 @@ from clusterd.state.command import Command
 from clusterd.state.reply import Refusal
 from clusterd.wire import v1
 from clusterd.wire.frame import Hello, frame_to_bytes
+from clusterd.wire.peer_calls import CALLS, FILE_CONTENT, SIGN
 from clusterd.wire.v1.enrol_pb2 import JoinAnswer, JoinRequest
 from tests.compat.samples import example
 from tests.process.net_cluster import run
@@ -226,20 +222,17 @@ async def own_stream(voter, remote):
         remote.start()
 
 
-def test_every_peer_request_and_command_is_refused_on_its_stream(nodes, tmp_path):
+def test_every_peer_request_and_command_is_refused_on_its_stream(nodes):
     voter, remote = nodes
 
     async def scenario():
-        engine, paths = SimpleNamespace(), Paths(data=tmp_path)
-        certificates = CertificateManager(paths.keys, (), print)
-        prefixes = PeerRpcDispatcher(
-            engine, paths, certificates, DestroyProtocol(engine), print
-        ).prefixes
         async with own_stream(voter, remote) as (stream, replies):
-            for prefix in {*prefixes, CONVERT, CONFIRM} - {SIGN}:
+            for prefix in CALLS.keys() - {SIGN.prefix, FILE_CONTENT.prefix}:
                 assert await stream.request("n1", prefix, 10) == FORBIDDEN, prefix
             csr = tls.signing_request(load_credentials(remote.data / "tls").key, "n1")
-            signed = tls.certified_member(await stream.request("n1", SIGN + csr, 10))
+            signed = tls.certified_member(
+                await stream.request("n1", SIGN.prefix + csr, 10)
+            )
             assert (signed.name, signed.kind) == ("r1", MemberKind.REMOTE)
             for kind in typing.get_args(Command):
                 submit = Submit(request=kind.__name__, command=example(kind))

@@ -24,6 +24,7 @@ from clusterd.api.errors import (
 from clusterd.api.handlers.cluster import audit
 from clusterd.api.handlers.config import reload_agent_metadata
 from clusterd.api.old_cluster import probe_old_members
+from clusterd.api.peers import store_secret
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.registry import CHANGE_RESULT, Emit, MethodGroup
@@ -279,7 +280,7 @@ async def _commit(
 
 async def _set_secret(context: RequestContext, name: str, value: str | None) -> None:
     try:
-        missed = ", ".join(await context.backend.set_secret(name, value))
+        missed = ", ".join(await store_secret(context.backend, name, value))
     except OSError as error:
         missed = f"this node ({error.strerror})"
     if missed:

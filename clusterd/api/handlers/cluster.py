@@ -4,11 +4,7 @@ import asyncio
 from dataclasses import replace
 
 from clusterd.api.arguments import Arguments, known_member
-from clusterd.api.backend import (
-    BootstrapOptions,
-    ClusterMembership,
-    JoinOptions,
-)
+from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     RequestRefusedError,
@@ -21,6 +17,7 @@ from clusterd.api.errors import (
     waiting_error,
 )
 from clusterd.api.handlers.config import reload_agent_metadata
+from clusterd.api.peers import ask, collect_vitals, store_secret
 from clusterd.api.preconditions import (
     require_other_eligible_node,
     require_quorum_after_leave,
@@ -36,6 +33,7 @@ from clusterd.state.destroy import destroy_refusal
 from clusterd.state.formats import FORMAT, FORMAT_2
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
+from clusterd.wire.peer_calls import CAMPAIGN
 
 methods = MethodGroup("Cluster")
 
@@ -195,7 +193,7 @@ async def set_secret(context: RequestContext) -> Json:
     value = context.arguments.optional_text("value")
     warnings = check_secret(configuration, name, value, context.backend.now_wall())
     await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
-    missed = await context.await_change(context.backend.set_secret(name, value))
+    missed = await context.await_change(store_secret(context.backend, name, value))
     result: dict[str, Json] = {"name": name, "missed": [str(each) for each in missed]}
     if context.state().remotes:
         result["has_remotes"] = True
@@ -215,7 +213,7 @@ async def hand_over(context: RequestContext) -> Json:
     before = state.coordinator
     node = _choose_coordinator(context.arguments, state)
     await context.retry_until(
-        lambda: context.backend.transfer_leadership(node),
+        lambda: ask(context.backend, CAMPAIGN, node, ""),
         lambda state: state.coordinator == node,
         f"{node} did not become the coordinator (Raft leader)",
     )
@@ -304,7 +302,7 @@ async def _member_versions(context: RequestContext) -> dict[str, str]:
     """Return each member's version, or "" if it does not respond."""
     context.state()
     found = await context.await_read(
-        context.backend.collect_vitals(),
+        collect_vitals(context.backend),
         "the nodes did not report their clusterd versions",
     )
     return {str(e.node): e.vitals.version if e.vitals else "" for e in found}

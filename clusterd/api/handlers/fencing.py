@@ -7,6 +7,7 @@ from clusterd.api.arguments import Arguments, known_member, known_node
 from clusterd.api.change import Change, change_response, run_change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import no_quorum, not_safe, request_error, require_accepted
+from clusterd.api.peers import ask
 from clusterd.api.preconditions import require_quorum_without
 from clusterd.api.protocol import Exit, Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
@@ -42,6 +43,7 @@ from clusterd.state.fencing_documents import (
 from clusterd.state.membership import is_releasable
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import suspended_nodes
+from clusterd.wire.peer_calls import FENCE, fence_answer
 
 methods = MethodGroup("Fencing")
 
@@ -117,12 +119,13 @@ async def test_devices(context: RequestContext) -> Json:
     calls = () if is_dry else check_calls(registry, view, alive, f"test-{node}")
     results: dict[str, Answer] = {}
 
-    async def ask(device: ResourceName) -> None:
+    async def test(device: ResourceName) -> None:
         for call in calls:  # Only one node uses a device at a time.
             if call.device == device:
-                results[call.run] = await context.backend.call_fence_agent(call)
+                result = await ask(context.backend, FENCE, call.node, call)
+                results[call.run] = fence_answer(call, result)
 
-    tests = asyncio.gather(*(ask(each) for each in {e.device for e in calls}))
+    tests = asyncio.gather(*(test(each) for each in {e.device for e in calls}))
     await context.await_read(tests, "not every fence device responded")
     document: FencingTestDocument = {
         "target": _target_document(view, state),

@@ -18,6 +18,7 @@ from clusterd.api.errors import (
 )
 from clusterd.api.file_checks import stamps_by_node
 from clusterd.api.handlers.config import reload_agent_metadata
+from clusterd.api.peers import inspect_files
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.registry import MethodGroup
@@ -258,7 +259,7 @@ async def _reload_metadata(context: RequestContext, name: str) -> list[str]:
     ):
         return []
     query = FileQuery(stamps={name: file.stamp}, seconds=1.0)
-    await context.backend.inspect_files({context.backend.live().node: query})
+    await inspect_files(context.backend, {context.backend.live().node: query})
     # The request ID belongs to the file's command.
     own = replace(context, request=replace(context.request, args={}))
     try:
@@ -294,7 +295,7 @@ async def _node_reports(
         for each in members
         if each.state is MemberState.ONLINE
     }
-    found = {each.node: each for each in await context.backend.inspect_files(queries)}
+    found = {each.node: each for each in await inspect_files(context.backend, queries)}
     answers: list[FileNodeDocument] = []
     for member in members:
         state, detail = "offline", ""

@@ -3,15 +3,18 @@
 They query each instance and set the state of its backend servers.
 """
 
-from dataclasses import asdict
+from dataclasses import asdict, replace
 
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import request_error, usage_error
 from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup
+from clusterd.model.membership import MemberState
+from clusterd.model.names import history_name
 from clusterd.model.user import Role
-from clusterd.state.haproxy_reports import Balancer
+from clusterd.state.haproxy_reports import Balancer, running_balancers
 from clusterd.state.resource_state import parts_of
+from clusterd.wire.peer_calls import BALANCERS, Failure, Wanted
 
 methods = MethodGroup("HAProxy resources with a hand-written haproxy.cfg")
 
@@ -67,5 +70,23 @@ async def _query_balancers(
         text = f"{resource} is part of load balancer {owner}"
         raise request_error("E-BALANCER", text, f"clusterctl lb show {owner}")
     parts = tuple(each for each in parts if each not in declared)
-    query = context.backend.balancers(parts, server, state)
-    return await context.await_read(query, "no load balancer responded")
+    running = {
+        each.name: [*running_balancers(known, each.name, parts)]
+        for each in known.members
+        if each.state is MemberState.ONLINE
+    }
+    query = Wanted(resources=parts, server=server, state=state)
+    requests = {node: query for node, started in running.items() if started}
+    found = await context.await_read(
+        context.backend.gather(BALANCERS, requests), "no load balancer responded"
+    )
+    balancers: list[Balancer] = []
+    for node, result in found.by_node.items():
+        if isinstance(result, Failure):
+            lost = (history_name(each.instance) for each in running[node])
+            balancers += (
+                Balancer(node=node, resource=e, trouble=result.text) for e in lost
+            )
+        else:
+            balancers += (replace(each, node=node) for each in result)
+    return tuple(balancers)

@@ -16,6 +16,7 @@ from clusterd.api.context import RequestContext
 from clusterd.api.drain_targets import DrainTarget, drain_target, known_balancer
 from clusterd.api.errors import request_error
 from clusterd.api.load_balancer_view import balancer_document, summary_of
+from clusterd.api.peers import proxy_statistics
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import MethodGroup, Web
@@ -91,7 +92,7 @@ async def _describe(
     found = dict.fromkeys(nodes, late)
 
     async def ask(node: NodeName) -> None:
-        found[node] = await context.backend.proxy_statistics(node, balancer.name)
+        found[node] = await proxy_statistics(context.backend, node, balancer.name)
 
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):

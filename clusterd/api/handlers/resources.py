@@ -16,6 +16,7 @@ from clusterd.api.errors import (
     request_error,
     usage_error,
 )
+from clusterd.api.peers import ask
 from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import MethodGroup, Web
 from clusterd.api.resource_settings import effective_settings
@@ -46,6 +47,7 @@ from clusterd.state.restart import can_reload
 from clusterd.views.load_balancers import describe_wait
 from clusterd.views.relations import relation_documents
 from clusterd.views.resources import resource_document
+from clusterd.wire.peer_calls import KILL_AGENT
 
 methods = MethodGroup("Resources")
 
@@ -489,7 +491,7 @@ async def cancel_operations(context: RequestContext) -> Json:
 
     async def end() -> None:
         for each in left(context.state()):
-            await context.backend.kill_agent(each.node, each.operation_id)
+            await ask(context.backend, KILL_AGENT, each.node, each.operation_id)
 
     await context.retry_until(
         end,

@@ -4,6 +4,7 @@ They are served from the local replica, so they also work without quorum.
 """
 
 import asyncio
+import json
 from dataclasses import asdict, replace
 from typing import cast
 
@@ -12,12 +13,14 @@ from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.context import RequestContext
 from clusterd.api.file_checks import check_files
 from clusterd.api.old_cluster import old_cluster_checks
+from clusterd.api.peers import ask_members, collect_builds, collect_vitals
 from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.api.registry import Emit, MethodGroup, Web
 from clusterd.api.state_parts import join_state, scheduler_state, split_state
 from clusterd.api.status_reader import STEP_PAUSE, read_status
 from clusterd.host.build import LOADED_BUILD
+from clusterd.model.membership import MemberState
 from clusterd.model.user import Role
 from clusterd.state.builds import build_checks
 from clusterd.state.resource_state import all_names
@@ -27,6 +30,7 @@ from clusterd.views.health import (
     waiting_health_document,
 )
 from clusterd.views.status import history_since
+from clusterd.wire.peer_calls import FACTS, USAGE, Failure
 
 methods = MethodGroup("Status")
 
@@ -144,7 +148,7 @@ async def check_health(context: RequestContext) -> Json:
         return cast("Json", document)
     backend = context.backend
     found, builds = await context.await_read(
-        asyncio.gather(backend.collect_vitals(), backend.builds(())),
+        asyncio.gather(collect_vitals(backend), collect_builds(backend)),
         "the health checks did not finish",
     )
     document = health_document(backend.state(), found, backend.live().timing)
@@ -177,14 +181,16 @@ async def get_usage(context: RequestContext) -> Json:
     With `nodes`, other remote members are not asked. Those that do not respond within
     half a second are left out.
     """
-    context.state()
-    is_limited = "nodes" in context.request.args
-    remotes = frozenset(context.arguments.texts("nodes")) if is_limited else None
+    full_members = [each.name for each in context.state().full_members]
+    only = None
+    if "nodes" in context.request.args and context.backend.remote_name() is None:
+        only = {*full_members, *context.arguments.texts("nodes")}
     found = await context.await_read(
-        context.backend.usage(remotes),
+        ask_members(context.backend, USAGE, None, only),
         "the nodes did not report the resources' CPU and memory usage",
     )
-    return {"usage": [asdict(each) for each in found]}
+    usage = (replace(e, node=node) for node, own in found.results.items() for e in own)
+    return {"usage": [asdict(each) for each in usage]}
 
 
 @methods.request("facts", Role.ADMIN, result="machines")
@@ -193,8 +199,18 @@ async def collect_facts(context: RequestContext) -> Json:
 
     `machines` maps node names to file names to text. It contains no secrets.
     """
-    context.state()
+    # Remote members are left out, because there may be a thousand; each reports itself.
+    members = () if context.backend.remote_name() else context.state().full_members
+    nodes = [each.name for each in members if each.state is not MemberState.OFFLINE]
+    requests = dict.fromkeys((context.backend.live().node, *nodes))
     found = await context.await_read(
-        context.backend.facts(), "the nodes did not send their diagnostic data"
+        context.backend.gather(FACTS, requests),
+        "the nodes did not send their diagnostic data",
     )
-    return {"machines": cast("Json", found)}
+    machines: dict[str, Json] = {
+        node: {"error.txt": f"{node} did not respond: {facts.text}\n"}
+        if isinstance(facts, Failure)
+        else json.loads(facts)
+        for node, facts in found.by_node.items()
+    }
+    return {"machines": machines}

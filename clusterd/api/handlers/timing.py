@@ -6,6 +6,7 @@ from dataclasses import replace
 from clusterd.api.change import Change, commit_change, run_change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import not_safe, usage_error
+from clusterd.api.peers import collect_vitals
 from clusterd.api.protocol import Json
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
 from clusterd.model.membership import MemberState
@@ -71,7 +72,7 @@ async def set_timing(context: RequestContext) -> Json:
     if new.needs_realtime:
         context.require_quorum()
         found = await context.await_read(
-            context.backend.collect_vitals(), "the nodes did not report their health"
+            collect_vitals(context.backend), "the nodes did not report their health"
         )
         warnings += _unmet_requirements(new, state, found)
         if warnings and new.is_strict:

@@ -18,6 +18,7 @@ from clusterd.daemon.engine.runtime import Runtime
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.membership.address_overrides import AddressOverrides
 from clusterd.daemon.paths import Paths
+from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.daemon.reload.helpers import HelperReloader
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached, RunnerLost
@@ -103,6 +104,7 @@ class BaseEngine(ABC, Generic[M_co]):
         )
         self._agent_calls = AgentCalls(instance, self._runner.perform)
         self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
+        self.calls = PeerDispatcher(self, log)
         self.overrides = AddressOverrides(paths.address_overrides)
         self.logged_addresses: Mapping[NodeName, str] = {}
         """The members to connect to, with their addresses in the replicated state."""
@@ -140,6 +142,14 @@ class BaseEngine(ABC, Generic[M_co]):
     @abstractmethod
     def links(self) -> list[LinkStatistics]:
         """Return the state of the links that this node dials."""
+
+    @abstractmethod
+    async def request(self, node: NodeName, body: bytes, seconds: float) -> bytes:
+        """Send the bytes of a request, for `calls`. Raises PeerUnreachableError."""
+
+    def has_leader(self) -> bool:
+        """Return whether this node knows a leader."""
+        return self.machine.facts(boot_time()).leader is not None
 
     def addresses(self) -> dict[NodeName, str]:
         """Return `logged_addresses` with this node's overrides."""
@@ -226,7 +236,7 @@ class BaseEngine(ABC, Generic[M_co]):
             return recorded
         # A leader outranks the report: the peer may have split off by `recover`.
         reporter = self._removal_reporter
-        if reporter is not None and self.machine.facts(boot_time()).leader is None:
+        if reporter is not None and not self.has_leader():
             return f"reported by {reporter}"
         return ""
 

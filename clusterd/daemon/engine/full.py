@@ -3,7 +3,7 @@
 `Engine` connects them to the node's I/O-free logic, `NodeMachine`.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import replace
 
 from clusterd.daemon.engine.agent_metadata import MetadataCache
@@ -55,9 +55,7 @@ from clusterd.state.reply import Accepted, Reply
 class Engine(BaseEngine[NodeMachine]):
     """All components that run while this node is a full member or a witness.
 
-    `on_stop` is called once if the node cannot continue. `serve_peer` handles peer
-    requests other than Raft and heartbeat messages, and `serve_remote` those of remote
-    members.
+    `on_stop` is called once if the node cannot continue.
     """
 
     def __init__(
@@ -66,8 +64,6 @@ class Engine(BaseEngine[NodeMachine]):
         identity: NodeIdentity,
         log: Callable[[Note], None],
         on_stop: Callable[[Stop], None],
-        serve_peer: Callable[[NodeName, bytes], Awaitable[bytes]],
-        serve_remote: Callable[[NodeName, bytes], Awaitable[bytes]],
         links: tuple[str, ...],
     ) -> None:
         """Open the log and connect the components; `start` listens on `links`.
@@ -98,7 +94,7 @@ class Engine(BaseEngine[NodeMachine]):
             on_removed=self._on_removed,
             on_raft=self._on_raft,
             on_link=self._on_link,
-            on_request=serve_peer,
+            on_request=self.calls.serve,
             log=log,
             wall=wall_time,
             heartbeat=timing.heartbeat,
@@ -106,7 +102,7 @@ class Engine(BaseEngine[NodeMachine]):
             remotes=RemoteHandlers(
                 standing=self._remote_standing,
                 on_message=self._on_remote,
-                on_request=serve_remote,
+                on_request=self.calls.serve_remote,
                 read_secret=self._read_secret,
             ),
         )
@@ -119,7 +115,7 @@ class Engine(BaseEngine[NodeMachine]):
         self.agents = MetadataCache(paths.agents, self._agent_calls)
         self.fencing = FenceCalls(
             identity.name,
-            self.network,
+            self.calls,
             self._agent_calls,
             self.agents.read_usable,
             self._feed,

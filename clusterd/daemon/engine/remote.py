@@ -4,17 +4,18 @@
 listening port.
 """
 
-from collections.abc import Awaitable, Callable, Mapping
+import asyncio
+import secrets
+from collections.abc import Callable, Mapping
 
 from clusterd.daemon.engine.base import BaseEngine
 from clusterd.daemon.engine.effect_dispatch import LocalEffect
-from clusterd.daemon.engine.file_download import download
 from clusterd.daemon.engine.remote_storage import load_view, mirror_secrets, store_view
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.paths import Paths
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.host.storage_errors import is_disk_full, to_storage_error
-from clusterd.model.managed_file import ManagedFile
+from clusterd.model.managed_file import ManagedFile, digest_of
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.net.certificate_files import load_credentials
@@ -26,7 +27,10 @@ from clusterd.node.inputs import VoterLinkChanged, VoterReceived
 from clusterd.node.remote.machine import RemoteMachine
 from clusterd.safety.timing import parse_timing, remote_timing
 from clusterd.state.replicated import Replicated
+from clusterd.wire.peer_calls import FILE_CONTENT
 from clusterd.wire.remote_frame import ViewDelivery
+
+DOWNLOAD_RETRY_INTERVAL = 0.5
 
 
 class RemoteEngine(BaseEngine[RemoteMachine]):
@@ -38,7 +42,6 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         identity: NodeIdentity,
         log: Callable[[Note], None],
         on_stop: Callable[[Stop], None],
-        serve_voter: Callable[[NodeName, bytes], Awaitable[bytes]],
     ) -> None:
         """Load the stored view and connect the components. Raises CertificateError."""
         timing = remote_timing(parse_timing(identity.timing))
@@ -56,7 +59,7 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         handlers = VoterHandlers(
             on_message=self._on_message,
             on_connection=self._on_connection,
-            on_request=serve_voter,
+            on_request=self.calls.serve,
         )
         self.network = RemoteClient(local, handlers)
         self._secret_values: Mapping[str, str | None] = {}
@@ -90,8 +93,20 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         """Return the state of the stream to each voter."""
         return self.network.links()
 
+    async def request(self, node: NodeName, body: bytes, seconds: float) -> bytes:
+        """Send a request to a voter. Raises PeerUnreachableError."""
+        return await self.network.request(node, body, seconds)
+
     async def _download(self, file: ManagedFile) -> bytes:
-        return await download(self.network, file, lambda: file in self.state().files)
+        """Ask the voters until one has this version; the view has only its digest."""
+        while file in self.state().files:
+            voters = self.network.connected
+            for voter in secrets.SystemRandom().sample(voters, len(voters)):
+                found = await self.calls.call(FILE_CONTENT, voter, file.name)
+                if isinstance(found, bytes) and digest_of(found) == file.current.digest:
+                    return found
+            await asyncio.sleep(DOWNLOAD_RETRY_INTERVAL)
+        raise OSError("it was replaced before a voter sent it")
 
     def apply_addresses(self) -> None:
         """Connect to the voters at their current `addresses`."""

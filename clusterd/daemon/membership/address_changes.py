@@ -21,21 +21,17 @@ from clusterd.daemon.membership.advertised_address import (
     reject_loopback_names,
 )
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers.peer_commands import DONE
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.addresses import complete_address, links_of
-from clusterd.net.errors import NetworkError, PeerUnreachableError
+from clusterd.net.errors import NetworkError
 from clusterd.state.command import SetAddress
+from clusterd.wire.peer_calls import ANNOUNCE_ADDRESS, Cause, Failure
 
-ANNOUNCE = b"address:"
-"""Followed by the sender's address."""
 INTERVAL = 1.0
 """Seconds between checks for a new address, on this machine and in the log."""
-_ANNOUNCE_TIMEOUT = 2.0
 _COMMIT_TIMEOUT = 3.0
-_ADDRESS_BYTES = 2048
 
 
 async def check_addresses(
@@ -103,12 +99,9 @@ class AddressFollower:
                 self._failure = str(error)
             await asyncio.sleep(INTERVAL)
 
-    def _has_leader(self) -> bool:
-        return self._engine.machine.facts(boot_time()).leader is not None
-
     async def _step(self) -> None:
         engine, name = self._engine, self._engine.identity.name
-        logged = engine.logged_addresses if self._has_leader() else None
+        logged = engine.logged_addresses if engine.has_leader() else None
         # A log that is still catching up passes through earlier addresses.
         self._is_current = logged is not None and logged == self._seen
         self._seen = logged
@@ -148,20 +141,19 @@ class ListeningAddressFollower(AddressFollower):
         self._tried: tuple[str, ...] = ()
         self._announced: dict[NodeName, tuple[str, int]] = {}
 
-    async def serve_announcement(self, sender: NodeName, request: bytes) -> bytes:
+    async def serve_announcement(self, sender: NodeName, stated: str) -> Failure | None:
         """Use the address that a peer states for itself."""
         engine = self._member
-        text = request.removeprefix(ANNOUNCE)[:_ADDRESS_BYTES].decode(errors="replace")
         try:
-            address = complete_address(text)
+            address = complete_address(stated)
             if engine.addresses().get(sender, address) != address:
                 engine.overrides.update({sender: address}, engine.logged_addresses, "")
                 engine.apply_addresses()
                 text = f"{sender} reports that its address is {address}"
                 self._log(Note(name="address", level=Level.NOTICE, text=text))
         except (OSError, NetworkError) as error:
-            return str(error).encode()
-        return DONE
+            return Failure(str(error))
+        return None
 
     async def _step(self) -> None:
         await super()._step()
@@ -182,7 +174,7 @@ class ListeningAddressFollower(AddressFollower):
             connected = {each.peer for each in engine.links() if each.is_connected}
             await asyncio.gather(*map(self._announce, connected))
         logged = engine.logged_addresses.get(name)
-        if override and override.address != logged and self._has_leader():
+        if override and override.address != logged and engine.has_leader():
             change = SetAddress(
                 node=name,
                 address=override.address,
@@ -200,6 +192,6 @@ class ListeningAddressFollower(AddressFollower):
             news := (address, engine.state().term)
         ):
             return
-        with contextlib.suppress(PeerUnreachableError):
-            await engine.request(peer, ANNOUNCE + address.encode(), _ANNOUNCE_TIMEOUT)
+        failure = await engine.calls.call(ANNOUNCE_ADDRESS, peer, address)
+        if failure is None or failure.cause is not Cause.UNREACHABLE:
             self._announced[peer] = news

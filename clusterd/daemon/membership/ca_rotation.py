@@ -1,34 +1,24 @@
 """Drive a CA rotation through its stages on all members; see `certificates`."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 
 from clusterd.api.backend import Rotation
 from clusterd.api.errors import RequestRefusedError, request_error
 from clusterd.daemon.engine.full import Engine
-from clusterd.daemon.membership.certificates import (
-    DONE,
-    PREFIX,
-    STAGE_TIMEOUT,
-    CertificateManager,
-    Exchange,
-    Stage,
-)
+from clusterd.daemon.membership.certificates import CertificateManager
 from clusterd.host.clock import wall_time
-from clusterd.model.membership import Member, MemberState
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.net import tls
-from clusterd.net.errors import PeerUnreachableError
 from clusterd.state.enrolment import may_hold_ca_key
-from clusterd.wire.codec import encode
+from clusterd.wire.peer_calls import ROTATE_CA, Callers, Exchange, PeerCall, Stage
 
 _CONCURRENT_REQUESTS = 32
 """Each remote member asks for a signature, and this node must keep its heartbeats."""
 _ERRORS_SHOWN = 5
-_ERROR_LENGTH = 200
-
-_Request = Callable[[NodeName, bytes, float], Awaitable[bytes]]
+_ON_FULL_MEMBERS = replace(ROTATE_CA, on_remote=Callers.NOBODY)
+"""The CA key must not reach a member that is converted during the rotation."""
 
 
 class CaRotation:
@@ -80,18 +70,14 @@ class CaRotation:
         key = self._authority.key.decode() if stage is Stage.SHOW else ""
         with_key = replace(plain, key=key)
 
-        async def run(
-            members: Iterable[Member], exchange: Exchange
-        ) -> dict[NodeName, str]:
-            names = [each.name for each in members]
-            return await _request_stage(engine.network.request, names, exchange)
-
-        errors = await run((e for e in peers if may_hold_ca_key(e, state)), with_key)
+        holders = [each.name for each in peers if may_hold_ca_key(each, state)]
+        errors = await self._request(_ON_FULL_MEMBERS, holders, with_key)
         own = engine.identity.name
         if refusal := await self._local.run_stage(own, with_key):
             errors = {own: refusal, **errors}
         # Witnesses come last: this node signs their certificates with the new key.
-        errors |= await run((e for e in peers if not may_hold_ca_key(e, state)), plain)
+        witnesses = [each.name for each in peers if each.name not in holders]
+        errors |= await self._request(_ON_FULL_MEMBERS, witnesses, plain)
         if errors:
             hint = (
                 "retry when all members respond; to remove a dead member: clusterctl"
@@ -100,9 +86,15 @@ class CaRotation:
             raise _rotation_error(stage, errors, hint)
 
     async def _run_on_remotes(self, stage: Stage) -> None:
-        request, exchange = self._engine.remotes.request, self._exchange(stage)
-        errors = await _request_stage(request, sorted(self._remotes), exchange)
-        self._leave_out(stage, errors)
+        nodes, exchange = sorted(self._remotes), self._exchange(stage)
+        self._leave_out(stage, await self._request(ROTATE_CA, nodes, exchange))
+
+    async def _request(
+        self, call: PeerCall[Exchange, None], nodes: list[NodeName], exchange: Exchange
+    ) -> dict[NodeName, str]:
+        """Run one stage on these nodes; return the error of each one that failed."""
+        requests, calls = dict.fromkeys(nodes, exchange), self._engine.calls
+        return (await calls.gather(call, requests, _CONCURRENT_REQUESTS)).failures
 
     def _leave_out(self, stage: Stage, errors: Mapping[NodeName, str]) -> None:
         """Continue without these remote members, unless that cuts off an online one."""
@@ -119,28 +111,6 @@ class CaRotation:
             )
             raise _rotation_error(stage, online, hint)
         self._remotes -= errors.keys()
-
-
-async def _request_stage(
-    request: _Request, nodes: list[NodeName], exchange: Exchange
-) -> dict[NodeName, str]:
-    """Run one stage on these nodes; return the error of each one that failed."""
-    body = PREFIX + encode(exchange, Exchange)
-    slots = asyncio.Semaphore(_CONCURRENT_REQUESTS)
-
-    async def ask(node: NodeName) -> str:
-        async with slots:
-            try:
-                response = await request(node, body, STAGE_TIMEOUT)
-            except PeerUnreachableError as error:
-                return error.cause
-        if response == b"{}":
-            return "that node's clusterd version does not support CA rotation"
-        text = response[:_ERROR_LENGTH].decode(errors="replace")
-        return "" if response == DONE else " ".join(text.split()) or "empty response"
-
-    results = await asyncio.gather(*map(ask, nodes))
-    return {node: error for node, error in zip(nodes, results, strict=True) if error}
 
 
 def _rotation_error(

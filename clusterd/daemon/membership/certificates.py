@@ -15,12 +15,11 @@ Members trust each other throughout, and an interrupted rotation can be repeated
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import timedelta
-from enum import Enum
 from pathlib import Path
-from typing import Protocol
 
+from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
@@ -44,33 +43,16 @@ from clusterd.net.certificate_files import (
 from clusterd.net.errors import CertificateError, NetworkError
 from clusterd.state.enrolment import may_hold_ca_key
 from clusterd.state.replicated import Replicated
-from clusterd.wire.codec import decode
+from clusterd.wire.peer_calls import SIGN, Exchange, Failure, Stage
 
-PREFIX = b"keys:"
-SIGN = b"sign:"
-"""Followed by a PEM signing request. The response is a certificate or an error text."""
-DONE = b"done"
-STAGE_TIMEOUT = 5.0
-"""Seconds allowed for each member to complete a stage."""
 ROTATION_LOCKOUT = 30.0
 """Seconds during which a second rotation is refused, counted from the last stage."""
 RENEWAL_CHECK_INTERVAL = 86_400.0
 RENEWAL_RETRY_INTERVAL = 1.0
 """Seconds; it doubles with each failure, up to an hour."""
 _RETRY_INTERVAL_MAX = 3600.0
-_SIGNING_TIMEOUT = 4.0
 RENEW_BEFORE = tls.NODE_CERTIFICATE_LIFETIME / 2
 _ALWAYS = 2 * tls.NODE_CERTIFICATE_LIFETIME
-
-
-class Stage(Enum):
-    """A stage of the CA rotation; see the module docstring."""
-
-    BELIEVE = "believe"
-    SHOW = "show"
-    MEET = "meet"
-    FORGET = "forget"
-
 
 _STAGE_ACTIONS = {
     Stage.BELIEVE: "trusted the new CA",
@@ -78,18 +60,6 @@ _STAGE_ACTIONS = {
     Stage.MEET: "reconnected to all peers",
     Stage.FORGET: "stopped trusting the old CA",
 }
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Exchange:
-    """The peer request for one rotation stage, with the new CA as PEM.
-
-    `key` is set only for SHOW, and only for a member that may hold it.
-    """
-
-    stage: Stage
-    certificate: str
-    key: str
 
 
 def sign_for(
@@ -104,13 +74,6 @@ def sign_for(
     return tls.issue_restricted_certificate(authority, request, subject, wall_time())
 
 
-class Signers(Protocol):
-    """The connections over which a node without the CA key reaches one that has it."""
-
-    async def request(self, to: NodeName, body: bytes, seconds: float, /) -> bytes:
-        """Send a request and return the response. Raises PeerUnreachableError."""
-
-
 class CertificateManager:
     """Manages this node's certificate and trusted CAs, on disk and in use."""
 
@@ -122,7 +85,7 @@ class CertificateManager:
         self._log = log
         self._addresses = addresses
         self._listeners: tuple[Callable[[tls.Credentials], None], ...] = ()
-        self._network: Signers | None = None
+        self._calls: PeerDispatcher | None = None
         self._reconnect: Callable[[], Awaitable[None]] | None = None
         self._rotation = ("", 0.0)
         self._changing = asyncio.Lock()
@@ -130,11 +93,11 @@ class CertificateManager:
     def subscribe(
         self,
         *listeners: Callable[[tls.Credentials], None],
-        network: Signers,
+        calls: PeerDispatcher,
         reconnect: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         """Register callbacks for new credentials, and one to reconnect to peers."""
-        self._listeners, self._network, self._reconnect = listeners, network, reconnect
+        self._listeners, self._calls, self._reconnect = listeners, calls, reconnect
 
     async def renew_periodically(self, state: Callable[[], Replicated]) -> None:
         """Renew the certificate whenever it is due, until cancelled."""
@@ -194,43 +157,42 @@ class CertificateManager:
 
     async def _install_signed(self, signer: NodeName, ca: bytes) -> None:
         """Install a certificate that `signer` issues with `ca`. Raises NetworkError."""
-        assert self._network is not None, "set by `subscribe`"
+        assert self._calls is not None, "set by `subscribe`"
         old = load_credentials(self._directory)
         name = tls.common_name(old.certificate)
-        request = SIGN + tls.signing_request(old.key, name)
-        response = await self._network.request(signer, request, _SIGNING_TIMEOUT)
-        if not response.startswith(b"-----BEGIN"):
-            reason = response.decode(errors="replace")
-            raise CertificateError(f"{signer} did not sign the certificate: {reason}")
-        new = replace(add_trusted_ca(old, ca), certificate=response)
+        signed = await self._calls.call(
+            SIGN, signer, tls.signing_request(old.key, name)
+        )
+        if isinstance(signed, Failure):
+            text = f"{signer} did not sign the certificate: {signed.text}"
+            raise CertificateError(text)
+        new = replace(add_trusted_ca(old, ca), certificate=signed)
         check_credentials(trust_only_ca(new, ca), name, wall_time())
         self._install(new)
 
     async def serve_signing(
         self, state: Replicated, sender: NodeName, request: bytes
-    ) -> bytes:
+    ) -> bytes | Failure:
         """Sign a certificate for the sender's own name, kind and ID."""
         member = state.member(sender)
         if member is None or may_hold_ca_key(member, state):
-            return b"only witnesses and remote members have their certificates signed"
+            text = "only witnesses and remote members have their certificates signed"
+            return Failure(text)
         if not has_ca_key(self._directory):
-            return b"it has no CA key"
+            return Failure("it has no CA key")
         try:
-            return sign_for(
-                member, request.removeprefix(SIGN), load_ca(self._directory)
-            )
+            return sign_for(member, request, load_ca(self._directory))
         except CertificateError as error:
-            return error.text.encode()
+            return Failure(error.text)
 
-    async def serve(self, sender: NodeName, request: bytes) -> bytes:
-        """Run a stage for a peer; return DONE or an error message."""
-        exchange = decode(Exchange, request.removeprefix(PREFIX))
-        refusal = await self.run_stage(sender, exchange)
-        if not refusal:
-            done = _STAGE_ACTIONS[exchange.stage]
-            text = f"CA rotation: {done} at the request of {sender}"
-            self._log(Note(name="audit", level=Level.NOTICE, text=text))
-        return refusal.encode() or DONE
+    async def serve_stage(self, sender: NodeName, exchange: Exchange) -> Failure | None:
+        """Run a stage for a peer."""
+        if refusal := await self.run_stage(sender, exchange):
+            return Failure(refusal)
+        done = _STAGE_ACTIONS[exchange.stage]
+        text = f"CA rotation: {done} at the request of {sender}"
+        self._log(Note(name="audit", level=Level.NOTICE, text=text))
+        return None
 
     async def run_stage(self, driver: NodeName, exchange: Exchange) -> str:
         """Run one stage of the rotation that `driver` runs; return an error, or ""."""

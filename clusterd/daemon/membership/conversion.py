@@ -6,25 +6,17 @@ engine as a remote member. Its runner, guard and resources keep running.
 """
 
 import asyncio
-import contextlib
 
 from clusterd.api.backend import TokenOptions
 from clusterd.api.errors import request_error
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.membership.enrolment import issue_token
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers.peer_commands import DONE
 from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
-from clusterd.net.errors import PeerUnreachableError
-
-CONVERT = b"convert "
-"""Peer request, followed by the token. It is answered before the conversion begins."""
-CONFIRM = b"converted"
-"""Request to a remote member, which confirms once it has received its view."""
+from clusterd.wire.peer_calls import CONVERT, CONVERTED
 
 TIMEOUT = 30.0
-_REQUEST_TIMEOUT = 5.0
 _POLL_INTERVAL = 0.1
 
 
@@ -33,18 +25,15 @@ async def convert(engine: Engine, paths: Paths, node: NodeName, author: str) -> 
     options = TokenOptions(
         valid_for=2 * TIMEOUT, author=author, kind=MemberKind.REMOTE, converts=node
     )
-    request = CONVERT + (await issue_token(engine, paths, options)).text.encode()
-    try:
-        response = await engine.network.request(node, request, _REQUEST_TIMEOUT)
-    except PeerUnreachableError as error:
-        response = error.cause.encode()
+    token = await issue_token(engine, paths, options)
+    failure = await engine.calls.call(CONVERT, node, token.text)
     # A node that is quick to convert closes the connection before it responds.
-    if response != DONE and not _is_remote(engine, node):
-        text = f"cannot convert {node}: {response.decode(errors='replace')}"
+    if failure is not None and not _is_remote(engine, node):
+        text = f"cannot convert {node}: {failure.text}"
         raise request_error("E-JOIN", text, "clusterctl cluster health")
     try:
         async with asyncio.timeout(TIMEOUT):
-            while not await _has_confirmed(engine, node):  # noqa: ASYNC110
+            while await engine.calls.call(CONVERTED, node, None) is not None:  # noqa: ASYNC110
                 await asyncio.sleep(_POLL_INTERVAL)
     except TimeoutError:
         text = f"{node} did not confirm its conversion within {TIMEOUT:.0f} s"
@@ -60,9 +49,3 @@ async def convert(engine: Engine, paths: Paths, node: NodeName, author: str) -> 
 def _is_remote(engine: Engine, node: NodeName) -> bool:
     member = engine.state().member(node)
     return member is not None and member.is_remote
-
-
-async def _has_confirmed(engine: Engine, node: NodeName) -> bool:
-    with contextlib.suppress(PeerUnreachableError):
-        return await engine.remotes.request(node, CONFIRM, _REQUEST_TIMEOUT) == DONE
-    return False

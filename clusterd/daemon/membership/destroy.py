@@ -11,7 +11,6 @@ import asyncio
 import contextlib
 
 from clusterd.daemon.engine.full import Engine
-from clusterd.daemon.peers import peer_commands
 from clusterd.host.clock import wall_time
 from clusterd.model.names import NodeName
 from clusterd.state.command import Destroy
@@ -19,11 +18,8 @@ from clusterd.state.destroy import destroy_refusal, requester
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused
+from clusterd.wire.peer_calls import DESTROYED, LEGACY_DESTROY, Failure
 
-APPLIED = b"destroyed"
-"""Peer request: the sender has applied `Destroy`. Returns once the receiver has."""
-APPLY_TIMEOUT = 2.0
-"""Seconds for which a member waits for the others to apply `Destroy`."""
 _AUTHOR_MAX = 100
 
 
@@ -42,8 +38,8 @@ class DestroyProtocol:
         """Destroy the cluster; `wait` returns afterwards unless this is refused."""
         engine, own = self._engine, self._engine.identity.name
         if engine.state().format < FORMAT_2:
-            request = peer_commands.LEGACY_DESTROY + b" " + author.encode()
-            missed = await peer_commands.broadcast(engine, request)
+            others = {each.name: author for each in engine.peers()}
+            missed = tuple((await engine.calls.gather(LEGACY_DESTROY, others)).failures)
             self._set_legacy_result(requester(author, own), missed)
             return None
         reply = await engine.propose(Destroy(node=own, author=author, wall=wall_time()))
@@ -66,35 +62,33 @@ class DestroyProtocol:
         if self._legacy_result.done():
             return self._legacy_result.result()
         logged.result()  # A failed wait must not be taken for a committed `Destroy`.
-        silent, remotes = await asyncio.gather(
-            peer_commands.broadcast(self._engine, APPLIED, APPLY_TIMEOUT),
-            peer_commands.broadcast_to_remotes(self._engine, APPLIED, APPLY_TIMEOUT),
-        )
+        engine = self._engine
+        others = (each.name for each in (*engine.peers(), *engine.state().remotes))
+        silent = (await engine.calls.gather(DESTROYED, dict.fromkeys(others))).failures
         # A member that sent its own confirmation may have shut down since.
         missed = tuple(each for each in silent if each not in self._confirmed)
-        return self._engine.state().destroyed_by, missed + remotes
+        return engine.state().destroyed_by, missed
 
-    async def serve_applied(self, sender: NodeName) -> bytes:
-        """Serve `APPLIED`. A node deletes data only on the basis of its own log."""
+    async def serve_applied(self, sender: NodeName) -> None:
+        """Serve DESTROYED. A node deletes data only on the basis of its own log."""
         self._confirmed.add(sender)
         await self._engine.wait_until(_is_destroyed)
-        return peer_commands.DONE
 
-    async def serve_legacy_destroy(self, sender: NodeName, request: bytes) -> bytes:
+    async def serve_legacy_destroy(
+        self, sender: NodeName, author: str
+    ) -> Failure | None:
         """Serve the peer request that replaces the log command before format 2."""
         if self._engine.state().format >= FORMAT_2:
-            return b"this cluster can be destroyed only through its log"
+            return Failure("this cluster can be destroyed only through its log")
         # The sender may have applied the last stop a moment before this node.
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(peer_commands.PEER_TIMEOUT / 2):
+            async with asyncio.timeout(LEGACY_DESTROY.seconds(author) / 2):
                 await self._engine.wait_until(lambda s: destroy_refusal(s) is None)
         refused = destroy_refusal(self._engine.state())
         if refused is not None:
-            return refused.text.encode()
-        payload = request.removeprefix(peer_commands.LEGACY_DESTROY)
-        author = payload.decode(errors="replace").strip()
+            return Failure(refused.text)
         self._set_legacy_result(requester(author[:_AUTHOR_MAX], sender), ())
-        return peer_commands.DONE
+        return None
 
     def _set_legacy_result(self, origin: str, missed: tuple[NodeName, ...]) -> None:
         if not self._legacy_result.done():

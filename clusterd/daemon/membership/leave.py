@@ -5,7 +5,6 @@ import contextlib
 
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
-from clusterd.daemon.peers import peer_commands
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.activity import may_be_active
 from clusterd.model.membership import MemberState
@@ -15,6 +14,7 @@ from clusterd.state.command import RemoveMember, SetHold
 from clusterd.state.membership import check_remaining_voters
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused, Reply
+from clusterd.wire.peer_calls import CAMPAIGN
 
 POLL_INTERVAL = 0.05
 TRANSFER_TIMEOUT = 0.3
@@ -78,7 +78,7 @@ async def step_down(engine: Engine) -> None:
         return
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(TRANSFER_TIMEOUT):
-            await peer_commands.send(engine, candidates[0], peer_commands.CAMPAIGN)
+            await engine.calls.call(CAMPAIGN, candidates[0], "")
             await engine.wait_until(lambda state: state.coordinator != own)
 
 

@@ -37,7 +37,6 @@ from clusterd.daemon.engine.retry_trigger import trigger_retries
 from clusterd.daemon.identity import NodeIdentity, load_identity, save_identity
 from clusterd.daemon.membership import conversion, enrolment
 from clusterd.daemon.membership.address_changes import (
-    ANNOUNCE,
     ListeningAddressFollower,
     check_addresses,
 )
@@ -60,17 +59,11 @@ from clusterd.daemon.membership.unusable_data import (
 )
 from clusterd.daemon.membership.witness import discard_keys
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers import peer_commands
-from clusterd.daemon.peers.dispatch import PeerRpcDispatcher
-from clusterd.daemon.peers.health import collect_vitals
-from clusterd.daemon.peers.proxy_calls import ProxyCalls
+from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.daemon.systemd import notify
 from clusterd.host.clock import wall_time
 from clusterd.host.helper_shutdown import shut_down_helpers
-from clusterd.host.storage_errors import (
-    StorageError,
-    is_disk_full,
-)
+from clusterd.host.storage_errors import StorageError, is_disk_full
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -93,9 +86,7 @@ from clusterd.net.certificate_files import (
 )
 from clusterd.net.errors import NetworkError
 from clusterd.net.join_server import JoinServer
-from clusterd.net.token import (
-    parse_token,
-)
+from clusterd.net.token import parse_token
 from clusterd.node.effects import Stop
 from clusterd.safety.timing import DEFAULT, FAST, parse_timing
 from clusterd.state.apply import apply
@@ -105,8 +96,7 @@ from clusterd.state.local_view import CertificateEnds
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused, Reply
-from clusterd.state.vitals import VitalsResponse
-from clusterd.wire.codec import encode
+from clusterd.wire import peer_calls
 
 
 class Lifecycle:
@@ -143,7 +133,6 @@ class Lifecycle:
         self.startup: Startup | None = None
         """Set while this member waits for space, its address or a valid certificate."""
         self.engine: Engine | None = None
-        self.proxy_calls: ProxyCalls | None = None
 
     @property
     def any_engine(self) -> AnyEngine | None:
@@ -374,12 +363,10 @@ class Lifecycle:
         """Convert a non-voter to a remote member. Raises RequestRefusedError."""
         await conversion.convert(self.member_engine, self._paths, node, author)
 
-    async def _serve_conversion(self, sender: NodeName, request: bytes) -> bytes:
+    async def _serve_conversion(self, sender: NodeName, token: str) -> None:
         text = f"converting this node to a remote member at the request of {sender}"
         self._log(Note(name="audit", level=Level.NOTICE, text=text))
-        token = request.removeprefix(conversion.CONVERT).decode()
         _ = self._start_joining_again(token)
-        return peer_commands.DONE
 
     def secret_names(self) -> tuple[str, ...]:
         """Return the names of the secrets that this node stores."""
@@ -462,7 +449,7 @@ class Lifecycle:
         """Stop the engine and helpers, and delete the identity, keys and log."""
         engine.stop_helpers()
         await self._stop_membership()
-        self.engine = self.proxy_calls = self._remote_membership = None
+        self.engine = self._remote_membership = None
         self._delete_membership(engine.identity)
 
     async def _abandon(self, startup: Startup) -> None:
@@ -520,7 +507,7 @@ class Lifecycle:
     async def _start_membership(
         self, identity: NodeIdentity, links: tuple[str, ...] = ()
     ) -> None:
-        self.engine = self.proxy_calls = self._remote_membership = None
+        self.engine = self._remote_membership = None
         if not identity.is_remote:
             links = links or links_of(identity.address)
             await self._start_full_membership(identity, links)
@@ -541,27 +528,18 @@ class Lifecycle:
             self._paths.keys, links_of(identity.address), self._log
         )
         certificates.renew()
-
-        async def serve_peer(sender: NodeName, request: bytes) -> bytes:
-            return await dispatcher.serve(sender, request)
-
-        async def serve_remote(sender: NodeName, request: bytes) -> bytes:
-            return await dispatcher.serve_remote(sender, request)
-
-        engine = Engine(
-            self._paths,
-            identity,
-            self._log,
-            self._on_stop,
-            serve_peer,
-            serve_remote,
-            links,
-        )
+        engine = Engine(self._paths, identity, self._log, self._on_stop, links)
         self._destruction = destruction = DestroyProtocol(engine)
-        dispatcher = PeerRpcDispatcher(
-            engine, self._paths, certificates, destruction, self._log
+        add_handlers(engine.calls.handlers, engine, self._paths, self._log)
+        add = engine.calls.handlers.add
+        add(peer_calls.CONVERT, self._serve_conversion)
+        add(peer_calls.LEGACY_DESTROY, destruction.serve_legacy_destroy)
+        add(peer_calls.DESTROYED, lambda sender, _: destruction.serve_applied(sender))
+        add(peer_calls.ROTATE_CA, certificates.serve_stage)
+        add(
+            peer_calls.SIGN,
+            lambda sender, pem: certificates.serve_signing(engine.state(), sender, pem),
         )
-        dispatcher.register(conversion.CONVERT, self._serve_conversion)
         context = tls_api_context(self._paths.keys)
 
         async def on_listening(bound: tuple[str, ...]) -> None:
@@ -571,9 +549,9 @@ class Lifecycle:
         addresses = ListeningAddressFollower(
             engine, self._paths, self._log, on_listening
         )
-        dispatcher.register(ANNOUNCE, addresses.serve_announcement)
+        add(peer_calls.ANNOUNCE_ADDRESS, addresses.serve_announcement)
         await engine.start()
-        self.engine, self.proxy_calls = engine, dispatcher.proxy_calls
+        self.engine = engine
         self.startup = None
         await self._move_services(engine, links[0], context)
         certificates.subscribe(
@@ -581,7 +559,7 @@ class Lifecycle:
             self._set_join_credentials,
             lambda _: reload_context(context, self._paths.keys),
             lambda _: engine.proxies.on_ca_changed(),
-            network=engine.network,
+            calls=engine.calls,
             reconnect=engine.network.reconnect_all,
         )
         self._renewal = asyncio.create_task(
@@ -637,17 +615,6 @@ class Lifecycle:
             text = f"TLS API disabled: cannot listen on {address}: {error.strerror}"
             self._log(Note(name="no-remote", level=Level.WARNING, text=text))
 
-    async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
-        """Store a secret on every full member; return those that missed it."""
-        engine = self.member_engine
-        engine.store_secret(name, value)
-        secret = peer_commands.Secret(name=name, value=value)
-        request = peer_commands.SECRET + encode(secret, peer_commands.Secret)
-        # A witness may hold secrets from an older version, so it gets the deletions.
-        return await peer_commands.broadcast(
-            engine, request, peer_commands.SECRET_TIMEOUT, to_witnesses=value is None
-        )
-
     async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
         """Rotate the cluster CA. Raises RequestRefusedError."""
         async with self._busy:
@@ -658,10 +625,6 @@ class Lifecycle:
                 leaves_out_online=leaves_out_online,
             )
             return await rotation.run()
-
-    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
-        """Collect health data from all members, or only this node if it has none."""
-        return await collect_vitals(self.any_engine, self._paths)
 
     def _require_no_cluster(self) -> None:
         if self.startup is not None and self.startup.obstacle is not None:

@@ -3,35 +3,23 @@
 import asyncio
 import contextlib
 from collections.abc import Callable
-from functools import partial
 
 from clusterd.daemon.engine.boot_blocks import keep_boot_blocks
 from clusterd.daemon.engine.disk_space import watch_disk_space
 from clusterd.daemon.engine.remote import RemoteEngine
 from clusterd.daemon.identity import NodeIdentity
-from clusterd.daemon.membership import certificates, conversion, destroy
 from clusterd.daemon.membership.address_changes import AddressFollower
 from clusterd.daemon.membership.certificates import CertificateManager
 from clusterd.daemon.membership.expiry import watch_expiry
 from clusterd.daemon.membership.leave import POLL_INTERVAL, drain
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers import (
-    builds,
-    file_calls,
-    haproxy_servers,
-    health,
-    peer_commands,
-    usage,
-)
-from clusterd.daemon.peers.dispatch import UNKNOWN_REQUEST, Handler
+from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.host.clock import wall_time
-from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.node.effects import Stop
 from clusterd.state.command import RemoveMember
 from clusterd.state.reply import Accepted, Refused, Reply
-
-_SERVED_TO_WITNESSES = (usage.PREFIX, health.PREFIX, builds.QUERY, destroy.APPLIED)
+from clusterd.wire.peer_calls import CONVERTED, DESTROYED, ROTATE_CA, Failure
 
 
 class RemoteMembership:
@@ -47,22 +35,15 @@ class RemoteMembership:
         """Create the engine. Raises CertificateError."""
         self._paths = paths
         self._log = log
-        self.engine = engine = RemoteEngine(paths, identity, log, on_stop, self._serve)
+        self.engine = engine = RemoteEngine(paths, identity, log, on_stop)
         self._tasks: list[asyncio.Task[None]] = []
         self._certificates = manager = CertificateManager(paths.keys, (), log)
-        manager.subscribe(engine.network.set_credentials, network=engine.network)
-        self._handlers: dict[bytes, Handler] = {
-            usage.PREFIX: lambda *_: usage.serve(engine),
-            health.PREFIX: lambda _, body: health.serve(engine, paths, body),
-            builds.QUERY: lambda *_: builds.serve_query(engine, paths),
-            builds.RELOAD: partial(builds.serve_reload, engine, paths, log),
-            file_calls.REPORT: lambda _, body: file_calls.serve_report(engine, body),
-            haproxy_servers.PREFIX: lambda _, body: haproxy_servers.serve(engine, body),
-            peer_commands.CANCEL: lambda _, body: self._kill_agent(body),
-            certificates.PREFIX: manager.serve,
-            conversion.CONFIRM: lambda *_: self._confirm_conversion(),
-            destroy.APPLIED: lambda *_: self._confirm_destruction(),
-        }
+        manager.subscribe(engine.network.set_credentials, calls=engine.calls)
+        handlers = engine.calls.handlers
+        add_handlers(handlers, engine, paths, log)
+        handlers.add(ROTATE_CA, manager.serve_stage)
+        handlers.add(CONVERTED, lambda *_: self._confirm_conversion())
+        handlers.add(DESTROYED, lambda *_: self._confirm_destruction())
 
     def start(self) -> None:
         """Start the engine and the background tasks."""
@@ -106,28 +87,13 @@ class RemoteMembership:
         """Return who destroyed the cluster, once the voters have had a confirmation."""
         await self.engine.wait_until(lambda state: bool(state.destroyed_by))
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(2 * destroy.APPLY_TIMEOUT):
+            async with asyncio.timeout(2 * DESTROYED.seconds(None)):
                 while self.engine.network.connected:  # noqa: ASYNC110
                     await asyncio.sleep(POLL_INTERVAL)
         return self.engine.state().destroyed_by
 
-    async def _serve(self, voter: NodeName, request: bytes) -> bytes:
-        prefix = next((e for e in self._handlers if request.startswith(e)), None)
-        if prefix is None:
-            return UNKNOWN_REQUEST
-        sender = self.engine.state().member(voter)
-        if prefix not in _SERVED_TO_WITNESSES and (sender is None or sender.is_witness):
-            return b"only a full member may make this request"
-        return await self._handlers[prefix](voter, request)
+    async def _confirm_conversion(self) -> Failure | None:
+        return None if self.engine.local_member() else Failure("it has no view yet")
 
-    async def _kill_agent(self, request: bytes) -> bytes:
-        self.engine.kill_agent(request.removeprefix(peer_commands.CANCEL).decode())
-        return peer_commands.DONE
-
-    async def _confirm_conversion(self) -> bytes:
-        has_view = self.engine.local_member() is not None
-        return peer_commands.DONE if has_view else b"it has no view yet"
-
-    async def _confirm_destruction(self) -> bytes:
+    async def _confirm_destruction(self) -> None:
         await self.engine.wait_until(lambda state: bool(state.destroyed_by))
-        return peer_commands.DONE

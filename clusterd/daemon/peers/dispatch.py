@@ -1,184 +1,198 @@
-"""Route RPC requests from other cluster nodes to their handlers.
+"""Send the requests of `wire.peer_calls`, and serve them as they are declared.
 
-Requests arrive through the `Ask` RPC and are told apart by their prefix.
-
-`net.authorization` has already established that the sender is a member. A node
-without a leader may not know that the sender was removed, so it serves only the
-requests that must work without quorum; a new kind of request needs a leader by default.
+`net.authorization` has already established that a sender is a member.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
+from typing import Any, Protocol, TypeVar
 
-from clusterd.daemon.engine import file_download
-from clusterd.daemon.engine.full import Engine
-from clusterd.daemon.membership import (
-    address_changes,
-    certificates,
-    conversion,
-    destroy,
-)
-from clusterd.daemon.membership.certificates import CertificateManager
-from clusterd.daemon.membership.destroy import DestroyProtocol
-from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers import (
-    builds,
-    fence_calls,
-    file_calls,
-    haproxy_servers,
-    health,
-    machine_facts,
-    peer_commands,
-    proxy_calls,
-    usage,
-)
-from clusterd.host.clock import boot_time
+from clusterd.daemon.identity import NodeIdentity
+from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
+from clusterd.net.errors import PeerUnreachableError
 from clusterd.state.builds import NO_QUORUM
 from clusterd.state.enrolment import is_restricted_witness
-from clusterd.wire.codec import decode
-
-Handler = Callable[[NodeName, bytes], Awaitable[bytes]]
-
-_SERVED_WITHOUT_LEADER = (
-    address_changes.ANNOUNCE,
-    usage.PREFIX,
-    machine_facts.PREFIX,
-    health.PREFIX,
-    builds.QUERY,
-    file_calls.REPORT,
-    haproxy_servers.PREFIX,
-    proxy_calls.STATISTICS,
-    destroy.APPLIED,
-    peer_commands.CAMPAIGN,
-    # Recovery must not wait until the node that runs an agent has caught up.
-    peer_commands.CANCEL,
-    fence_calls.PREFIX,
+from clusterd.state.replicated import Replicated
+from clusterd.wire.peer_calls import (
+    CALLS,
+    UNKNOWN_REQUEST,
+    Callers,
+    Cause,
+    Failure,
+    PeerCall,
+    Responses,
 )
-_REFUSED_FROM_WITNESSES = (
-    certificates.PREFIX,
-    conversion.CONVERT,
-    builds.RELOAD,
-    peer_commands.SECRET,
-    file_calls.REPORT,
-    # These run a program with parameters that the sender chose.
-    fence_calls.PREFIX,
-    proxy_calls.CHECK,
-)
-_PURPOSES = {
-    builds.RELOAD: "reload clusterd",
-    proxy_calls.CHECK: "validate an HAProxy configuration",
-    peer_commands.SECRET: "set or delete a secret",
-    peer_commands.LEGACY_DESTROY: "destroy the cluster",
-    certificates.PREFIX: "rotate the cluster CA",
-    certificates.SIGN: "sign its certificate",
-    conversion.CONVERT: "convert this node to a remote member",
-}
-"""Log wording for the requests that need a leader."""
+
+Q = TypeVar("Q")
+R = TypeVar("R")
+
 FORBIDDEN = b"remote members may not make this request"
-UNKNOWN_REQUEST = b"{}"
 _LEADER_WAIT = 0.4
-"""Seconds; shorter than the timeout of any sender."""
+"""Seconds; shorter than the timeout of any request."""
 _POLL_INTERVAL = 0.02
 
 
-class PeerRpcDispatcher:
-    """Routes the requests of other members to their handlers."""
+class Handlers:
+    """The function that serves each request, given the sender and the argument."""
 
-    def __init__(
+    def __init__(self) -> None:
+        self._functions: dict[bytes, Callable[[NodeName, Any], Awaitable[Any]]] = {}
+
+    def add(
         self,
-        engine: Engine,
-        paths: Paths,
-        certificate_manager: CertificateManager,
-        destroy_protocol: DestroyProtocol,
-        log: Callable[[Note], None],
+        call: PeerCall[Q, R],
+        handler: Callable[[NodeName, Q], Awaitable[R | Failure]],
     ) -> None:
+        """Serve `call` for this node itself, and for the callers that it declares."""
+        self._functions[call.prefix] = handler
+
+    async def run(
+        self, call: PeerCall[Q, R], sender: NodeName, request: Q
+    ) -> R | Failure:
+        """Run the handler; the caller has checked that the sender is authorized."""
+        if call.prefix not in self._functions:
+            return Failure(f"only a full member can {call.purpose}")
+        result: R | Failure = await self._functions[call.prefix](sender, request)
+        return result
+
+
+class Endpoint(Protocol):
+    """The part of an engine that `PeerDispatcher` uses."""
+
+    identity: NodeIdentity
+
+    def state(self) -> Replicated:
+        """Return the latest applied state."""
+
+    def has_leader(self) -> bool:
+        """Return whether this node knows a leader."""
+
+    async def request(self, node: NodeName, body: bytes, seconds: float) -> bytes:
+        """Send a request and return the response. Raises PeerUnreachableError."""
+
+
+class PeerDispatcher:
+    """Both ends of the peer requests, on a member of any kind."""
+
+    def __init__(self, engine: Endpoint, log: Callable[[Note], None]) -> None:
         self._engine = engine
-        self._paths = paths
         self._log = log
-        self.proxy_calls = proxies = proxy_calls.ProxyCalls(engine, paths)
+        self.handlers = Handlers()
 
-        def sign(sender: NodeName, request: bytes) -> Awaitable[bytes]:
-            return certificate_manager.serve_signing(engine.state(), sender, request)
+    async def call(
+        self, call: PeerCall[Q, R], node: NodeName, request: Q
+    ) -> R | Failure:
+        """Run a request on one node, which may be this one."""
+        return await self._call(call, node, request, call.seconds(request))
 
-        self._handlers: dict[bytes, Handler] = {
-            usage.PREFIX: lambda *_: usage.serve(engine),
-            machine_facts.PREFIX: lambda *_: machine_facts.serve(),
-            health.PREFIX: lambda _, body: health.serve(engine, paths, body),
-            builds.QUERY: lambda *_: builds.serve_query(engine, paths),
-            builds.RELOAD: partial(builds.serve_reload, engine, paths, log),
-            file_calls.REPORT: lambda _, body: file_calls.serve_report(engine, body),
-            haproxy_servers.PREFIX: lambda _, body: haproxy_servers.serve(engine, body),
-            proxy_calls.CHECK: lambda _, body: proxies.serve_check(body),
-            proxy_calls.STATISTICS: lambda _, body: proxies.serve_statistics(body),
-            fence_calls.PREFIX: lambda _, body: engine.fencing.serve(body),
-            peer_commands.CAMPAIGN: lambda _, body: peer_commands.serve(engine, body),
-            peer_commands.CANCEL: lambda _, body: peer_commands.serve(engine, body),
-            peer_commands.SECRET: self._store_secret,
-            peer_commands.LEGACY_DESTROY: destroy_protocol.serve_legacy_destroy,
-            destroy.APPLIED: lambda sender, _: destroy_protocol.serve_applied(sender),
-            certificates.PREFIX: certificate_manager.serve,
-            certificates.SIGN: sign,
-        }
-        self._remote_handlers: dict[bytes, Handler] = {
-            certificates.SIGN: sign,
-            file_download.CONTENT: partial(file_calls.serve_content, engine),
-        }
+    async def gather(
+        self, call: PeerCall[Q, R], requests: Mapping[NodeName, Q], at_once: int = 0
+    ) -> Responses[R]:
+        """Run a request on each of these nodes; `at_once` limits the concurrency."""
+        slots, began = asyncio.Semaphore(at_once or len(requests)), boot_time()
+        round_trips = {}
 
-    def register(self, prefix: bytes, handler: Handler) -> None:
-        """Serve the requests of full members that start with `prefix`."""
-        self._handlers[prefix] = handler
+        def time_left(request: Q) -> float:
+            spent = boot_time() - began if call.is_timeout_shared else 0.0
+            return call.seconds(request) - spent
 
-    @property
-    def prefixes(self) -> tuple[bytes, ...]:
-        """The prefixes of the requests that full members may make."""
-        return tuple(self._handlers)
+        async def ask(node: NodeName, request: Q) -> R | Failure:
+            async with slots:
+                sent_at = wall_time()
+                result = await self._call(call, node, request, time_left(request))
+            if node != self._engine.identity.name:
+                round_trips[node] = (sent_at, wall_time())
+            return result
 
-    async def serve(self, sender: NodeName, request: bytes) -> bytes:
-        """Serve a request; return `{}` for one that only newer versions know."""
-        prefix = next((e for e in self._handlers if request.startswith(e)), None)
-        if prefix is None:
+        tasks = []
+        try:  # A TaskGroup would wrap the exception of this node's own handler.
+            for node, request in requests.items():
+                tasks.append(asyncio.create_task(ask(node, request)))
+                if time_left(request) > 0:
+                    await asyncio.sleep(0)  # There may be a thousand.
+            results = await asyncio.gather(*tasks)
+        finally:
+            for task in tasks:
+                task.cancel()
+        return Responses(dict(zip(requests, results, strict=True)), round_trips)
+
+    async def _call(
+        self, call: PeerCall[Q, R], node: NodeName, request: Q, seconds: float
+    ) -> R | Failure:
+        engine = self._engine
+        if node == engine.identity.name:
+            return await self.handlers.run(call, node, request)
+        member = engine.state().member(node)
+        is_remote = member is not None and member.is_remote
+        # The argument may be a secret: send it only to a kind of member that serves it.
+        if not (call.on_remote if is_remote else call.on_full):
+            kind = "remote" if is_remote else "full"
+            return Failure(f"a {kind} member cannot {call.purpose}", Cause.UNSUPPORTED)
+        body = call.prefix + call.request.encode(request)
+        try:
+            data = await engine.request(node, body, seconds)
+        except PeerUnreachableError as error:
+            return Failure(error.cause, Cause.UNREACHABLE)
+        read = partial(call.read_response, data, is_from_remote=is_remote)
+        return await asyncio.to_thread(read) if call.response.is_large else read()
+
+    async def serve(self, sender: NodeName, body: bytes) -> bytes:
+        """Serve the request of a full member or witness."""
+        call, callers = self._find(body)
+        if call is None or Callers.FULL not in callers:
             return UNKNOWN_REQUEST
-        state = self._engine.state()
-        if prefix in _REFUSED_FROM_WITNESSES and is_restricted_witness(state, sender):
-            name = prefix.decode().strip(" :")
-            text = f"refused the request `{name}` of witness {sender}"
-            self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
+        state, admits_witness = self._engine.state(), Callers.WITNESS in callers
+        if self._engine.identity.is_remote:
+            member = state.member(sender)
+            if not admits_witness and (member is None or member.is_witness):
+                return b"only a full member may make this request"
+        elif not admits_witness and is_restricted_witness(state, sender):
+            self._log_refusal(call, f"witness {sender}", "only a full member may")
             return b"a witness may not make this request"
-        if prefix not in _SERVED_WITHOUT_LEADER and not await self._has_leader():
-            purpose = _PURPOSES.get(prefix, f"run `{prefix.decode().strip(' :')}`")
-            text = (
-                f"refused a request from node {sender} to {purpose}: this node has no"
-                " quorum"
-            )
-            self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
+        elif call.needs_leader and not await self._wait_for_leader():
+            self._log_refusal(call, f"node {sender}", "this node has no quorum")
             return NO_QUORUM.encode()
-        return await self._handlers[prefix](sender, request)
+        return await self._respond(call, sender, body)
 
-    async def serve_remote(self, sender: NodeName, request: bytes) -> bytes:
-        """Serve a remote member's request, if it is one of the few that it may make."""
-        for prefix, handler in self._remote_handlers.items():
-            if request.startswith(prefix):
-                return await handler(sender, request)
-        return FORBIDDEN
+    async def serve_remote(self, sender: NodeName, body: bytes) -> bytes:
+        """Serve the request of a remote member."""
+        call, callers = self._find(body)
+        if call is None or Callers.REMOTE not in callers:
+            return FORBIDDEN
+        return await self._respond(call, sender, body)
 
-    async def _has_leader(self) -> bool:
+    def _find(self, body: bytes) -> tuple[PeerCall[Any, Any] | None, Callers]:
+        """Return the request's declaration, and who may send it to this node."""
+        for prefix, call in CALLS.items():
+            if body.startswith(prefix):
+                is_remote = self._engine.identity.is_remote
+                return call, call.on_remote if is_remote else call.on_full
+        return None, Callers.NOBODY
+
+    async def _respond(
+        self, call: PeerCall[Q, R], sender: NodeName, body: bytes
+    ) -> bytes:
+        request = call.request.decode(body.removeprefix(call.prefix))
+        result = await self.handlers.run(call, sender, request)
+        if isinstance(result, Failure):
+            is_unknown = result.cause is Cause.UNSUPPORTED
+            return UNKNOWN_REQUEST if is_unknown else result.text.encode()
+        if call.response.is_large:
+            return await asyncio.to_thread(call.response.encode, result)
+        return call.response.encode(result)
+
+    async def _wait_for_leader(self) -> bool:
         """Return whether a leader is known; wait briefly for an election to end."""
         deadline = boot_time() + _LEADER_WAIT
-        while self._engine.machine.facts(boot_time()).leader is None:
+        while not self._engine.has_leader():
             if boot_time() > deadline:
                 return False
             await asyncio.sleep(_POLL_INTERVAL)
         return True
 
-    async def _store_secret(self, sender: NodeName, request: bytes) -> bytes:
-        secret = decode(
-            peer_commands.Secret, request.removeprefix(peer_commands.SECRET)
-        )
-        self._engine.store_secret(secret.name, secret.value)
-        done = "deleted" if secret.value is None else "set"
-        text = f"secret {secret.name} {done} at the request of {sender}"
-        self._log(Note(name="audit", level=Level.NOTICE, text=text))
-        return peer_commands.DONE
+    def _log_refusal(self, call: PeerCall[Q, R], sender: str, reason: str) -> None:
+        text = f"refused a request from {sender} to {call.purpose}: {reason}"
+        self._log(Note(name="peer-refused", level=Level.WARNING, text=text))

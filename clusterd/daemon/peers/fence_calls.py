@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 
 from clusterd.agents import fence
 from clusterd.daemon.engine.agent_calls import AgentCalls
+from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
 from clusterd.fencing.agent_input import InstructionError, encode
@@ -16,18 +17,9 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.traits import AgentTraits, traits_of
 from clusterd.model.agent import AgentMetadata, AgentName, Standard
 from clusterd.model.names import InstanceName, NodeName
-from clusterd.net.errors import PeerUnreachableError
-from clusterd.net.peer_network import PeerNetwork
 from clusterd.node.effects import CallFenceAgent, DescribeFenceAgents, KillFenceAgent
 from clusterd.node.inputs import FenceAgentAnswered, FenceAgentsDescribed, Input
-from clusterd.wire.codec import Codec
-
-REQUEST = Codec[CallFenceAgent](CallFenceAgent)
-RESPONSE = Codec[Answer](Answer)
-PREFIX = b"fence "
-"""Prefix of the peer request."""
-GRACE = 1.0
-"""Seconds a peer gets beyond the agent's timeout; its runner gets half of that."""
+from clusterd.wire.peer_calls import FENCE, GRACE, fence_answer
 
 
 class FenceCalls:
@@ -36,14 +28,14 @@ class FenceCalls:
     def __init__(
         self,
         node: NodeName,
-        network: PeerNetwork,
+        peers: PeerDispatcher,
         agent_calls: AgentCalls,
         describe: Callable[[Iterable[AgentName]], Awaitable[Iterable[AgentMetadata]]],
         feed: Callable[[Input], None],
     ) -> None:
         """`describe` returns the metadata of the usable agents among its input."""
         self._node = node
-        self._network = network
+        self._peers = peers
         self._agent_calls = agent_calls
         self._describe = describe
         self._feed = feed
@@ -69,12 +61,6 @@ class FenceCalls:
         for task in self._calls.values():
             task.cancel()
 
-    async def serve(self, body: bytes) -> bytes:
-        """Run an agent for a remote coordinator. Raises DecodingError."""
-        return RESPONSE.encode(
-            await self._call_local(REQUEST.decode(body.removeprefix(PREFIX)))
-        )
-
     def _spawn(self, name: str, work: Awaitable[None]) -> None:
         task = asyncio.ensure_future(work)
         self._calls[name] = task
@@ -84,25 +70,12 @@ class FenceCalls:
         if self._calls.get(name) is done:
             del self._calls[name]
 
-    async def call(self, call: CallFenceAgent) -> Answer:
-        """Call an agent on the node that `call` names, and wait."""
-        here = call.node == self._node
-        return await (self._call_local(call) if here else self._call_remote(call))
-
     async def _call_and_report(self, call: CallFenceAgent) -> None:
-        result = await self.call(call)
-        self._feed(FenceAgentAnswered(run=call.run, answer=result))
+        result = await self._peers.call(FENCE, call.node, call)
+        self._feed(FenceAgentAnswered(run=call.run, answer=fence_answer(call, result)))
 
-    async def _call_remote(self, call: CallFenceAgent) -> Answer:
-        try:
-            response = await self._network.request(
-                call.node, PREFIX + REQUEST.encode(call), call.timeout + GRACE
-            )
-        except PeerUnreachableError as error:
-            return Answer(error=str(error))
-        return RESPONSE.decode(response)
-
-    async def _call_local(self, call: CallFenceAgent) -> Answer:
+    async def run_agent(self, call: CallFenceAgent) -> Answer:
+        """Run an agent on this node, and wait for it."""
         instruction = call.instruction
         try:
             lines = encode(instruction)
@@ -118,7 +91,7 @@ class FenceCalls:
             stdin=lines.decode(),
         )
         try:
-            async with asyncio.timeout(call.timeout + GRACE / 2):
+            async with asyncio.timeout(call.timeout + GRACE):
                 exited = await self._agent_calls.run(request)
         except TimeoutError:
             return Answer(

@@ -1,6 +1,7 @@
-"""Validate a load balancer's HAProxy configuration or read its statistics, on any node.
+"""Call the HAProxy agent on this node, for peer requests and the API.
 
-These are the agent's `check` and `statistics` actions.
+Declared load balancers use its actions `check` and `statistics`; resources with a
+hand-written haproxy.cfg use `servers` and `set-server`.
 
 Specs and statistics pass through files, because an agent's environment and output are
 limited in size.
@@ -8,51 +9,43 @@ limited in size.
 
 import asyncio
 import tempfile
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
+from clusterd.agents.ocf import exit_reason
+from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.engine.proxies import ProxyCallError
 from clusterd.daemon.paths import Paths
-from clusterd.model.names import InstanceName, NodeName, ResourceName
-from clusterd.model.proxy import ProxyProblem, ProxySpec
+from clusterd.executor.inputs import AgentExited
+from clusterd.model.names import InstanceName, history_name
+from clusterd.model.proxy import ProxyProblem
 from clusterd.model.status import Operation
-from clusterd.net.errors import CertificateError, PeerUnreachableError
+from clusterd.net.errors import CertificateError
 from clusterd.node.load_balancers.proxy import proxy_call
-from clusterd.state.haproxy_reports import ProxyCheck, ProxyStatistics
+from clusterd.state.haproxy_reports import (
+    Balancer,
+    ProxyCheck,
+    ProxyStatistics,
+    Server,
+    running_balancers,
+)
 from clusterd.state.load_balancers.servers import find_balancer
 from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError
+from clusterd.wire.peer_calls import AGENT_TIMEOUT, GRACE, CheckRequest, Wanted
 
-CHECK = b"proxy-check "
-"""Prefix of the peer request; followed by an encoded `CheckRequest`."""
-STATISTICS = b"proxy-statistics "
-"""Prefix of the peer request; followed by the load balancer's name."""
 AGENT = "ocf:clusterd:HAProxy"
-STATISTICS_TIMEOUT = 3.0
-"""Seconds allowed for the agent's `statistics`."""
-GRACE = 0.5
-"""Additional seconds allowed for a peer's response."""
 CALLS_MAX = 4
 """Concurrent calls of each action on this node."""
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class CheckRequest:
-    """Check `spec` on its node within `seconds`."""
-
-    spec: ProxySpec
-    seconds: float
-
-
-_REQUEST = Codec[CheckRequest](CheckRequest)
-_CHECK = Codec[ProxyCheck](ProxyCheck)
+_SERVERS = Codec[tuple[Server, ...]](tuple[Server, ...])
 _PROBLEMS = Codec[tuple[ProxyProblem, ...]](tuple[ProxyProblem, ...])
 _STATISTICS = Codec[ProxyStatistics](ProxyStatistics)
 
 
 class ProxyCalls:
-    """Calls the local agent or asks a peer to. No method raises for a failed call."""
+    """Serves declared load balancers. No method raises for a failed call."""
 
     def __init__(self, engine: Engine, paths: Paths) -> None:
         self._engine = engine
@@ -61,44 +54,8 @@ class ProxyCalls:
         self._statistics_slots = asyncio.Semaphore(CALLS_MAX)
         self._reading: dict[str, asyncio.Task[ProxyStatistics]] = {}
 
-    async def check(self, spec: ProxySpec, seconds: float) -> ProxyCheck | None:
-        """Check a spec on its node; None if that node is unreachable."""
-        request = CheckRequest(spec=spec, seconds=seconds)
-        if spec.node == self._engine.identity.name:
-            return await self._check_locally(request)
-        try:
-            response = await self._engine.network.request(
-                spec.node, CHECK + _REQUEST.encode(request), seconds + GRACE
-            )
-            return _CHECK.decode(response)
-        except (PeerUnreachableError, DecodingError):  # The latter: it has no quorum.
-            return None
-
-    async def serve_check(self, request: bytes) -> bytes:
-        """Serve a peer's CHECK request."""
-        decoded = _REQUEST.decode(request.removeprefix(CHECK))
-        return _CHECK.encode(await self._check_locally(decoded))
-
-    async def statistics(self, node: NodeName, name: ResourceName) -> ProxyStatistics:
-        """Return the statistics of the proxy of load balancer `name` on `node`."""
-        if node == self._engine.identity.name:
-            return await self._local_statistics(name)
-        try:
-            response = await self._engine.network.request(
-                node, STATISTICS + name.encode(), STATISTICS_TIMEOUT + GRACE
-            )
-            return await asyncio.to_thread(_STATISTICS.decode, response)
-        except PeerUnreachableError as error:
-            return ProxyStatistics(trouble=error.cause)
-        except DecodingError as error:
-            return ProxyStatistics(trouble=f"invalid response: {error}")
-
-    async def serve_statistics(self, request: bytes) -> bytes:
-        """Serve a peer's STATISTICS request."""
-        found = await self._local_statistics(request.removeprefix(STATISTICS).decode())
-        return await asyncio.to_thread(_STATISTICS.encode, found)
-
-    async def _check_locally(self, request: CheckRequest) -> ProxyCheck:
+    async def check(self, request: CheckRequest) -> ProxyCheck:
+        """Run `haproxy -c` for a spec."""
         balancer, proxies = request.spec.balancer, self._engine.proxies
         try:
             async with asyncio.timeout(request.seconds), self._check_slots:
@@ -127,7 +84,7 @@ class ProxyCalls:
         except (OSError, CertificateError, DecodingError, ProxyCallError) as error:
             return ProxyCheck(trouble=str(error))
 
-    async def _local_statistics(self, name: str) -> ProxyStatistics:
+    async def statistics(self, name: str) -> ProxyStatistics:
         """Join the call in progress, so that a hung proxy holds only one agent."""
         task = self._reading.get(name)
         if task is None:
@@ -148,7 +105,7 @@ class ProxyCalls:
                     call = replace(
                         started,
                         operation="statistics",
-                        timeout=STATISTICS_TIMEOUT,
+                        timeout=AGENT_TIMEOUT,
                         meta={**started.meta, "output": str(file)},
                     )
                     await self._engine.proxies.call(call)
@@ -162,3 +119,39 @@ class ProxyCalls:
         return tempfile.TemporaryDirectory(
             prefix=".call-", dir=self._paths.balancers, ignore_cleanup_errors=True
         )
+
+
+async def call_balancers(engine: AnyEngine, query: Wanted) -> tuple[Balancer, ...]:
+    """Query the HAProxy resources that run here, or set the state of a server."""
+    running = running_balancers(engine.state(), engine.identity.name, query.resources)
+    return tuple(
+        await asyncio.gather(*(_call_agent(engine, e, query) for e in running))
+    )
+
+
+async def _call_agent(engine: AnyEngine, started: Operation, query: Wanted) -> Balancer:
+    meta = {"server": query.server, "state": query.state}
+    exited = await engine.call_agent(
+        replace(
+            started,
+            operation="set-server" if query.server else "servers",
+            timeout=AGENT_TIMEOUT,
+            interval=0.0,
+            meta={**started.meta, **meta},
+        )
+    )
+    problem = _error_text(exited)
+    balancer = Balancer(
+        node=started.node, resource=history_name(started.instance), trouble=problem
+    )
+    if problem or query.server:
+        return balancer
+    return replace(balancer, servers=_SERVERS.decode(exited.stdout.encode()))
+
+
+def _error_text(exited: AgentExited) -> str:
+    if exited.status == 0:
+        return ""
+    if exited.timed_out:
+        return f"no response within {AGENT_TIMEOUT:g} s"
+    return exit_reason(exited.stderr) or exited.error or f"exit {exited.status}"

@@ -13,6 +13,7 @@ from typing import cast
 
 import pytest
 
+from clusterd.api.peers import collect_vitals
 from clusterd.cli.layout import BLANK_LINE, plain_text
 from clusterd.cli.reference import reference_page
 from clusterd.cli.render.health import render_health
@@ -148,14 +149,14 @@ def test_wide_status_and_history_match_golden(golden) -> None:
 
 def test_health_matches_golden(golden) -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
-    well = asyncio.run(backend.collect_vitals())
+    well = asyncio.run(collect_vitals(backend))
     sick = backend.vitals(NodeName("n2"))
     assert sick is not None
     backend.unfit["n2"] = replace(
         sick, links={NodeName("n1"): "connection refused"}, is_synchronised=False
     )
     backend.unfit["n3"] = None
-    found = [well, asyncio.run(backend.collect_vitals())]
+    found = [well, asyncio.run(collect_vitals(backend))]
 
     outputs = [
         plain_text(render_health(health_document(backend.state(), each), 80))

@@ -15,6 +15,7 @@ from clusterd.state.formats import readable
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused
 from clusterd.wire.backup import BACKUPS
+from clusterd.wire.peer_calls import Failure, Secret
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import CONFIGURATION, FakeBackend
 from tests.fakes.console import console
@@ -244,13 +245,13 @@ def test_restore_needs_all_nodes_and_a_finalized_upgrade(site):
 
 
 def test_secrets_are_taken_back_if_a_node_misses_one(site):
-    store = site.backend.set_secret
+    store, missed = site.backend.respond, ("n2", Secret(name="ipmi", value="swordfish"))
 
-    async def set_secret(name, value):
-        await store(name, value)
-        return ("n2",) if (name, value) == ("ipmi", "swordfish") else ()
+    async def respond(call, node, request):
+        result = await store(call, node, request)
+        return Failure("no answer") if (node, request) == missed else result
 
-    site.backend.secrets["db"], site.backend.set_secret = "newer", set_secret
+    site.backend.secrets["db"], site.backend.respond = "newer", respond
 
     assert "could not be stored on n2" in site.refusal("--replace --yes").stderr
     assert site.backend.secrets == {"db": "newer", "ipmi": None}

@@ -73,7 +73,12 @@ def test_node_lost_after_a_reload_halts_this_run_and_the_next(server, fleet, run
         )
         server.backend.replicated = replace(state, members=members)
 
-    fleet.on_reload = lose
+    def report_then_lose(node, report=fleet.builds):
+        if node == "n2" and len(fleet.reloads) == 2:
+            lose(node)
+        return report(node)
+
+    fleet.builds = report_then_lose
 
     halted, again = run(f"{APPLY} --wait=1s"), run(APPLY)
 

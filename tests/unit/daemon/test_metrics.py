@@ -2,11 +2,13 @@
 
 import asyncio
 import re
+from functools import partial
 from pathlib import Path
 
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
+from clusterd.api.peers import proxy_statistics
 from clusterd.daemon.monitoring.metrics import Metrics
 from clusterd.daemon.monitoring.proxy_metrics import proxy_metrics
 from clusterd.state.local_view import CertificateEnds
@@ -34,7 +36,7 @@ def _text(backend: FakeBackend) -> str:
 def _proxy_samples(backend: FakeBackend, seconds: float = 10.0) -> dict[str, float]:
     """Return the values by `NAME LABEL-VALUES`."""
     reading = proxy_metrics(
-        backend.state(), backend.node, backend.proxy_statistics, seconds
+        backend.state(), backend.node, partial(proxy_statistics, backend), seconds
     )
     return {
         " ".join([each.name, *each.labels.values()]): each.value
@@ -72,7 +74,9 @@ def test_large_family_has_one_header_and_every_member() -> None:
     backend = FakeBackend.with_nodes("n1", text=text)
 
     page = asyncio.run(
-        proxy_metrics(backend.state(), backend.node, backend.proxy_statistics, 10.0)
+        proxy_metrics(
+            backend.state(), backend.node, partial(proxy_statistics, backend), 10.0
+        )
     )
 
     assert page.count(b"# TYPE clusterd_lb_member_up ") == 1

@@ -9,20 +9,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from clusterd.daemon.identity import NodeIdentity
-from clusterd.daemon.membership.address_changes import ANNOUNCE
-from clusterd.daemon.membership.certificates import CertificateManager
-from clusterd.daemon.membership.conversion import CONVERT
-from clusterd.daemon.membership.destroy import DestroyProtocol
-from clusterd.daemon.membership.remote import RemoteMembership
-from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers.dispatch import PeerRpcDispatcher
-from clusterd.host.clock import wall_time
+from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.model.membership import Member
-from clusterd.net import tls
-from clusterd.net.certificate_files import save_credentials
 from clusterd.state.formats import FORMAT_1, FORMAT_2, FORMAT_3
 from clusterd.state.replicated import Replicated
+from clusterd.wire.peer_calls import CALLS
 
 SENDERS = ("voter", "non-voter", "witness", "remote", "non-member")
 RECEIVERS = (
@@ -82,50 +73,53 @@ BEFORE_FORMAT_2 = {
 """The rows that differ while a witness may be a daemon of 0.1.0."""
 
 
-async def _served(*_):
-    return b"served"
+class Receiver(PeerDispatcher):
+    """A dispatcher that runs no handler."""
 
-
-def _receiver(paths, kind, leader, log_format):
-    """Return the functions that serve other members and remote members."""
-    state = Replicated(format=log_format, members=MEMBERS)
-    machine = SimpleNamespace(facts=lambda _: SimpleNamespace(leader=leader))
-    engine = SimpleNamespace(state=lambda: state, machine=machine)
-    if kind == "remote":
-        identity = NodeIdentity(
-            cluster="c", name="own", raft_id=5, address="e", timing="default"
+    def __init__(self, kind, leader, log_format):
+        engine = SimpleNamespace(
+            identity=SimpleNamespace(
+                name="own", is_witness=kind == "witness", is_remote=kind == "remote"
+            ),
+            state=lambda: Replicated(format=log_format, members=MEMBERS),
+            has_leader=lambda: leader is not None,
         )
-        remote = RemoteMembership(paths, identity, print, print)
-        remote.engine = engine
-        remote._handlers = dict.fromkeys(remote._handlers, _served)
-        return remote._serve, remote._serve
-    own = CertificateManager(paths.keys, (), print)
-    full = PeerRpcDispatcher(engine, paths, own, DestroyProtocol(engine), print)
-    full._handlers = dict.fromkeys((*full._handlers, CONVERT, ANNOUNCE), _served)
-    full._remote_handlers = dict.fromkeys(full._remote_handlers, _served)
-    return full.serve, full.serve_remote
+        super().__init__(engine, lambda _: None)
+        # A remote member has only the entry for voters.
+        self.serve_remote = self.serve if kind == "remote" else self.serve_remote
+
+    async def _respond(self, *_):
+        return b"served"
 
 
-async def _matrix(directory, log_format, prefixes):
-    paths, now = Paths(data=directory, run=directory), wall_time()
-    authority = tls.create_ca("c", now)
-    save_credentials(paths.keys, tls.issue_node_credentials(authority, "own", (), now))
-    receivers = [_receiver(paths, *each, log_format) for each in RECEIVERS]
+async def _matrix(log_format, prefixes):
+    receivers = [Receiver(*each, log_format) for each in RECEIVERS]
 
-    async def word(prefix, serve, serve_remote):
+    async def word(prefix, to):
         answers = await asyncio.gather(
-            *((serve_remote if e == "remote" else serve)(e, prefix) for e in SENDERS)
+            *(
+                (to.serve_remote if e == "remote" else to.serve)(e, prefix)
+                for e in SENDERS
+            )
         )
         return "".join(LETTERS[each] for each in answers)
 
     async def row(prefix):
-        return " ".join(await asyncio.gather(*(word(prefix, *e) for e in receivers)))
+        return " ".join(await asyncio.gather(*(word(prefix, e) for e in receivers)))
 
     return dict(zip(prefixes, await asyncio.gather(*map(row, prefixes)), strict=True))
 
 
 @pytest.mark.parametrize("log_format", [FORMAT_1, FORMAT_2, FORMAT_3])
-def test_every_request_is_served_or_refused_as_recorded(tmp_path, log_format):
+def test_every_request_is_served_or_refused_as_recorded(log_format):
     expected = MATRIX | (BEFORE_FORMAT_2 if log_format < FORMAT_2 else {})
 
-    assert asyncio.run(_matrix(tmp_path, log_format, expected)) == expected
+    assert asyncio.run(_matrix(log_format, expected)) == expected
+
+
+def test_matrix_has_a_row_for_every_request():
+    assert MATRIX.keys() == {*CALLS, b"from the future"}
+
+
+def test_no_prefix_starts_with_another_one():
+    assert [(a, b) for a in CALLS for b in CALLS if a != b and a.startswith(b)] == []

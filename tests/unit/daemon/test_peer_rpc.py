@@ -7,27 +7,26 @@ from types import SimpleNamespace
 import pytest
 
 from clusterd.daemon.engine.full import Engine
-from clusterd.daemon.membership import certificates, destroy
 from clusterd.daemon.membership.certificates import CertificateManager
 from clusterd.daemon.membership.destroy import DestroyProtocol
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers import fence_calls, peer_commands, proxy_calls
-from clusterd.daemon.peers.dispatch import PeerRpcDispatcher
+from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.model.membership import Member
 from clusterd.state.formats import FORMAT_1, FORMAT_2
 from clusterd.state.replicated import Replicated
-from clusterd.wire.codec import encode
+from clusterd.wire import peer_calls as calls
+from clusterd.wire.peer_calls import Secret
 from tests.fakes.backend import FakeBackend
 
-SECRET = peer_commands.SECRET + encode(
-    peer_commands.Secret(name="db", value="x"), peer_commands.Secret
-)
+SECRET = calls.SECRET.prefix + calls.SECRET.request.encode(Secret(name="db", value="x"))
 
 
 class IdleEngine:
     """An engine whose log does not advance."""
 
     wait_until = Engine.wait_until
+    has_leader = Engine.has_leader
+    identity = SimpleNamespace(name="n1", is_remote=False)
 
     def __init__(self, state, leader):
         self.state = lambda: state
@@ -43,11 +42,15 @@ def _ask(directory, payload, state, leader="n2"):
         destroying = DestroyProtocol(engine)
         paths = Paths(data=directory, secrets=directory / "secrets")
         own = CertificateManager(paths.keys, (), notes.append)
-        dispatcher = PeerRpcDispatcher(engine, paths, own, destroying, notes.append)
+        dispatcher = PeerDispatcher(engine, notes.append)
+        add = dispatcher.handlers.add
+        add(calls.ROTATE_CA, own.serve_stage)
+        add(calls.LEGACY_DESTROY, destroying.serve_legacy_destroy)
+        add(calls.DESTROYED, lambda sender, _: destroying.serve_applied(sender))
         answering = asyncio.ensure_future(dispatcher.serve("n2", payload))
         deleting = asyncio.ensure_future(destroying.wait())
         await asyncio.wait(
-            [answering], timeout=0.1 if payload == destroy.APPLIED else 10
+            [answering], timeout=0.1 if payload == calls.DESTROYED.prefix else 10
         )
         await asyncio.wait([deleting], timeout=0.05)
         return answering.result() if answering.done() else None, deleting.done()
@@ -56,7 +59,7 @@ def _ask(directory, payload, state, leader="n2"):
 
 
 @pytest.mark.parametrize(
-    "payload", [SECRET, peer_commands.LEGACY_DESTROY, certificates.PREFIX]
+    "payload", [SECRET, calls.LEGACY_DESTROY.prefix, calls.ROTATE_CA.prefix]
 )
 def test_node_without_a_leader_refuses_changes(tmp_path, payload):
     answer = _ask(tmp_path, payload, Replicated(format=FORMAT_1), leader=None)
@@ -69,9 +72,9 @@ def test_node_without_a_leader_refuses_changes(tmp_path, payload):
     "payload",
     [
         SECRET,
-        certificates.PREFIX,
-        fence_calls.PREFIX,
-        proxy_calls.CHECK,
+        calls.ROTATE_CA.prefix,
+        calls.FENCE.prefix,
+        calls.PROXY_CHECK.prefix,
     ],
 )
 def test_witness_may_not_change_keys_or_run_programs(tmp_path, payload):
@@ -84,17 +87,17 @@ def test_witness_may_not_change_keys_or_run_programs(tmp_path, payload):
 
 
 def test_legacy_destroy_is_accepted_only_before_format_2(tmp_path):
-    before = _ask(tmp_path, peer_commands.LEGACY_DESTROY, Replicated(format=FORMAT_1))
-    after = _ask(tmp_path, peer_commands.LEGACY_DESTROY, Replicated(format=FORMAT_2))
+    before = _ask(tmp_path, calls.LEGACY_DESTROY.prefix, Replicated(format=FORMAT_1))
+    after = _ask(tmp_path, calls.LEGACY_DESTROY.prefix, Replicated(format=FORMAT_2))
 
-    assert before == (peer_commands.DONE, True)
+    assert before == (calls.DONE, True)
     assert after == (b"this cluster can be destroyed only through its log", False)
 
 
 def test_legacy_destroy_is_refused_while_resources_run(tmp_path):
     state = replace(FakeBackend.with_nodes("n1", "n2", "n3").state(), format=FORMAT_1)
 
-    answer, is_deleting = _ask(tmp_path, peer_commands.LEGACY_DESTROY, state)
+    answer, is_deleting = _ask(tmp_path, calls.LEGACY_DESTROY.prefix, state)
 
     assert b"would be left running" in answer
     assert not is_deleting
@@ -103,7 +106,7 @@ def test_legacy_destroy_is_refused_while_resources_run(tmp_path):
 def test_claim_that_the_cluster_was_destroyed_deletes_nothing(tmp_path):
     state = Replicated(format=FORMAT_2)
 
-    assert _ask(tmp_path, destroy.APPLIED, state) == (None, False)
+    assert _ask(tmp_path, calls.DESTROYED.prefix, state) == (None, False)
 
 
 def test_failed_wait_for_the_log_is_not_taken_for_a_destruction():

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from clusterd.daemon.membership.certificates import SIGN, CertificateManager
+from clusterd.daemon.membership.certificates import CertificateManager
 from clusterd.host.clock import wall_time
 from clusterd.model.membership import Member, MemberKind
 from clusterd.model.names import NodeName
@@ -42,7 +42,7 @@ STATE = Replicated(
 def _sign(directory, sender, request=REQUEST):
     save_ca(directory, tls.create_ca("demo", wall_time()))
     manager = CertificateManager(directory, (), print)
-    return asyncio.run(manager.serve_signing(STATE, sender, SIGN + request))
+    return asyncio.run(manager.serve_signing(STATE, sender, request))
 
 
 @pytest.mark.parametrize(
@@ -64,16 +64,16 @@ def test_certificate_has_the_name_kind_and_id_of_the_sender(
 @pytest.mark.parametrize(
     ("sender", "request_pem", "reason"),
     [
-        pytest.param(N1, REQUEST, b"only witnesses and remote", id="full member"),
-        pytest.param("gone", REQUEST, b"only witnesses and remote", id="no member"),
-        pytest.param(C1, b"garbage", b"invalid certificate signing", id="garbage"),
+        pytest.param(N1, REQUEST, "only witnesses and remote", id="full member"),
+        pytest.param("gone", REQUEST, "only witnesses and remote", id="no member"),
+        pytest.param(C1, b"garbage", "invalid certificate signing", id="garbage"),
         pytest.param(
-            C1, tls.signing_request(tls.create_key(), C1), b"not the key", id="new key"
+            C1, tls.signing_request(tls.create_key(), C1), "not the key", id="new key"
         ),
     ],
 )
 def test_signing_request_is_refused(tmp_path, sender, request_pem, reason):
-    assert reason in _sign(tmp_path, sender, request_pem)
+    assert reason in _sign(tmp_path, sender, request_pem).text
 
 
 def _proposal(command):

@@ -1,0 +1,105 @@
+"""Connect the peer requests to their handlers; the short ones are here too.
+
+The requests of the membership procedures are added by `daemon.membership`.
+"""
+
+import asyncio
+import json
+import subprocess
+import sys
+from collections.abc import Callable
+from functools import partial
+
+from clusterd.daemon.engine.base import AnyEngine
+from clusterd.daemon.engine.full import Engine
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.peers import builds, health
+from clusterd.daemon.peers.dispatch import Handlers
+from clusterd.daemon.peers.proxy_calls import ProxyCalls, call_balancers
+from clusterd.model.names import NodeName
+from clusterd.model.note import Level, Note
+from clusterd.state.file_reports import FileQuery, NodeFiles
+from clusterd.state.files import find_file
+from clusterd.state.remotes.projection import project
+from clusterd.wire import peer_calls as calls
+from clusterd.wire.peer_calls import Failure, Secret
+
+
+def add_handlers(
+    handlers: Handlers,
+    engine: AnyEngine | None,
+    paths: Paths,
+    log: Callable[[Note], None],
+) -> None:
+    """Add what this node can serve; outside a cluster, `engine` is None."""
+    add = handlers.add
+    add(calls.VITALS, partial(health.report_vitals, engine, paths))
+    add(calls.BUILDS, lambda *_: builds.report_builds(engine, paths))
+    add(calls.RELOAD, partial(builds.begin_reload, engine, paths, log))
+    if engine is None:
+        return
+    add(calls.USAGE, lambda *_: engine.usage())
+    add(calls.FACTS, lambda *_: asyncio.to_thread(_machine_facts))
+    add(calls.FILE_REPORT, lambda _, query: _report_files(engine, query))
+    add(calls.BALANCERS, lambda _, query: call_balancers(engine, query))
+    add(calls.KILL_AGENT, lambda _, operation: _kill_agent(engine, operation))
+    if not isinstance(engine, Engine):
+        return
+    proxies = ProxyCalls(engine, paths)
+    add(calls.PROXY_CHECK, lambda _, request: proxies.check(request))
+    add(calls.PROXY_STATISTICS, lambda _, name: proxies.statistics(name))
+    add(calls.FENCE, lambda _, call: engine.fencing.run_agent(call))
+    add(calls.FILE_CONTENT, partial(_file_content, engine))
+    add(calls.CAMPAIGN, lambda _, variant: _campaign(engine, variant))
+    add(calls.SECRET, partial(_store_secret, engine, log))
+
+
+def _machine_facts() -> bytes:
+    try:
+        done = subprocess.run(
+            (sys.executable, "-m", "clusterd.host.machine_facts"),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            check=False,
+            timeout=calls.FACTS_TIMEOUT,  # Its own commands time out earlier.
+        )
+    except subprocess.TimeoutExpired as error:
+        return json.dumps({"error.txt": str(error)}).encode()
+    return done.stdout or json.dumps({"error.txt": str(done)}).encode()
+
+
+async def _report_files(engine: AnyEngine, query: FileQuery) -> NodeFiles | Failure:
+    try:
+        async with asyncio.timeout(calls.FILE_REPORT.seconds(query)):
+            return await engine.files.inspect(query)
+    except TimeoutError:
+        return Failure("reading its files timed out")
+
+
+async def _file_content(engine: Engine, sender: NodeName, name: str) -> bytes:
+    """Return the content of a file in a remote member's view, or else nothing."""
+    state = engine.state()
+    member, file = state.member(sender), find_file(state, name)
+    if member is None or file is None:
+        return b""
+    is_needed = find_file(project(state, sender, member.raft_id), file.name)
+    return file.current.content if is_needed else b""
+
+
+async def _kill_agent(engine: AnyEngine, operation: str) -> None:
+    engine.kill_agent(operation)
+
+
+async def _campaign(engine: Engine, variant: str) -> None:
+    if not variant:
+        engine.request_leadership()
+
+
+async def _store_secret(
+    engine: Engine, log: Callable[[Note], None], sender: NodeName, secret: Secret
+) -> None:
+    engine.store_secret(secret.name, secret.value)
+    if sender != engine.identity.name:
+        done = "deleted" if secret.value is None else "set"
+        text = f"secret {secret.name} {done} at the request of {sender}"
+        log(Note(name="audit", level=Level.NOTICE, text=text))

@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import os
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import partial
@@ -21,6 +22,7 @@ from clusterd.api.backend import (
     UserCredentials,
     WorkerProcess,
 )
+from clusterd.api.backup_support import ProbeResult, Upload
 from clusterd.api.config_loading import load_without_agents
 from clusterd.api.errors import (
     RequestRefusedError,
@@ -36,21 +38,35 @@ from clusterd.daemon import journal
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.engine.planner_client import PlannerError
-from clusterd.daemon.membership.backup import DaemonBackupSupport
+from clusterd.daemon.membership.ca_rotation import CaRotation
+from clusterd.daemon.membership.conversion import convert
+from clusterd.daemon.membership.enrolment import issue_credentials, issue_token
 from clusterd.daemon.membership.lifecycle import Lifecycle
 from clusterd.daemon.monitoring.metrics import Metrics
 from clusterd.daemon.monitoring.proxy_metrics import proxy_metrics
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.dispatch import Handlers
 from clusterd.daemon.peers.handlers import add_handlers
+from clusterd.daemon.peers.health import possible_secret_references
 from clusterd.fencing.traits import AgentTraits
 from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.secret_files import (
+    SecretUnavailableError,
+    missing_secrets,
+    read_secret,
+)
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.transition import Transition
+from clusterd.net.addresses import join_service_address
+from clusterd.net.certificate_checks import issuing_ca
+from clusterd.net.certificate_files import load_credentials
+from clusterd.net.errors import NetworkError
+from clusterd.net.join import fetch_chain
 from clusterd.net.statistics import LinkStatistics
+from clusterd.net.tls import fingerprint
 from clusterd.node.facts import Facts, local_view
 from clusterd.state.command import Command
 from clusterd.state.documents import StatusDocument
@@ -101,14 +117,15 @@ class DaemonBackend:
     def __init__(self, lifecycle: Lifecycle, paths: Paths) -> None:
         self._paths = paths
         self._lifecycle = lifecycle
-        self._backup_support = DaemonBackupSupport(lifecycle)
+        self._backup_support = DaemonBackupSupport(self, paths)
         self._metrics = Metrics(
             lambda: lifecycle.any_engine, lifecycle.certificate_ends
         )
 
     @property
     def _engine(self) -> Engine | None:
-        return self._lifecycle.engine
+        engine = self._any_engine
+        return engine if isinstance(engine, Engine) else None
 
     @property
     def _any_engine(self) -> AnyEngine | None:
@@ -281,7 +298,7 @@ class DaemonBackend:
 
     async def cluster_recover(self, author: str) -> Reply:
         """Remove all other members after a permanent loss of quorum."""
-        return await self._lifecycle.member_engine.force_single_member(author)
+        return await self._lifecycle.full.engine.force_single_member(author)
 
     async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
         """Destroy the cluster; return the members that did not confirm."""
@@ -299,24 +316,75 @@ class DaemonBackend:
 
     async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
         """Rotate the cluster CA."""
-        return await self._lifecycle.rotate_ca(leaves_out_online=leaves_out_online)
+        async with self._lifecycle.busy:
+            full = self._lifecycle.full
+            return await CaRotation(
+                full.engine, full.certificates, leaves_out_online=leaves_out_online
+            ).run()
 
     async def convert(self, node: NodeName, author: str) -> None:
         """Convert a non-voter to a remote member, and wait until it runs as one."""
-        await self._lifecycle.convert(node, author)
+        await convert(self._lifecycle.full.engine, self._paths, node, author)
 
-    def backup_support(self) -> DaemonBackupSupport:
+    def backup_support(self) -> "DaemonBackupSupport":
         """Return the daemon's part of backup and restore."""
         return self._backup_support
 
     def secret_names(self) -> tuple[str, ...]:
         """Return the names of the secrets that this node stores."""
-        return self._lifecycle.secret_names()
+        files = self._paths.secrets.glob("[!.]*")
+        return tuple(sorted(each.name for each in files if each.is_file()))
 
     async def issue_token(self, options: TokenOptions) -> IssuedToken:
         """Create a join token."""
-        return await self._lifecycle.issue_token(options)
+        return await issue_token(self._lifecycle.full.engine, self._paths, options)
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Issue a user certificate; it is valid once `SetUser` is committed."""
-        return self._lifecycle.issue_credentials(user, valid_for)
+        return issue_credentials(self.state(), self._paths, user, valid_for)
+
+
+class DaemonBackupSupport:
+    """Implements `api.backup_support.BackupSupport` on a full member."""
+
+    def __init__(self, backend: DaemonBackend, paths: Paths) -> None:
+        self._backend = backend
+        self._paths = paths
+        self.upload = Upload()
+        self.restoring = asyncio.Lock()
+
+    async def read_secrets(self) -> Mapping[str, str]:
+        """Return this node's secrets. Raises RequestRefusedError."""
+        directory, names = self._paths.secrets, self._backend.secret_names()
+        try:
+            return await asyncio.to_thread(
+                lambda: {name: read_secret(directory, name) for name in names}
+            )
+        except SecretUnavailableError as error:
+            raise request_error("E-BACKUP", str(error)) from None
+
+    def missing_secrets(self) -> tuple[str, ...]:
+        """Return the secrets that the configuration uses and this node lacks."""
+        configuration = self._backend.state().configuration
+        references = possible_secret_references(configuration)
+        return missing_secrets(self._paths.secrets, references)
+
+    def ca_fingerprint(self) -> str:
+        """Return the SHA-256 of this cluster's CA certificate."""
+        return fingerprint(issuing_ca(load_credentials(self._paths.keys)))
+
+    async def probe(self, link: str, seconds: float) -> ProbeResult:
+        """Fetch the CA certificate that a member's join service shows to anybody."""
+        try:
+            chain = await fetch_chain(join_service_address(link), seconds)
+        except TimeoutError:
+            return ProbeResult(error="no response")
+        except NetworkError as error:
+            return ProbeResult(error=error.text)
+        except ConnectionRefusedError:
+            return ProbeResult(error="the host is up, but clusterd is not listening")
+        except OSError as error:
+            is_system_error = type(error) is OSError and error.errno
+            text = os.strerror(error.errno or 0) if is_system_error else str(error)
+            return ProbeResult(error=text.lower() or "the connection was closed")
+        return ProbeResult(fingerprint=fingerprint(chain[-1]))

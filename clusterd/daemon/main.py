@@ -12,6 +12,7 @@ import sys
 import time
 from functools import partial
 from pathlib import Path
+from typing import NoReturn
 
 from clusterd import __version__
 from clusterd.api.backend import JoinOptions
@@ -21,15 +22,9 @@ from clusterd.api.tls_server import TlsServer
 from clusterd.api.web_server import WebServer
 from clusterd.daemon import journal
 from clusterd.daemon.api_backend import DaemonBackend
-from clusterd.daemon.exit_deadline import (
-    STOP_TIMEOUT,
-    THREADS_TIMEOUT,
-    cancel_exit,
-    exit_after,
-)
 from clusterd.daemon.identity import IdentityFileError
 from clusterd.daemon.membership.lifecycle import Lifecycle
-from clusterd.daemon.membership.unusable_data import UnusableDataError
+from clusterd.daemon.membership.startup import UnusableDataError
 from clusterd.daemon.monitoring.http_server import HttpServer
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.reload.daemon import Reloader, ReloadRecord
@@ -63,6 +58,10 @@ _DISK_FULL = -1
 """No exit status: the daemon starts over, and waits for space."""
 FULL_DISK_PAUSE = 1.0
 """Seconds before a start is repeated that a full disk has ended."""
+STOP_TIMEOUT = 20
+"""Seconds for closing the connections and the log."""
+THREADS_TIMEOUT = 3
+"""Seconds after that for the remaining threads."""
 SUBCOMMANDS = {
     "install": "install the systemd units and manual pages; start the service",
     "uninstall": "stop the service and remove those files; keep the data",
@@ -111,7 +110,7 @@ def _run(options: argparse.Namespace, handover: Handover) -> None:
         try:
             sys.exit(asyncio.run(_serve_until_exit(paths, options, handover)))
         finally:
-            cancel_exit()
+            signal.alarm(0)  # Cancel `_exit_after`.
     except (
         *(IdentityFileError, UnusableDataError, StorageError, NetworkError, OSError),
         NotAWitnessError,
@@ -143,7 +142,7 @@ async def _serve_until_exit(
     status = await serve(handover.api_socket)
     while status == _DISK_FULL:
         status = await serve(None, was_disk_full=True)
-    exit_after(THREADS_TIMEOUT, status)
+    _exit_after(THREADS_TIMEOUT, status)
     return status
 
 
@@ -203,12 +202,12 @@ async def _serve(
             reloader.cancel()
         elif not reloader.is_ready:
             notify("STOPPING=1")
-        exit_after(STOP_TIMEOUT, max(status, MUST_RESTART))
+        _exit_after(STOP_TIMEOUT, max(status, MUST_RESTART))
         await http_server.close()
         await web.close()
         await local.close()
         await lifecycle.stop()
-    cancel_exit()
+    signal.alarm(0)  # Cancel `_exit_after`.
     if api_socket := await reloader.hand_over():  # The successor has failed.
         return await _serve(paths, options, handover, terminated, api_socket)
     if status == CANNOT_RUN:
@@ -396,3 +395,19 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     )
     parser.add_argument("--version", action="version", version=__version__)
     return parser.parse_args(arguments)
+
+
+def _exit_after(seconds: int, status: int) -> None:
+    """Bound the shutdown, which a thread on a hanging disk would block.
+
+    Nothing else would end a daemon that stops by its own decision, so systemd would not
+    restart it. Its data is as safe as after a crash. A later call replaces this one.
+    """
+
+    def exit_now(*_: object) -> NoReturn:
+        text = f"the shutdown has been blocked for {seconds} s; exiting at once"
+        journal.log(Note(name="stop-blocked", level=Level.ERROR, text=text))
+        os._exit(status)
+
+    signal.signal(signal.SIGALRM, exit_now)
+    signal.alarm(seconds)

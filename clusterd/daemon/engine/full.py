@@ -200,11 +200,6 @@ class Engine(BaseEngine[NodeMachine]):
             return await self.remotes.request(node, body, seconds)
         return await self.network.request(node, body, seconds)
 
-    @property
-    def paths(self) -> Paths:
-        """The locations of this node's files."""
-        return self._paths
-
     def store_secret(self, name: str, value: str | None) -> None:
         """Store or delete a secret, and pass it on to the remote members concerned."""
         if self.identity.is_witness and value is not None:

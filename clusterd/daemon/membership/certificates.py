@@ -1,4 +1,4 @@
-"""Renew this node's certificate, and run its part of a CA rotation.
+"""Renew this node's certificate, watch its expiry, and run its part of a CA rotation.
 
 A full member signs its own certificate. A witness or remote member has no CA key and
 sends a signing request to a member that does.
@@ -14,22 +14,30 @@ Members trust each other throughout, and an interrupted rotation can be repeated
 """
 
 import asyncio
+import random
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 
+from clusterd.daemon.engine.base import AnyEngine
+from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net import tls
+from clusterd.net.ca_extension import EXTENSION, fetch_extended_ca
 from clusterd.net.certificate_checks import (
     add_trusted_ca,
+    certificate_ends,
     check_credentials,
+    expiry_wall,
     issuing_ca,
     needs_renewal,
+    split_certificates,
+    start_wall,
     trust_only_ca,
 )
 from clusterd.net.certificate_files import (
@@ -43,6 +51,7 @@ from clusterd.net.certificate_files import (
 from clusterd.net.errors import CertificateError, NetworkError
 from clusterd.state.enrolment import may_hold_ca_key
 from clusterd.state.replicated import Replicated
+from clusterd.views.certificates import certificate_problems
 from clusterd.wire.peer_calls import SIGN, Exchange, Failure, Stage
 
 ROTATION_LOCKOUT = 30.0
@@ -52,6 +61,13 @@ RENEWAL_RETRY_INTERVAL = 1.0
 """Seconds; it doubles with each failure, up to an hour."""
 _RETRY_INTERVAL_MAX = 3600.0
 RENEW_BEFORE = tls.NODE_CERTIFICATE_LIFETIME / 2
+EXPIRY_CHECK_INTERVAL = 60.0
+"""Seconds between checks while the CA is too new to be extended."""
+_URGENT_INTERVAL = 2.0
+_REMOTE_INTERVAL = 15.0
+"""The most seconds between checks otherwise; there may be many remote members."""
+_FETCH_BEFORE = 600.0
+"""Seconds before the CA's end from which the other members are asked for theirs."""
 _ALWAYS = 2 * tls.NODE_CERTIFICATE_LIFETIME
 
 _STAGE_ACTIONS = {
@@ -241,3 +257,47 @@ class CertificateManager:
     def _publish(self, credentials: tls.Credentials) -> None:
         for listener in self._listeners:
             listener(credentials)
+
+
+async def watch_expiry(
+    engine: AnyEngine,
+    paths: Paths,
+    manager: CertificateManager,
+    log: Callable[[Note], None],
+) -> None:
+    """Warn before certificates expire, and take up an extension of the CA.
+
+    A warning counts days, so it is logged once a day.
+    """
+    name, logged = engine.identity.name, set[str]()
+    trusted = load_credentials(paths.keys).trusted_cas
+    longest = _REMOTE_INTERVAL if engine.identity.is_remote else _URGENT_INTERVAL
+    while True:
+        authorities = split_certificates(trusted)
+        left = min(map(expiry_wall, authorities)) - wall_time()
+        if wall_time() < max(map(start_wall, authorities)):
+            left = 0.0  # Not valid yet, which an extension also corrects.
+        try:
+            if left < _FETCH_BEFORE:
+                peers = (v for k, v in engine.addresses().items() if k != name)
+                await fetch_extended_ca(paths.keys, peers)
+            credentials = load_credentials(paths.keys)
+            if credentials.trusted_cas != trusted:
+                manager.reload()
+                manager.renew()
+                trusted = credentials.trusted_cas
+            ends = certificate_ends(credentials)
+            found = {
+                f"{each['text']}; hint: {each['next']}": Level[each["severity"].upper()]
+                for each in certificate_problems(
+                    engine.state(), name, ends, wall_time()
+                )
+            }
+        except (OSError, NetworkError) as error:
+            found = {f"cannot check the certificates: {error}": Level.ERROR}
+        for text in sorted(found.keys() - logged):
+            log(Note(name="certificate-expiry", level=found[text], text=text))
+        logged = set(found)
+        is_near = left < EXTENSION.total_seconds()
+        pause = random.uniform(1.0, longest)  # noqa: S311  # Jitter.
+        await asyncio.sleep(pause if is_near else EXPIRY_CHECK_INTERVAL)

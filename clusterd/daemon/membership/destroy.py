@@ -52,7 +52,7 @@ class DestroyProtocol:
 
         Returns who asked for it, and the members that did not confirm.
         """
-        logged = asyncio.ensure_future(self._engine.wait_until(_is_destroyed))
+        logged = asyncio.ensure_future(self._engine.wait_until(is_destroyed))
         try:
             await asyncio.wait(
                 (logged, self._legacy_result), return_when=asyncio.FIRST_COMPLETED
@@ -72,7 +72,7 @@ class DestroyProtocol:
     async def serve_applied(self, sender: NodeName) -> None:
         """Serve DESTROYED. A node deletes data only on the basis of its own log."""
         self._confirmed.add(sender)
-        await self._engine.wait_until(_is_destroyed)
+        await self._engine.wait_until(is_destroyed)
 
     async def serve_legacy_destroy(
         self, sender: NodeName, author: str
@@ -95,5 +95,6 @@ class DestroyProtocol:
             self._legacy_result.set_result((origin, missed))
 
 
-def _is_destroyed(state: Replicated) -> bool:
+def is_destroyed(state: Replicated) -> bool:
+    """Return whether `Destroy` has been applied."""
     return bool(state.destroyed_by)

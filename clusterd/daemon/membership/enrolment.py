@@ -1,11 +1,12 @@
-"""Create join tokens, and join a cluster with one: store the keys and the identity."""
+"""Issue join tokens and user certificates; store the data of a new member."""
 
 import contextlib
 import shutil
 
 from clusterd import __version__
-from clusterd.api.backend import IssuedToken, TokenOptions
+from clusterd.api.backend import IssuedToken, TokenOptions, UserCredentials
 from clusterd.api.errors import request_error
+from clusterd.daemon.engine.codec import WireCodec
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.engine.raft_storage import create_log
 from clusterd.daemon.identity import NodeIdentity, save_identity
@@ -14,19 +15,23 @@ from clusterd.host.clock import wall_time
 from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
 from clusterd.net import tls
-from clusterd.net.addresses import join_service_address
+from clusterd.net.addresses import join_service_address, links_of, tls_api_address
 from clusterd.net.certificate_files import (
     delete_ca_key,
     joining_key,
     load_ca,
     load_credentials,
+    save_ca,
     save_ca_key,
     save_credentials,
 )
 from clusterd.net.errors import JoinError
 from clusterd.net.join import JoinResult, join
 from clusterd.net.token import Token, create_secret, secret_digest, token_text
-from clusterd.state.command import IssueToken
+from clusterd.state.apply import apply
+from clusterd.state.command import Found, IssueToken, Proposal
+from clusterd.state.formats import FORMAT
+from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused
 
 
@@ -62,6 +67,44 @@ async def issue_token(
     return IssuedToken(
         text=token_text(token), expires_wall=command.expires_wall, digest=command.digest
     )
+
+
+def issue_credentials(
+    state: Replicated, paths: Paths, user: str, valid_for: float
+) -> UserCredentials:
+    """Issue a user certificate; it is valid once `SetUser` is committed."""
+    issued = tls.issue_user_credentials(
+        load_ca(paths.keys), user, valid_for, wall_time()
+    )
+    return UserCredentials(
+        pem=(issued.certificate + issued.key + issued.trusted_cas).decode(),
+        fingerprint=tls.fingerprint(issued.certificate),
+        endpoints=tuple(
+            (each.name, tls_api_address(each.address))
+            for each in state.full_members
+            if not each.is_witness
+        ),
+    )
+
+
+def create_cluster(paths: Paths, identity: NodeIdentity) -> None:
+    """Store the CA, certificate, initial log and identity of the first member."""
+    now, links = wall_time(), links_of(identity.address)
+    authority = tls.create_ca(identity.cluster, now)
+    credentials = tls.issue_node_credentials(authority, identity.name, links, now)
+    save_ca(paths.keys, authority)
+    save_credentials(paths.keys, credentials)
+    command = Found(
+        cluster=identity.cluster,
+        node=identity.name,
+        address=identity.address,
+        raft_id=identity.raft_id,
+        wall=now,
+        format=FORMAT,
+    )
+    state, _ = apply(Replicated(), 1, Proposal(request="", command=command))
+    create_log(paths.log, WireCodec().state_to_bytes(state))
+    save_identity(paths.identity, identity)
 
 
 async def enrol(

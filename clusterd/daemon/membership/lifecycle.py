@@ -1,23 +1,14 @@
-"""Manage this node's cluster membership: bootstrap, join, start, leave, destroy."""
+"""Switch between no membership, a full one and a remote one: join, start, leave."""
 
 import asyncio
 import contextlib
 import shutil
 import socket
-import ssl
 import traceback
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from clusterd.api.backend import (
-    BootstrapOptions,
-    ClusterMembership,
-    IssuedToken,
-    JoinOptions,
-    Rotation,
-    TokenOptions,
-    UserCredentials,
-)
+from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
 from clusterd.api.errors import (
     from_refusal,
     no_cluster,
@@ -28,70 +19,43 @@ from clusterd.api.errors import (
 from clusterd.api.protocol import Exit
 from clusterd.api.tls_server import TlsServer
 from clusterd.daemon.engine.base import AnyEngine
-from clusterd.daemon.engine.boot_blocks import keep_boot_blocks
-from clusterd.daemon.engine.codec import WireCodec
-from clusterd.daemon.engine.disk_space import watch_disk_space
-from clusterd.daemon.engine.full import Engine
-from clusterd.daemon.engine.raft_storage import FIRST_RAFT_ID, create_log
-from clusterd.daemon.engine.retry_trigger import trigger_retries
-from clusterd.daemon.identity import NodeIdentity, load_identity, save_identity
-from clusterd.daemon.membership import conversion, enrolment
-from clusterd.daemon.membership.address_changes import (
-    ListeningAddressFollower,
-    check_addresses,
-)
+from clusterd.daemon.engine.raft_storage import FIRST_RAFT_ID
+from clusterd.daemon.identity import NodeIdentity, load_identity
+from clusterd.daemon.membership import enrolment
+from clusterd.daemon.membership.address_changes import check_addresses
 from clusterd.daemon.membership.advertised_address import (
     AddressError,
     advertised_address,
     reject_loopback_names,
 )
-from clusterd.daemon.membership.ca_rotation import CaRotation
-from clusterd.daemon.membership.certificates import CertificateManager
-from clusterd.daemon.membership.destroy import DestroyProtocol
-from clusterd.daemon.membership.expiry import watch_expiry
-from clusterd.daemon.membership.join import JoinHandler
-from clusterd.daemon.membership.leave import leave_cluster, release_lease, step_down
+from clusterd.daemon.membership.base import Membership
+from clusterd.daemon.membership.full import FullMembership
+from clusterd.daemon.membership.leave import release_lease
 from clusterd.daemon.membership.remote import RemoteMembership
-from clusterd.daemon.membership.startup import Startup
-from clusterd.daemon.membership.unusable_data import (
+from clusterd.daemon.membership.startup import (
+    Startup,
     UnusableDataError,
     explaining_unusable_data,
 )
-from clusterd.daemon.membership.witness import discard_keys
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.daemon.systemd import notify
-from clusterd.host.clock import wall_time
 from clusterd.host.helper_shutdown import shut_down_helpers
 from clusterd.host.storage_errors import StorageError, is_disk_full
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net import tls
-from clusterd.net.addresses import (
-    join_service_address,
-    links_of,
-    split_address,
-    tls_api_address,
-)
+from clusterd.net.addresses import links_of
 from clusterd.net.certificate_checks import issuing_ca
 from clusterd.net.certificate_files import (
-    load_ca,
     load_credentials,
-    reload_context,
-    save_ca,
     save_credentials,
     stored_certificate_ends,
-    tls_api_context,
 )
 from clusterd.net.errors import NetworkError
-from clusterd.net.join_server import JoinServer
 from clusterd.net.token import parse_token
 from clusterd.node.effects import Stop
 from clusterd.safety.timing import DEFAULT, FAST, parse_timing
-from clusterd.state.apply import apply
-from clusterd.state.command import Found, Proposal
-from clusterd.state.formats import FORMAT
 from clusterd.state.local_view import CertificateEnds
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
@@ -100,7 +64,7 @@ from clusterd.wire import peer_calls
 
 
 class Lifecycle:
-    """Starts and stops the engine; `engine` is None except on a full member."""
+    """Starts and ends this node's `membership`, which is None outside a cluster."""
 
     def __init__(
         self,
@@ -115,30 +79,20 @@ class Lifecycle:
         self._log = log
         self._on_stop = on_stop
         self._is_realtime = is_realtime
-        self._busy = asyncio.Lock()
-        self._join_server: JoinServer | None = None
+        self.busy = asyncio.Lock()
+        """Held while the membership changes, and by whatever must not overlap that."""
         self._tls_server: TlsServer | None = None
-        self._certificates: CertificateManager | None = None
-        self._renewal: asyncio.Task[None] | None = None
-        self._witness_cleanup: asyncio.Task[None] | None = None
         self._joins: set[asyncio.Task[ClusterMembership]] = set()
-        self._boot_blocks: asyncio.Task[None] | None = None
-        self._retries: asyncio.Task[None] | None = None
-        self._destruction: DestroyProtocol | None = None
         self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
-        self._remote_membership: RemoteMembership | None = None
-        self._followers: list[asyncio.Task[None]] = []
-        self._service_link = ""
         self._delayed_start: asyncio.Task[None] | None = None
         self.startup: Startup | None = None
         """Set while this member waits for space, its address or a valid certificate."""
-        self.engine: Engine | None = None
+        self.membership: Membership[AnyEngine] | None = None
 
     @property
     def any_engine(self) -> AnyEngine | None:
         """The engine of a full or remote member; None outside a cluster."""
-        remote = self._remote_membership
-        return self.engine if remote is None else remote.engine
+        return None if self.membership is None else self.membership.engine
 
     @property
     def identity(self) -> NodeIdentity | None:
@@ -147,10 +101,10 @@ class Lifecycle:
         return None if holder is None else holder.identity
 
     @property
-    def member_engine(self) -> Engine:
-        """The engine, for operations that are only called on a full member."""
-        assert self.engine is not None, "only called inside a cluster"
-        return self.engine
+    def full(self) -> FullMembership:
+        """The membership, for operations that are only called on a full member."""
+        assert isinstance(self.membership, FullMembership), "the API has checked that"
+        return self.membership
 
     async def start(
         self, tls_server: TlsServer, *, was_disk_full: bool = False
@@ -176,7 +130,7 @@ class Lifecycle:
         try:
             with explaining_unusable_data(identity, self._paths.data):
                 await startup.wait()
-                async with self._busy:
+                async with self.busy:
                     await self._start_membership(identity, startup.links)
         except (UnusableDataError, StorageError, NetworkError, OSError) as error:
             self._on_stop(Stop(reason=str(error), restart=is_disk_full(error)))
@@ -191,7 +145,7 @@ class Lifecycle:
         self, wanted: Mapping[NodeName, str], author: str
     ) -> None:
         """Use these addresses until the log has them. Raises RequestRefusedError."""
-        async with self._busy:
+        async with self.busy:
             engine, startup = self.any_engine, self.startup
             holder: AnyEngine | Startup
             if engine is not None:
@@ -216,7 +170,7 @@ class Lifecycle:
     async def stop(self) -> None:
         """Stop the engine and the listeners; resources keep running."""
         if self._delayed_start is not None:
-            async with self._busy if self.startup else contextlib.nullcontext():
+            async with self.busy if self.startup else contextlib.nullcontext():
                 self._delayed_start.cancel()
         if self._tls_server is not None:
             await self._tls_server.close()
@@ -227,60 +181,25 @@ class Lifecycle:
         watcher = self._destroyed
         if watcher is not None and watcher is not asyncio.current_task():
             watcher.cancel()
-        if self._remote_membership is not None:
-            await self._remote_membership.stop()
-        if self.engine is not None and not self.engine.state().destroyed_by:
-            await step_down(self.engine)
-        tasks = (self._renewal, self._witness_cleanup, self._boot_blocks, self._retries)
-        for task in filter(None, (*tasks, *self._followers)):
-            task.cancel()
-        await self._stop_services()
-        if self.engine is not None:
-            await self.engine.stop()
-
-    async def _stop_services(self) -> None:
-        self._service_link = ""
-        if self._join_server is not None:
-            await self._join_server.stop()
-            self._join_server = None
-        if self._tls_server is not None:
-            await self._tls_server.stop_listening()
+        if self.membership is not None:
+            await self.membership.stop()
 
     async def bootstrap(self, options: BootstrapOptions) -> ClusterMembership:
         """Create the CA, the initial log and the identity, and start the engine."""
-        async with self._busy:
+        async with self.busy:
             self._require_no_cluster()
-            name = options.node or _host_name()
-            timing = self._timing_profile(options.timing)
-            address = await _address(options.address, None)
-            now = wall_time()
-            authority = tls.create_ca(options.cluster, now)
-            credentials = tls.issue_node_credentials(
-                authority, name, links_of(address), now
-            )
-            save_ca(self._paths.keys, authority)
-            save_credentials(self._paths.keys, credentials)
-            command = Found(
-                cluster=options.cluster,
-                node=name,
-                address=address,
-                raft_id=FIRST_RAFT_ID,
-                wall=now,
-                format=FORMAT,
-            )
-            state, _ = apply(Replicated(), 1, Proposal(request="", command=command))
-            create_log(self._paths.log, WireCodec().state_to_bytes(state))
             identity = NodeIdentity(
                 cluster=options.cluster,
-                name=name,
+                name=options.node or _host_name(),
                 raft_id=FIRST_RAFT_ID,
-                address=address,
-                timing=timing,
+                timing=self._timing_profile(options.timing),
+                address=await _address(options.address, None),
             )
-            save_identity(self._paths.identity, identity)
-            engine = await self._start_full_membership(identity, links_of(address))
-            await _wait_until_online(engine)
-            return self._membership(identity, (name,))
+            enrolment.create_cluster(self._paths, identity)
+            await self._start_membership(identity)
+            # Only an online member can admit others.
+            await self.full.engine.wait_until(lambda state: _is_online(state, identity))
+            return self._summary(identity, (identity.name,))
 
     async def join(self, options: JoinOptions) -> ClusterMembership:
         """Join an existing cluster with a token and start the engine."""
@@ -288,7 +207,7 @@ class Lifecycle:
             return await self._recertify_witness(identity, options.token)
         if self.any_engine is not None:
             return await asyncio.shield(self._start_joining_again(options.token))
-        async with self._busy:
+        async with self.busy:
             self._require_no_cluster()
             try:
                 return await self._join(options)
@@ -303,7 +222,7 @@ class Lifecycle:
             self._paths, token, name, address, is_witness=options.is_witness
         )
         await self._start_membership(identity)
-        return self._membership(identity, tuple(node for _, node, _ in identity.seeds))
+        return self._summary(identity, tuple(node for _, node, _ in identity.seeds))
 
     async def _recertify_witness(
         self, identity: NodeIdentity, token: str
@@ -317,9 +236,9 @@ class Lifecycle:
             text = f"this node is already a member of {identity.cluster}: {error}"
             raise request_error("E-IN-CLUSTER", text, "", Exit.CONFLICT) from error
         save_credentials(self._paths.keys, joined.credentials)
-        if self._certificates is not None:
-            self._certificates.reload()
-        return self._membership(identity, tuple(e.node for e in joined.reply.members))
+        if self.membership is not None:
+            self.membership.certificates.reload()
+        return self._summary(identity, tuple(e.node for e in joined.reply.members))
 
     def _start_joining_again(self, token: str) -> asyncio.Task[ClusterMembership]:
         """Run `_join_again` in a task: it must not be cancelled between two engines."""
@@ -336,7 +255,7 @@ class Lifecycle:
 
     async def _join_again(self, token: str) -> ClusterMembership:
         """Get a remote member's certificate, and restart the engine with it."""
-        async with self._busy:
+        async with self.busy:
             engine = self.any_engine
             if engine is None:
                 raise no_cluster()
@@ -357,43 +276,31 @@ class Lifecycle:
                     Stop(reason=f"cannot restart as a remote member: {error}")
                 )
                 raise
-            return self._membership(identity, tuple(n for _, n, _ in identity.seeds))
-
-    async def convert(self, node: NodeName, author: str) -> None:
-        """Convert a non-voter to a remote member. Raises RequestRefusedError."""
-        await conversion.convert(self.member_engine, self._paths, node, author)
+            return self._summary(identity, tuple(n for _, n, _ in identity.seeds))
 
     async def _serve_conversion(self, sender: NodeName, token: str) -> None:
         text = f"converting this node to a remote member at the request of {sender}"
         self._log(Note(name="audit", level=Level.NOTICE, text=text))
         _ = self._start_joining_again(token)
 
-    def secret_names(self) -> tuple[str, ...]:
-        """Return the names of the secrets that this node stores."""
-        files = _all_files(self._paths.secrets)
-        return tuple(sorted(e.name for e in files if not e.name.startswith(".")))
-
     async def leave(self, author: str, *, is_alone: bool) -> Reply:
         """Drain this node, remove it from the cluster and delete its local data.
 
         With `is_alone` there is no quorum, so the removal is not committed.
         """
-        async with self._busy:
+        async with self.busy:
             if self.startup is not None:
                 await self._abandon(self.startup)
                 return Accepted(index=0)
-            engine, remote = self.any_engine, self._remote_membership
-            assert engine is not None, "only called inside a cluster"
+            assert self.membership is not None, "only called inside a cluster"
+            engine = self.membership.engine
             reply: Reply = Accepted(index=engine.state().index)
             if is_alone:
                 await release_lease(engine)
             else:
                 engine.is_leaving = True
                 try:
-                    if remote is None:
-                        reply = await leave_cluster(self.member_engine, author)
-                    else:
-                        reply = await remote.leave(author)
+                    reply = await self.membership.leave(author)
                 finally:
                     engine.is_leaving = engine.local_member() is None
             if not isinstance(reply, Refused):
@@ -406,50 +313,41 @@ class Lifecycle:
         Raises RequestRefusedError.
         """
         if self.startup is not None:
-            async with self._busy:
+            async with self.busy:
                 if (startup := self.startup) is not None:
                     _require_only_member(startup)
                     await self._abandon(startup)
                     self._delete(_all_files(self._paths.secrets))
                     return ()
-        destruction, destroyed = self._destruction, self._destroyed
-        assert destruction is not None, "only called inside a cluster"
-        assert destroyed is not None, "created with the engine"
-        refusal = await destruction.request(author)
+        destroyed = self._destroyed
+        assert destroyed is not None, "created with the membership"
+        refusal = await self.full.destruction.request(author)
         if refusal is not None:
             raise from_refusal(refusal)
         return await asyncio.shield(destroyed)
 
     async def _delete_when_destroyed(
-        self, engine: Engine, destruction: DestroyProtocol
+        self, membership: Membership[AnyEngine]
     ) -> tuple[NodeName, ...]:
-        origin, missed = await destruction.wait()
-        await self._delete_destroyed(engine, origin)
-        return missed
-
-    async def _delete_remote_when_destroyed(
-        self, remote: RemoteMembership
-    ) -> tuple[NodeName, ...]:
-        await self._delete_destroyed(remote.engine, await remote.wait_until_destroyed())
-        return ()
-
-    async def _delete_destroyed(self, engine: AnyEngine, origin: str) -> None:
+        engine = membership.engine
+        origin, missed = await membership.wait_until_destroyed()
         text = (
             f"cluster {engine.identity.cluster} destroyed by {origin}; deleting this"
             " node's identity, keys, Raft log, secrets and saved scheduler inputs"
         )
         self._log(Note(name="audit", level=Level.NOTICE, text=text))
-        async with self._busy:
+        async with self.busy:
             await release_lease(engine)
             # Delete secrets before the log: after a crash, replay resumes the deletion.
             self._delete(_all_files(self._paths.secrets))
             await self._end_membership(engine)
+        return missed
 
     async def _end_membership(self, engine: AnyEngine) -> None:
         """Stop the engine and helpers, and delete the identity, keys and log."""
         engine.stop_helpers()
         await self._stop_membership()
-        self.engine = self._remote_membership = None
+        self.membership = None
         self._delete_membership(engine.identity)
 
     async def _abandon(self, startup: Startup) -> None:
@@ -485,146 +383,25 @@ class Lifecycle:
                 text = f"cannot delete {file}: {error.strerror}; delete it by hand"
                 self._log(Note(name="not-deleted", level=Level.ERROR, text=text))
 
-    async def issue_token(self, options: TokenOptions) -> IssuedToken:
-        """Create a join token."""
-        return await enrolment.issue_token(self.member_engine, self._paths, options)
-
-    def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
-        """Issue a user certificate; it is valid once `SetUser` is committed."""
-        engine = self.member_engine
-        authority = load_ca(self._paths.keys)
-        issued = tls.issue_user_credentials(authority, user, valid_for, wall_time())
-        return UserCredentials(
-            pem=(issued.certificate + issued.key + issued.trusted_cas).decode(),
-            fingerprint=tls.fingerprint(issued.certificate),
-            endpoints=tuple(
-                (each.name, tls_api_address(each.address))
-                for each in engine.state().full_members
-                if not each.is_witness
-            ),
-        )
-
     async def _start_membership(
         self, identity: NodeIdentity, links: tuple[str, ...] = ()
     ) -> None:
-        self.engine = self._remote_membership = None
-        if not identity.is_remote:
+        """Start as a full or remote member; a full one listens on `links` at first."""
+        self.membership = None
+        paths, log, on_stop = self._paths, self._log, self._on_stop
+        new: Membership[AnyEngine]
+        if identity.is_remote:
+            enrolment.delete_full_member_data(paths)
+            new = RemoteMembership(paths, identity, log, on_stop)
+        else:
+            assert self._tls_server is not None, "`start` comes first"
             links = links or links_of(identity.address)
-            await self._start_full_membership(identity, links)
-            return
-        enrolment.delete_full_member_data(self._paths)
-        remote = RemoteMembership(self._paths, identity, self._log, self._on_stop)
-        remote.start()
-        self._remote_membership, self.startup = remote, None
-        self._destroyed = asyncio.create_task(
-            self._delete_remote_when_destroyed(remote)
-        )
-
-    async def _start_full_membership(
-        self, identity: NodeIdentity, links: tuple[str, ...]
-    ) -> Engine:
-        """Start the engine and its services, listening on `links` at first."""
-        self._certificates = certificates = CertificateManager(
-            self._paths.keys, links_of(identity.address), self._log
-        )
-        certificates.renew()
-        engine = Engine(self._paths, identity, self._log, self._on_stop, links)
-        self._destruction = destruction = DestroyProtocol(engine)
-        add_handlers(engine.calls.handlers, engine, self._paths, self._log)
-        add = engine.calls.handlers.add
-        add(peer_calls.CONVERT, self._serve_conversion)
-        add(peer_calls.LEGACY_DESTROY, destruction.serve_legacy_destroy)
-        add(peer_calls.DESTROYED, lambda sender, _: destruction.serve_applied(sender))
-        add(peer_calls.ROTATE_CA, certificates.serve_stage)
-        add(
-            peer_calls.SIGN,
-            lambda sender, pem: certificates.serve_signing(engine.state(), sender, pem),
-        )
-        context = tls_api_context(self._paths.keys)
-
-        async def on_listening(bound: tuple[str, ...]) -> None:
-            certificates.set_addresses(links_of(engine.identity.address))
-            await self._move_services(engine, bound[0], context)
-
-        addresses = ListeningAddressFollower(
-            engine, self._paths, self._log, on_listening
-        )
-        add(peer_calls.ANNOUNCE_ADDRESS, addresses.serve_announcement)
-        await engine.start()
-        self.engine = engine
-        self.startup = None
-        await self._move_services(engine, links[0], context)
-        certificates.subscribe(
-            engine.network.set_credentials,
-            self._set_join_credentials,
-            lambda _: reload_context(context, self._paths.keys),
-            lambda _: engine.proxies.on_ca_changed(),
-            calls=engine.calls,
-            reconnect=engine.network.reconnect_all,
-        )
-        self._renewal = asyncio.create_task(
-            certificates.renew_periodically(engine.state)
-        )
-        expiry = watch_expiry(engine, self._paths, certificates, self._log)
-        space = watch_disk_space(engine, self._paths, self._log)
-        self._followers = [*map(asyncio.create_task, (addresses.run(), expiry, space))]
-        if identity.is_witness:
-            self._witness_cleanup = asyncio.create_task(
-                discard_keys(engine, self._paths, self._log)
-            )
-        self._boot_blocks = asyncio.create_task(
-            keep_boot_blocks(engine, self._paths.boot_blocks, self._log)
-        )
-        self._retries = asyncio.create_task(
-            trigger_retries(engine, self._paths.agents, self._log)
-        )
-        self._destroyed = asyncio.create_task(
-            self._delete_when_destroyed(engine, destruction)
-        )
-        return engine
-
-    async def _move_services(
-        self, engine: Engine, link: str, context: ssl.SSLContext
-    ) -> None:
-        """Run the join service and the TLS API on `link`. Raises NetworkError."""
-        if link == self._service_link:
-            return
-        if self._service_link:
-            await self._stop_services()
-        self._service_link = link
-        self._join_server = JoinServer(
-            load_credentials(self._paths.keys),
-            join_service_address(link),
-            on_join=JoinHandler(engine, self._paths.keys).on_join,
-            log=self._log,
-        )
-        await self._start_tls_api(tls_api_address(link), context)
-        await self._join_server.start()
-
-    def _set_join_credentials(self, credentials: tls.Credentials) -> None:
-        if self._join_server is not None:
-            self._join_server.set_credentials(credentials)
-
-    async def _start_tls_api(self, address: str, context: ssl.SSLContext) -> None:
-        """Start the TLS API; a failure to listen is only a warning."""
-        assert self._tls_server is not None, "`start` comes first"
-        host, port = split_address(address)
-        try:
-            await self._tls_server.start(host, port, context)
-        except OSError as error:
-            text = f"TLS API disabled: cannot listen on {address}: {error.strerror}"
-            self._log(Note(name="no-remote", level=Level.WARNING, text=text))
-
-    async def rotate_ca(self, *, leaves_out_online: bool) -> Rotation:
-        """Rotate the cluster CA. Raises RequestRefusedError."""
-        async with self._busy:
-            assert self._certificates is not None, "created with the engine"
-            rotation = CaRotation(
-                self.member_engine,
-                self._certificates,
-                leaves_out_online=leaves_out_online,
-            )
-            return await rotation.run()
+            new = FullMembership(paths, identity, log, on_stop, self._tls_server, links)
+            new.engine.calls.handlers.add(peer_calls.CONVERT, self._serve_conversion)
+        await new.start_engine()
+        self.membership, self.startup = new, None
+        await new.start_services()
+        self._destroyed = asyncio.create_task(self._delete_when_destroyed(new))
 
     def _require_no_cluster(self) -> None:
         if self.startup is not None and self.startup.obstacle is not None:
@@ -650,7 +427,7 @@ class Lifecycle:
             )
         return timing.name
 
-    def _membership(
+    def _summary(
         self, identity: NodeIdentity, members: tuple[NodeName, ...]
     ) -> ClusterMembership:
         authority = issuing_ca(load_credentials(self._paths.keys))
@@ -675,12 +452,9 @@ def _require_only_member(startup: Startup) -> None:
         )
 
 
-async def _wait_until_online(engine: Engine) -> None:
-    """Wait until the first member is online and can therefore admit others."""
-    member = engine.local_member()
-    while member is None or member.state is not MemberState.ONLINE:
-        await engine.runtime.changed(engine.state().index)
-        member = engine.local_member()
+def _is_online(state: Replicated, identity: NodeIdentity) -> bool:
+    member = state.member(identity.name)
+    return member is not None and member.state is MemberState.ONLINE
 
 
 async def _address(requested: str, peer_address: str | None) -> str:

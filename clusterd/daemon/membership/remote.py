@@ -4,25 +4,24 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 
-from clusterd.daemon.engine.boot_blocks import keep_boot_blocks
-from clusterd.daemon.engine.disk_space import watch_disk_space
 from clusterd.daemon.engine.remote import RemoteEngine
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.membership.address_changes import AddressFollower
+from clusterd.daemon.membership.base import Membership
 from clusterd.daemon.membership.certificates import CertificateManager
-from clusterd.daemon.membership.expiry import watch_expiry
+from clusterd.daemon.membership.destroy import is_destroyed
 from clusterd.daemon.membership.leave import POLL_INTERVAL, drain
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.host.clock import wall_time
+from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.node.effects import Stop
 from clusterd.state.command import RemoveMember
 from clusterd.state.reply import Accepted, Refused, Reply
-from clusterd.wire.peer_calls import CONVERTED, DESTROYED, ROTATE_CA, Failure
+from clusterd.wire.peer_calls import CONVERTED, DESTROYED, Failure
 
 
-class RemoteMembership:
+class RemoteMembership(Membership[RemoteEngine]):
     """Everything that runs while this node is a remote member."""
 
     def __init__(
@@ -33,33 +32,24 @@ class RemoteMembership:
         on_stop: Callable[[Stop], None],
     ) -> None:
         """Create the engine. Raises CertificateError."""
-        self._paths = paths
-        self._log = log
-        self.engine = engine = RemoteEngine(paths, identity, log, on_stop)
-        self._tasks: list[asyncio.Task[None]] = []
-        self._certificates = manager = CertificateManager(paths.keys, (), log)
-        manager.subscribe(engine.network.set_credentials, calls=engine.calls)
-        handlers = engine.calls.handlers
-        add_handlers(handlers, engine, paths, log)
-        handlers.add(ROTATE_CA, manager.serve_stage)
-        handlers.add(CONVERTED, lambda *_: self._confirm_conversion())
-        handlers.add(DESTROYED, lambda *_: self._confirm_destruction())
+        engine = RemoteEngine(paths, identity, log, on_stop)
+        super().__init__(engine, CertificateManager(paths.keys, (), log), paths, log)
+        self.certificates.subscribe(engine.network.set_credentials, calls=engine.calls)
+        engine.calls.handlers.add(CONVERTED, lambda *_: self._confirm_conversion())
+        engine.calls.handlers.add(DESTROYED, lambda *_: engine.wait_until(is_destroyed))
 
-    def start(self) -> None:
-        """Start the engine and the background tasks."""
+    async def start_engine(self) -> None:
+        """Start the engine, which dials the voters."""
         self.engine.start()
-        blocks = keep_boot_blocks(self.engine, self._paths.boot_blocks, self._log)
-        renewal = self._certificates.renew_periodically(self.engine.state)
-        expiry = watch_expiry(self.engine, self._paths, self._certificates, self._log)
-        addresses = AddressFollower(self.engine, self._paths, self._log).run()
-        space = watch_disk_space(self.engine, self._paths, self._log)
-        jobs = (blocks, renewal, expiry, addresses, space)
-        self._tasks += map(asyncio.create_task, jobs)
+
+    async def start_services(self) -> None:
+        """Start the background tasks; a remote member does not listen."""
+        await super().start_services()
+        self._spawn(AddressFollower(self.engine, self._paths, self._log).run())
 
     async def stop(self) -> None:
-        """Stop them; resources, the runner and the guard keep running."""
-        for task in self._tasks:
-            task.cancel()
+        """Stop the tasks and the engine."""
+        self._cancel_tasks()
         await self.engine.stop()
 
     async def leave(self, author: str) -> Reply:
@@ -83,17 +73,14 @@ class RemoteMembership:
         reply = proposal.result()
         return reply if isinstance(reply, Refused) else Accepted(index=reply.index)
 
-    async def wait_until_destroyed(self) -> str:
+    async def wait_until_destroyed(self) -> tuple[str, tuple[NodeName, ...]]:
         """Return who destroyed the cluster, once the voters have had a confirmation."""
-        await self.engine.wait_until(lambda state: bool(state.destroyed_by))
+        await self.engine.wait_until(is_destroyed)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(2 * DESTROYED.seconds(None)):
                 while self.engine.network.connected:  # noqa: ASYNC110
                     await asyncio.sleep(POLL_INTERVAL)
-        return self.engine.state().destroyed_by
+        return self.engine.state().destroyed_by, ()
 
     async def _confirm_conversion(self) -> Failure | None:
         return None if self.engine.local_member() else Failure("it has no view yet")
-
-    async def _confirm_destruction(self) -> None:
-        await self.engine.wait_until(lambda state: bool(state.destroyed_by))

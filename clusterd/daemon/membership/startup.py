@@ -2,27 +2,36 @@
 
 It needs disk space. A full member or witness also needs one of its addresses, and
 certificates that are valid now. A restart would provide none of these, so the daemon
-waits, and its API says for what.
+waits, and its API says for what. Damaged data ends it, with a hint on the way out.
 """
 
 import asyncio
 import contextlib
 import math
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
+from pathlib import Path
 
+from clusterd import __version__
 from clusterd.daemon.engine.codec import WireCodec
 from clusterd.daemon.engine.raft_storage import open_log
 from clusterd.daemon.engine.remote_storage import load_view
-from clusterd.daemon.identity import NodeIdentity
+from clusterd.daemon.identity import NodeIdentity, rejoin_hint
 from clusterd.daemon.membership.address_overrides import AddressOverrides
 from clusterd.daemon.membership.advertised_address import local_links
 from clusterd.daemon.membership.certificates import CertificateManager
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.systemd import notify
 from clusterd.host.clock import wall_time
-from clusterd.host.storage_errors import StorageError, is_disk_full, require_space
+from clusterd.host.storage_errors import (
+    CorruptedLogError,
+    MissingLogError,
+    NotADatabaseError,
+    StorageError,
+    is_disk_full,
+    require_space,
+)
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -30,10 +39,11 @@ from clusterd.net.addresses import links_of
 from clusterd.net.ca_extension import fetch_extended_ca
 from clusterd.net.certificate_checks import certificate_ends, check_credentials
 from clusterd.net.certificate_files import load_credentials
-from clusterd.net.errors import ValidityError
+from clusterd.net.errors import CertificateError, KeyModeError, ValidityError
 from clusterd.node.state_machine import StateMachine
 from clusterd.state.local_view import Obstacle
 from clusterd.state.replicated import Replicated
+from clusterd.wire.errors import WireError
 
 _PAUSE = (0.3, 0.7)
 """Range of seconds between checks."""
@@ -178,3 +188,33 @@ def _replay(paths: Paths) -> Replicated:
     for entry in log.restored.entries:
         machine.apply(entry)
     return machine.state
+
+
+class UnusableDataError(Exception):
+    """This member's log or certificates are unusable; the message says what to do."""
+
+
+@contextlib.contextmanager
+def explaining_unusable_data(identity: NodeIdentity, data: Path) -> Iterator[None]:
+    """Raise UnusableDataError in place of the errors that damaged data causes."""
+    rejoin = rejoin_hint(identity.name, data, identity.token_option)
+    try:
+        yield
+    except (CorruptedLogError, MissingLogError, NotADatabaseError) as error:
+        if isinstance(error, MissingLogError):
+            mount = "if the data directory's file system is not mounted, mount it"
+            rejoin = f"{mount}. Otherwise {rejoin}"
+        raise UnusableDataError(
+            f"{error.path}: {error.cause}; {identity.name} may have lost acknowledged"
+            f" entries and must not vote; hint: {rejoin}"
+        ) from error
+    except KeyModeError:
+        raise
+    except CertificateError as error:
+        raise UnusableDataError(f"{error.text}; hint: {rejoin}") from error
+    except WireError as error:
+        raise UnusableDataError(
+            f"clusterd {__version__} cannot read the Raft log in {data} ({error});"
+            " hint: a newer version has written it; install the version that the other"
+            " members run"
+        ) from error

@@ -6,6 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from clusterd.daemon.identity import NodeIdentity
+from clusterd.daemon.membership.enrolment import create_cluster
+from clusterd.daemon.membership.full import FullMembership
+from clusterd.daemon.membership.remote import RemoteMembership
+from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.model.membership import Member
 from clusterd.net.errors import PeerUnreachableError
@@ -125,3 +130,29 @@ def test_gather_raises_the_exception_of_the_local_handler():
 
     with pytest.raises(OSError, match="disk full"):
         asyncio.run(network.calls.gather(calls.USAGE, {"n1": None, "n2": None}))
+
+
+@pytest.mark.parametrize("is_remote", [False, True])
+def test_member_has_a_handler_for_every_request_that_it_serves(tmp_path, is_remote):
+    paths = Paths(data=tmp_path, run=tmp_path)
+    identity = NodeIdentity(
+        cluster="c", name="n1", raft_id=1, address="127.0.0.1:1", timing="default"
+    )
+    create_cluster(paths, identity)
+
+    async def served():
+        if is_remote:
+            member = RemoteMembership(paths, identity, print, print)
+        else:
+            links = (identity.address,)
+            member = FullMembership(paths, identity, print, print, None, links)
+        await member.engine.stop()
+        return member.engine.calls.handlers._functions.keys()
+
+    declared = {
+        prefix
+        for prefix, call in calls.CALLS.items()
+        if (call.on_remote if is_remote else call.on_full)
+    }
+    # `Lifecycle` serves a conversion, because it replaces the membership.
+    assert declared - {calls.CONVERT.prefix} <= asyncio.run(served())

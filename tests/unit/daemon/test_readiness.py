@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.daemon.monitoring.readiness import agent_check_response, check_readiness
+from clusterd.daemon.monitoring.http_server import agent_check_response, check_readiness
 from clusterd.model.names import NodeName
 from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend

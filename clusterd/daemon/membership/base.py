@@ -1,0 +1,138 @@
+"""What runs on every kind of member: an engine, and tasks that watch this machine."""
+
+import asyncio
+import contextlib
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Coroutine
+from pathlib import Path
+from typing import Generic, TypeVar
+
+from clusterd.daemon.engine.base import AnyEngine
+from clusterd.daemon.membership.certificates import CertificateManager, watch_expiry
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.peers.handlers import add_handlers
+from clusterd.host.clock import wall_time
+from clusterd.host.unit_boot import boot_blocks, save_boot_blocks
+from clusterd.host.unit_files import is_systemd_running
+from clusterd.model.configuration import Configuration
+from clusterd.model.names import NodeName
+from clusterd.model.note import Level, Note
+from clusterd.state.command import SetAttributes
+from clusterd.state.reply import Reply
+from clusterd.views.disks import disk_report, full_disk_text, has_full_disk
+from clusterd.wire.peer_calls import ROTATE_CA
+
+E_co = TypeVar("E_co", bound=AnyEngine, covariant=True)
+
+_DISK_CHECK_INTERVAL = 2.0
+_COMMIT_TIMEOUT = 3.0
+_BOOT_BLOCKS_INTERVAL = 1.0
+"""Seconds between two updates, however often the state changes."""
+
+
+class Membership(ABC, Generic[E_co]):
+    """Everything that runs while this node is a member of one cluster, of one kind."""
+
+    def __init__(
+        self,
+        engine: E_co,
+        certificates: CertificateManager,
+        paths: Paths,
+        log: Callable[[Note], None],
+    ) -> None:
+        self.engine = engine
+        self.certificates = certificates
+        self._paths = paths
+        self._log = log
+        self._tasks: list[asyncio.Task[None]] = []
+        add_handlers(engine.calls.handlers, engine, paths, log)
+        engine.calls.handlers.add(ROTATE_CA, certificates.serve_stage)
+
+    @abstractmethod
+    async def start_engine(self) -> None:
+        """Start the engine; `stop` is needed from then on."""
+
+    async def start_services(self) -> None:
+        """Start the listeners and the background tasks."""
+        engine, paths, log = self.engine, self._paths, self._log
+        self._spawn(self.certificates.renew_periodically(engine.state))
+        self._spawn(watch_expiry(engine, paths, self.certificates, log))
+        self._spawn(_watch_disk_space(engine, paths, log))
+        self._spawn(_keep_boot_blocks(engine, paths.boot_blocks, log))
+
+    @abstractmethod
+    async def stop(self) -> None:
+        """Stop all of that; resources, the runner and the guard keep running."""
+
+    @abstractmethod
+    async def leave(self, author: str) -> Reply:
+        """Enter standby, wait until drained, then have this member removed."""
+
+    @abstractmethod
+    async def wait_until_destroyed(self) -> tuple[str, tuple[NodeName, ...]]:
+        """Return who destroyed the cluster, and the members that did not confirm."""
+
+    def _spawn(self, job: Coroutine[None, None, None]) -> None:
+        self._tasks.append(asyncio.create_task(job))
+
+    def _cancel_tasks(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+
+
+async def _watch_disk_space(
+    engine: AnyEngine, paths: Paths, log: Callable[[Note], None]
+) -> None:
+    """Keep the disk reserve filled, and tell the cluster while the disk is full."""
+    name, was_full = engine.identity.name, False
+    reserve = paths.reserve(is_remote=engine.identity.is_remote)
+    while True:
+        # Other disk errors are reported by the write that they affect.
+        with contextlib.suppress(OSError):
+            is_full = not await asyncio.to_thread(reserve.refill)
+            if is_full != was_full:
+                text = full_disk_text(name) if is_full else "the disk has space again"
+                level = Level.WARNING if is_full else Level.NOTICE
+                log(Note(name="disk-space", level=level, text=text))
+            was_full = is_full
+        if was_full != has_full_disk(engine.state(), name):
+            change = disk_report(name, is_full=was_full)
+            command = SetAttributes(changes=(change,), wall=wall_time())
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(engine.propose(command), _COMMIT_TIMEOUT)
+        await asyncio.sleep(_DISK_CHECK_INTERVAL)
+
+
+async def _keep_boot_blocks(
+    engine: AnyEngine, directory: Path, log: Callable[[Note], None]
+) -> None:
+    """Keep systemd from starting, at boot, units that must run on only one node.
+
+    The drop-in files (see `host.unit_boot`) are updated after each state change,
+    because a unit's workers are known only after its probe.
+    """
+    last_error = ""
+    while is_systemd_running():
+        state = engine.state()
+        try:
+            # Without a version the log may not have been replayed yet.
+            if state.members if engine.identity.is_remote else state.versions:
+                await asyncio.to_thread(
+                    _save_boot_blocks, directory, state.configuration
+                )
+            last_error = ""
+        except OSError as error:
+            if str(error) != last_error:
+                text = (
+                    "cannot write the files that prevent cluster-managed systemd units"
+                    f" from starting at boot: {error}"
+                )
+                log(Note(name="boot-blocks", level=Level.WARNING, text=text))
+            last_error = str(error)
+        await asyncio.sleep(_BOOT_BLOCKS_INTERVAL)
+        if not last_error:
+            await engine.runtime.changed(state.index)
+
+
+def _save_boot_blocks(directory: Path, configuration: Configuration) -> None:
+    save_boot_blocks(directory, boot_blocks(configuration))

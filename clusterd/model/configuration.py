@@ -209,6 +209,11 @@ class Configuration:
         for each in self.resources:
             yield from primitives_of(each)
 
+    def members_of(self, name: str) -> tuple[ResourceName, ...]:
+        """Return the members of a tag; any other name stands for itself."""
+        tagged = (each.members for each in self.tags if each.name == name)
+        return tuple(map(ResourceName, next(tagged, (name,))))
+
     def top_of(self, name: ResourceName) -> Resource | None:
         """Return the top-level resource that is or contains `name`, or None."""
         return self._tops.get(name)

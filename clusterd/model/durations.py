@@ -1,6 +1,8 @@
-"""The duration syntax shared by the configuration file and the command line."""
+"""Parse durations: those of the configuration and command line, and those of a CIB."""
 
 import re
+
+from clusterd.model.integers import clamped_int
 
 _MILLISECONDS = {
     name: size
@@ -22,6 +24,9 @@ _ISO_8601 = (
     rf"(?:T(?:{_NUMBER}H)?(?:{_NUMBER}M)?(?:{_NUMBER}S)?)?"
 )
 """Without years and months, which have no fixed length."""
+_AMOUNT = re.compile(r"\s*([+-]?\d+)(?:\.\d*)?\s*(.*)", re.ASCII | re.DOTALL)
+_UNIT_MS = (("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000))
+"""Units match by prefix, in this order."""
 
 DURATION_PATTERN = (
     rf"^(?:{_NUMBER} *(?:{'|'.join(_MILLISECONDS)}) *)+$|^{_ISO_8601}$|^0$"
@@ -56,3 +61,17 @@ def parse_seconds(text: str) -> float:
     if not end or end != len(folded):
         raise ValueError(f"invalid duration `{text}`; examples: 30s, 15min, 2h, 1d12h")
     return sum(parts)
+
+
+def parse_amount(text: str) -> int | None:
+    """Read a CIB's number and unit as milliseconds; None if invalid (INP-13).
+
+    A fraction is skipped, and a negative amount is 0.
+    """
+    match = _AMOUNT.match(text)
+    if match is None:
+        return None
+    number, unit = max(clamped_int(match[1]), 0), match[2].lower() or "s"
+    if unit.startswith("us"):
+        return number // 1000
+    return next((number * ms for name, ms in _UNIT_MS if unit.startswith(name)), None)

@@ -2,24 +2,21 @@
 
 This includes values inherited from a group, a clone or the operation defaults.
 
-Only the scheduler evaluates rules, because they depend on the node and the time. Checks
-and safety bounds need to know what it can arrive at, so these functions return every
-possible value. The precedence is the scheduler's (INP-85, INP-90).
+Rules can depend on the node and the time. Checks and safety bounds need to know what
+the scheduler can arrive at, so these functions return every possible value. Only a
+timeout's tests of the agent and the operation are decided here. The precedence is the
+scheduler's (INP-85, INP-90).
 """
 
-import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 
 from clusterd.model.agent import AgentName
-from clusterd.model.cib import Condition, OperationExpression, ResourceExpression, Rule
 from clusterd.model.configuration import Configuration, OperationDefaults
-from clusterd.model.integers import clamped_int
+from clusterd.model.durations import parse_amount
 from clusterd.model.resource import Clone, Group, OperationSpec, Primitive, Resource
+from clusterd.model.rule_matching import RuleFacts, evaluate
 
 DEFAULT_TIMEOUT_MS = 20_000
-_AMOUNT = re.compile(r"\s*([+-]?\d+)(?:\.\d*)?\s*(.*)", re.ASCII | re.DOTALL)
-_UNIT_MS = (("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000))
-"""Units match by prefix, in this order."""
 
 _Layer = tuple[bool | None, Mapping[str, str]]
 """Whether a set of values applies (None: it depends), and the values."""
@@ -67,8 +64,9 @@ def possible_timeouts(
     if spec.timeout > 0:
         yield spec.timeout
         return
+    facts = RuleFacts(agent=agent, operation=spec)
     for source in (spec, defaults):
-        ruled = ((_passes(r.when, agent, spec), r.meta) for r in source.rules)
+        ruled = ((not r.when or evaluate(r.when, facts), r.meta) for r in source.rules)
         for applies, meta in (*ruled, (True, source.meta)):
             if applies is not False and "timeout" in meta:
                 yield parse_timeout(meta["timeout"]) / 1000
@@ -86,52 +84,6 @@ def longest_timeout(
     return max(each or DEFAULT_TIMEOUT_MS / 1000 for each in possible)
 
 
-def _passes(
-    when: Condition | None, agent: AgentName, spec: OperationSpec
-) -> bool | None:
-    """Evaluate the agent and operation tests of a rule; None if others decide."""
-    match when:
-        case None:
-            return True
-        case ResourceExpression():
-            wanted = (when.standard, when.provider, when.type)
-            actual = (agent.pacemaker_class, agent.provider, agent.type)
-            return all(a in (None, b) for a, b in zip(wanted, actual, strict=True))
-        case OperationExpression(name=name, interval=interval):
-            if name != spec.name or interval is None:
-                return name == spec.name
-            amount = parse_amount(interval)
-            return None if amount is None else amount == round(spec.interval * 1000)
-        case Rule(conditions=conditions):
-            results = [_passes(each, agent, spec) for each in conditions]
-            return _combined((when.boolean_op or "and").lower(), results)
-        case _:
-            return None
-
-
-def _combined(boolean_op: str, results: Sequence[bool | None]) -> bool | None:
-    if boolean_op not in ("and", "or"):
-        return False
-    deciding = boolean_op == "or"
-    if deciding in results:
-        return deciding
-    return None if None in results else not deciding or not results
-
-
 def parse_timeout(text: str | None) -> int:
     """Return a timeout in milliseconds, 20 s if missing, invalid or 0 (INP-14)."""
     return (text and parse_amount(text)) or DEFAULT_TIMEOUT_MS
-
-
-def parse_amount(text: str) -> int | None:
-    """Read a number and a unit as milliseconds; None if invalid (INP-13).
-
-    A fraction is skipped, and a negative amount is 0.
-    """
-    match = _AMOUNT.match(text)
-    if match is None:
-        return None
-    number, unit = max(clamped_int(match[1]), 0), match[2].lower() or "s"
-    if unit.startswith("us"):
-        return number // 1000
-    return next((number * ms for name, ms in _UNIT_MS if unit.startswith(name)), None)

@@ -18,23 +18,13 @@ from enum import IntEnum
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.cib import Condition, DateExpression, Expression, Rule
 from clusterd.model.configuration import Configuration, NodeKind
-from clusterd.model.constraint import (
-    Colocation,
-    Location,
-    RuledLocation,
-    SetColocation,
-)
+from clusterd.model.constraint import Colocation, RuledLocation, SetColocation
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.inheritance import ancestry
-from clusterd.model.integers import leading_int
+from clusterd.model.locations import LocationTarget, attribute_score, location_targets
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Role, Ruled, primitives_of
-from clusterd.model.rule_matching import (
-    ORDERINGS,
-    compares,
-    pattern_matcher,
-    with_submatches,
-)
+from clusterd.model.rule_matching import attribute_passes, with_submatches
 from clusterd.model.status import Status
 
 _Labels = tuple[tuple[str, str], ...]
@@ -60,16 +50,6 @@ class _Match(IntEnum):
     SELECTS = 2
 
 
-@dataclass(frozen=True, slots=True)
-class _Selector:
-    """A location rule with a score of at least 0, for one top-level resource."""
-
-    resource: ResourceName
-    when: Condition
-    score_attribute: str | None
-    submatches: tuple[str, ...]
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Index:
     """The parts of a configuration that decide placement on remote members."""
@@ -77,7 +57,8 @@ class _Index:
     labels: Mapping[NodeName, _Labels]
     by_name: Mapping[str, set[ResourceName]]
     """The top-level resources that select a node, by its lower-case name."""
-    selectors: tuple[_Selector, ...]
+    selectors: tuple[LocationTarget, ...]
+    """The location rules with a score of at least 0."""
     excluded: Mapping[ResourceName, str]
     """The top-level resources that never run there, each with the reason."""
     tests_names: bool
@@ -104,7 +85,7 @@ class RemotePlacement:
                 index.selected.clear()
             values = dict(labels)
             found = index.selected[key] = frozenset(
-                e.resource for e in index.selectors if _selects(e, node, values)
+                e.top for e in index.selectors if _selects(e, node, values)
             )
         named = index.by_name.get(node.lower())
         return found.union(named) if named else found
@@ -193,25 +174,37 @@ def attribute_tests(configuration: Configuration) -> Iterator[Expression]:
             yield Expression(attribute=each.score_attribute, operation="defined")
 
 
-def _selects(selector: _Selector, node: NodeName, labels: Mapping[str, str]) -> bool:
+def _selects(
+    selector: LocationTarget, node: NodeName, labels: Mapping[str, str]
+) -> bool:
     if selector.score_attribute is not None:
-        score = labels.get(selector.score_attribute, "")
-        points = leading_int(score.replace("INFINITY", "1"))
-        if points is None or points < 0:
+        score = attribute_score(labels, selector.score_attribute)
+        if score is None or score < 0:
             return False
     return _match(selector.when, node, labels, selector.submatches) is _Match.SELECTS
 
 
 def _match(
-    condition: Condition,
+    condition: Condition | None,
     node: NodeName,
     labels: Mapping[str, str],
     submatches: tuple[str, ...],
 ) -> _Match:
-    """Evaluate a condition on labels alone, and independently of the time."""
+    """Evaluate a condition on labels alone, and independently of the time.
+
+    A test that the labels do not decide fails, unless it is a date.
+    """
     match condition:
-        case Expression():
-            return _match_expression(condition, node, labels, submatches)
+        case Expression(operation=operation):
+            name = with_submatches(condition.attribute or "", submatches)
+            builtin = {"#uname": node, "#id": node, "#kind": NodeKind.REMOTE.value}
+            if not attribute_passes(condition, builtin.get(name, labels.get(name))):
+                return _Match.FAILS
+            # `rack ne a4` and `defined #uname` hold for nodes that nobody thought of.
+            is_vague = operation in ("ne", "not_defined") or (
+                name in builtin and operation != "eq"
+            )
+            return _Match.PASSES if is_vague else _Match.SELECTS
         case DateExpression():
             return _Match.PASSES
         case Rule(conditions=conditions, boolean_op=operator):
@@ -223,48 +216,18 @@ def _match(
             return _Match.FAILS
 
 
-def _match_expression(
-    test: Expression,
-    node: NodeName,
-    labels: Mapping[str, str],
-    submatches: tuple[str, ...],
-) -> _Match:
-    name = with_submatches(test.attribute or "", submatches)
-    operation = test.operation or ""
-    builtin = {"#uname": node, "#id": node, "#kind": NodeKind.REMOTE.value}
-    actual = builtin.get(name, labels.get(name))
-    if operation in ("defined", "not_defined"):
-        passes = test.value is None and (actual is None) != (operation == "defined")
-    else:
-        passes = (
-            operation in ORDERINGS
-            and test.value is not None
-            and test.value_source in (None, "literal")
-            and compares(test, operation, actual, test.value)
-        )
-    if not passes:
-        return _Match.FAILS
-    # `rack ne a4` and `defined #uname` are true for nodes that nobody thought of.
-    is_vague = operation in ("ne", "not_defined") or (
-        name in builtin and operation != "eq"
-    )
-    return _Match.PASSES if is_vague else _Match.SELECTS
-
-
 @IdentityCache
 def _index(configuration: Configuration) -> _Index:
     excluded = dict(_excluded(configuration))
     by_name: dict[str, set[ResourceName]] = {}
-    selectors: list[_Selector] = []
-    for location, top, submatches in _positive_locations(configuration):
-        if top in excluded:
+    selectors: list[LocationTarget] = []
+    for each in _positive_locations(configuration):
+        if each.top in excluded:
             continue
-        if location.node is not None:
-            by_name.setdefault(location.node.lower(), set()).add(top)
-        elif location.when is not None:
-            name = location.score_attribute
-            name = name and with_submatches(name, submatches)
-            selectors.append(_Selector(top, location.when, name, submatches))
+        if each.location.node is not None:
+            by_name.setdefault(each.location.node.lower(), set()).add(each.top)
+        else:
+            selectors.append(each)
     return _Index(
         labels={e.name: tuple(e.attributes.items()) for e in configuration.nodes},
         by_name=by_name,
@@ -288,50 +251,10 @@ def _excluded(configuration: Configuration) -> Iterator[tuple[ResourceName, str]
         yield balancer.proxy_clone, "load balancers"
 
 
-def _positive_locations(
-    configuration: Configuration,
-) -> Iterator[tuple[Location | RuledLocation, ResourceName, tuple[str, ...]]]:
-    """Yield each location that can attract a top-level resource, with submatches."""
-    for location in configuration.constraints:
-        if not isinstance(location, Location | RuledLocation):
-            continue
-        for name, score, role, submatches in location_targets(configuration, location):
-            top = configuration.top_of(name)
-            if top is not None and (score or 0) >= 0 and role is not Role.STOPPED:
-                yield location, top.name, submatches
-
-
-def location_targets(
-    configuration: Configuration, location: Location | RuledLocation
-) -> Iterator[tuple[ResourceName, int | None, Role | None, tuple[str, ...]]]:
-    """Yield the resources of a location, each with score, role and submatches."""
-    for name, score, role, submatches in _targets(configuration, location):
-        tags = () if configuration.top_of(name) else configuration.tags
-        members = next((each.members for each in tags if each.name == name), (name,))
-        yield from ((ResourceName(each), score, role, submatches) for each in members)
-
-
-def _targets(
-    configuration: Configuration, location: Location | RuledLocation
-) -> Iterator[tuple[ResourceName, int | None, Role | None, tuple[str, ...]]]:
-    """Yield the resources and tags that a location names, with score and role."""
-    score, role = location.score, location.role
-    if location.resource is not None:
-        yield location.resource, score, role, ()
-    if isinstance(location, Location):
-        return
-    for each in location.sets:
-        own = score if each.score is None else each.score
-        yield from ((name, own, each.role or role, ()) for name in each.members)
-    if location.pattern is None:
-        return
-    try:
-        match = pattern_matcher(location.pattern)
-    except ValueError:
-        return  # The scheduler ignores the constraint too.
-    for top in configuration.resources:
-        if (submatches := match(top.name)) is not None:
-            yield top.name, score, role, submatches
+def _positive_locations(configuration: Configuration) -> Iterator[LocationTarget]:
+    """Yield each location that can attract a resource."""
+    targets = location_targets(configuration)
+    return (e for e in targets if e.score >= 0 and e.role is not Role.STOPPED)
 
 
 @IdentityCache
@@ -360,11 +283,11 @@ def _reserved_names(configuration: Configuration) -> Mapping[str, str]:
 
     for rule in _rules(configuration):
         reserve(_tested(rule.when, ()), "used by a rule for parameters or options")
-    for location, _, submatches in _positive_locations(configuration):
-        if isinstance(location, RuledLocation):
-            use = f"used by location constraint {location.name} to attract a resource"
-            reserve(_tested(location.when, submatches), use)
-            reserve([with_submatches(location.score_attribute or "", submatches)], use)
+    for target in _positive_locations(configuration):
+        use = (
+            f"used by location constraint {target.location.name} to attract a resource"
+        )
+        reserve([*_tested(target.when, target.submatches), target.score_attribute], use)
     for each in configuration.constraints:
         if isinstance(each, Colocation | SetColocation):
             reserve([each.node_attribute], f"used by colocation {each.name}")

@@ -1,16 +1,27 @@
-"""Compare attribute values and match resource patterns, as rules do.
+"""Evaluate rules outside the scheduler, which has facts that other callers lack.
 
-The scheduler and `remote_placement` must agree on both (INP-101, INP-108).
+A result is None if the given facts do not decide it. Any other result is also that of
+`policy.unpack.rules`, which shares the comparisons and patterns (INP-100 to INP-108).
 """
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from operator import eq, ge, gt, le, lt, ne
 from typing import Any
 
-from clusterd.model.cib import Expression
+from clusterd.model.agent import AgentName
+from clusterd.model.cib import (
+    Condition,
+    Expression,
+    OperationExpression,
+    ResourceExpression,
+    Rule,
+)
+from clusterd.model.durations import parse_amount
 from clusterd.model.integers import clamped_int, leading_int
 from clusterd.model.patterns import NamePattern, compile_pattern
+from clusterd.model.resource import OperationSpec
 
 ORDERINGS: dict[str, Callable[[Any, Any], bool]] = {
     "lt": lt,
@@ -35,6 +46,70 @@ _CLASSES = {
     "[:punct:]": r"!-/:-@\[-`{-~",
     "[:xdigit:]": "0-9A-Fa-f",
 }
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RuleFacts:
+    """What is known about the node, agent and operation that a rule is about."""
+
+    attributes: Mapping[str, str] = field(default_factory=dict)
+    is_undefined: Callable[[str], bool] = lambda _: False
+    """Whether the node certainly lacks an attribute that is not in `attributes`."""
+    agent: AgentName | None = None
+    operation: OperationSpec | None = None
+
+
+def evaluate(
+    condition: Condition, facts: RuleFacts, submatches: Sequence[str] = ()
+) -> bool | None:
+    """Tell whether a condition passes; None if the facts do not decide it.
+
+    `apply` computes timeouts with this, so deciding more for an agent and an operation
+    (a `Malformed` condition, for example) needs a new log format.
+    """
+    match condition:
+        case Rule(conditions=conditions):
+            results = [evaluate(each, facts, submatches) for each in conditions]
+            return _combined((condition.boolean_op or "and").lower(), results)
+        case Expression(attribute=attribute) if attribute:
+            name = with_submatches(attribute, submatches)
+            if name in facts.attributes or facts.is_undefined(name):
+                return attribute_passes(condition, facts.attributes.get(name))
+        case ResourceExpression() if (agent := facts.agent) is not None:
+            wanted = (condition.standard, condition.provider, condition.type)
+            actual = (agent.pacemaker_class, agent.provider, agent.type)
+            return all(a in (None, b) for a, b in zip(wanted, actual, strict=True))
+        case OperationExpression() if (spec := facts.operation) is not None:
+            if condition.name != spec.name or condition.interval is None:
+                return condition.name == spec.name
+            if (amount := parse_amount(condition.interval)) is not None:
+                return amount == round(spec.interval * 1000)
+    return None
+
+
+def _combined(boolean_op: str, results: Sequence[bool | None]) -> bool | None:
+    if boolean_op == "or":
+        return not results or any_of(results)
+    if boolean_op != "and" or False in results:
+        return False
+    return None if None in results else True
+
+
+def any_of(results: Sequence[bool | None]) -> bool | None:
+    """Tell whether any result is true; None if only an undecided one could be."""
+    return True if True in results else None if None in results else False
+
+
+def attribute_passes(test: Expression, actual: str | None) -> bool | None:
+    """Test an attribute's value; None if it is compared with a resource's setting."""
+    operation = test.operation or ""
+    if operation in ("defined", "not_defined"):
+        return test.value is None and (actual is None) != (operation == "defined")
+    if operation not in ORDERINGS or test.value is None:
+        return False
+    if test.value_source not in (None, "literal"):
+        return None
+    return compares(test, operation, actual, test.value)
 
 
 def with_submatches(name: str, submatches: Sequence[str]) -> str:

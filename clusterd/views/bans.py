@@ -1,19 +1,18 @@
 """Tell whether location constraints or bans keep a resource off a node.
 
-This is an approximation for the status; the scheduler makes the real decision. Rules
-that need more than equality of node attributes match no node here.
+This is an approximation for the status and for preconditions; the scheduler makes the
+real decision. A rule that node attributes do not decide, such as a date, matches no
+node here.
 """
 
-from collections.abc import Mapping
-from functools import cached_property
+from functools import cached_property, partial
 
-from clusterd.model.cib import Condition, Expression, Rule
-from clusterd.model.constraint import Location, RuledLocation
-from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.remote_placement import labels_of
-from clusterd.model.resource import Resource, Role, names_within
-from clusterd.model.rule_matching import pattern_matcher
-from clusterd.model.score import INFINITY
+from clusterd.model.attribute import AttributeKind
+from clusterd.model.locations import AllowedNodes, targets_by_resource
+from clusterd.model.names import NodeName
+from clusterd.model.remote_placement import is_interpreted, labels_of
+from clusterd.model.resource import Resource, names_within
+from clusterd.model.rule_matching import RuleFacts
 from clusterd.model.status import HoldKind
 from clusterd.state.attributes import attributes_of
 from clusterd.state.hosts import selected_nodes
@@ -42,82 +41,40 @@ class Bans:
             and not each.is_promotion
             and each.resource in names
         }
-        self._allowed: set[NodeName | None] = set()
-        self._banning: list[Condition] = []
-        self._allowing: list[Condition] = []
-        for each in state.configuration.constraints:
-            match each:
-                case Location() if each.resource in names:
-                    self._add(each.score, each.node, None)
-                case RuledLocation() if each.role is not Role.PROMOTED:
-                    if _applies_to(each, names, state):
-                        self._add(each.score or 0, each.node, each.when)
-
-    def _add(self, score: int, node: NodeName | None, when: Condition | None) -> None:
-        if -INFINITY < score < 0:
-            return
-        if when is None:
-            (self._banned if score < 0 else self._allowed).add(node)
-        else:
-            (self._banning if score < 0 else self._allowing).append(when)
+        targets = targets_by_resource(state.configuration).get(self._top.name, ())
+        self._nodes = AllowedNodes(state.configuration, targets, partial(_facts, state))
 
     def covers(self, node: NodeName) -> bool:
         """Tell whether the resource is kept off `node`."""
-        state = self._state
-        if node in self._banned or self._selects(self._banning, node):
-            return True
-        member = state.member(node)
-        if member is not None and member.is_remote:
-            return node not in self._selected
-        return not (
-            state.configuration.properties.symmetric
-            or node in self._allowed
-            or self._selects(self._allowing, node)
-        )
+        allowed = node not in self._banned and self._nodes.allows(node)
+        if _is_remote(self._state, node):
+            return allowed is False or node not in self._selected
+        return not allowed
 
     @cached_property
     def _selected(self) -> frozenset[NodeName]:
         return selected_nodes(self._state, self._top)
 
-    def _selects(self, rules: list[Condition], node: NodeName) -> bool:
-        if not rules:
-            return False
-        configuration, status = self._state.configuration, self._state.status
-        labels = labels_of(configuration, status, node)
-        attributes = {**labels, **attributes_of(status, node), "#uname": node}
-        return any(_evaluate(each, attributes) is True for each in rules)
+
+def _is_remote(state: Replicated, node: NodeName) -> bool:
+    member = state.member(node)
+    return member is not None and member.is_remote
 
 
-def _applies_to(
-    location: RuledLocation, names: frozenset[ResourceName], state: Replicated
-) -> bool:
-    if location.pattern is not None:
-        try:
-            match = pattern_matcher(location.pattern)
-        except ValueError:
-            return False  # The scheduler ignores the constraint too.
-        return any(match(each) is not None for each in names)
-    named = {location.resource, *(m for each in location.sets for m in each.members)}
-    tags = state.configuration.tags
-    tagged = {member for tag in tags if tag.name in named for member in tag.members}
-    return bool((named | tagged) & names)
+def _facts(state: Replicated, node: NodeName) -> RuleFacts:
+    """Return a node's attributes; those that the scheduler derives are unknown."""
+    configuration, status = state.configuration, state.status
 
+    def is_undefined(name: str) -> bool:
+        rules = (r for e in configuration.nodes if e.name == node for r in e.rules)
+        is_derived = is_interpreted(name) and not name.startswith("#health")
+        return not is_derived and all(name not in each.attributes for each in rules)
 
-def _evaluate(condition: Condition, attributes: Mapping[str, str]) -> bool | None:
-    """Evaluate a condition; None if it needs more than an equality test."""
-    match condition:
-        case Rule(conditions=parts, boolean_op=joined):
-            found = [_evaluate(each, attributes) for each in parts]
-            decisive = joined == "or"
-            if decisive in found:
-                return decisive
-            return None if None in found else not decisive
-        case Expression(attribute=str(name), operation="defined"):
-            return name in attributes
-        case Expression(attribute=str(name), operation="not_defined"):
-            return name not in attributes
-        case Expression(attribute=str(name), operation="eq" | "ne", value=str(value)):
-            is_equal = attributes.get(name, "\0").lower() == value.lower()
-            return is_equal == (condition.operation == "eq")
-        case _:
-            return None
+    attributes = {
+        **labels_of(configuration, status, node),
+        **attributes_of(status, node, AttributeKind.TRANSIENT),
+        "#uname": node,
+        "#id": node,
+        "#kind": "remote" if _is_remote(state, node) else "cluster",
+    }
+    return RuleFacts(attributes=attributes, is_undefined=is_undefined)

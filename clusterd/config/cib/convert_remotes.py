@@ -10,7 +10,7 @@ from itertools import count
 from typing import TypeVar
 
 from clusterd.config.cib.convert_report import ImportReport
-from clusterd.config.cib.static_placement import StaticPlacement
+from clusterd.config.cib.static_placement import static_placement
 from clusterd.model.cib import Condition, Expression, Rule
 from clusterd.model.configuration import Configuration, NodeKind, NodeSettings
 from clusterd.model.constraint import (
@@ -25,6 +25,7 @@ from clusterd.model.constraint import (
     SetOrder,
     Ticket,
 )
+from clusterd.model.locations import AllowedNodes
 from clusterd.model.names import ConstraintName, NodeName, ResourceName
 from clusterd.model.remote_placement import resources_on
 from clusterd.model.resource import Group, Primitive, Resource, Role, primitives_of
@@ -192,7 +193,7 @@ class _Converter:
     def keep_placement(self, sources: Mapping[NodeName, Primitive]) -> None:
         """Select each node for the resources that Pacemaker could place there."""
         old = self.configuration
-        placement = StaticPlacement(old)
+        placement = static_placement(old)
         launchers = {
             top.name for e in self._guests.values() if (top := old.top_of(e.name))
         }
@@ -205,7 +206,7 @@ class _Converter:
                 is_nested = node in self._guests and top.name in launchers
                 if is_nested or any(each.agent.is_fence for each in primitives_of(top)):
                     continue
-                allowed = placement.allows(top, node)
+                allowed = placement[top.name].allows(node)
                 if allowed and top.name not in selected:
                     missing.append(top.name)
                 elif allowed is None and top.name not in selected:
@@ -215,7 +216,7 @@ class _Converter:
                         " that is not a node label; select the node by name or label",
                     )
                 if allowed is not False and node in self._guests:
-                    added += self._order_after(source, top, placement, taken)
+                    added += self._order_after(source, top, placement[top.name], taken)
             if missing:
                 added.append(
                     _selection(_new_name(f"remote-{node}", taken), node, missing)
@@ -236,15 +237,15 @@ class _Converter:
         self,
         launcher: Primitive,
         top: Resource,
-        placement: StaticPlacement,
+        placement: AllowedNodes,
         taken: set[ConstraintName],
     ) -> Iterator[Order]:
         """Order a resource after the VM of a guest that it prefers or needs."""
         guest = launcher.meta.remote_node
         assert guest is not None, "it launches a guest"
         others = (e.name for e in self.configuration.nodes if e.name != guest)
-        is_confined = all(placement.allows(top, each) is False for each in others)
-        if not is_confined and not placement.prefers(top, guest):
+        is_confined = all(placement.allows(each) is False for each in others)
+        if not is_confined and not placement.prefers(guest):
             return
         name = _new_name(f"order-{launcher.name}-{top.name}", taken)
         line = self._line(top.name)

@@ -7,7 +7,7 @@ Scheduler rules: INP-10..16.
 
 from functools import lru_cache
 
-from clusterd.model.inheritance import parse_amount
+from clusterd.model.durations import parse_amount
 from clusterd.model.integers import leading_int
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.iso8601 import parse_duration

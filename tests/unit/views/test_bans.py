@@ -6,8 +6,9 @@ import pytest
 
 from clusterd.model.cib import Condition, Expression, Rule
 from clusterd.model.configuration import Configuration, NodeSettings, Properties, Tag
-from clusterd.model.constraint import RuledLocation
+from clusterd.model.constraint import Location, RuledLocation
 from clusterd.model.names import ConstraintName, ResourceName
+from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
 from clusterd.state.replicated import Replicated
 from clusterd.views.bans import is_banned
@@ -21,7 +22,9 @@ NODES = (
 )
 
 
-def _banned(location: RuledLocation, *, symmetric: bool) -> tuple[bool, bool]:
+def _banned(
+    location: Location | RuledLocation, *, symmetric: bool
+) -> tuple[bool, bool]:
     """Tell whether a control node and a compute node are banned."""
     configuration = Configuration(
         properties=Properties(symmetric=symmetric),
@@ -66,3 +69,10 @@ def test_rule_bans_nodes_in_a_symmetric_cluster() -> None:
     assert _banned(_location(OTHER, -INFINITY), symmetric=True) == (False, True)
     assert _banned(_location(OTHER, -INFINITY, "db"), symmetric=True) == (False, True)
     assert _banned(_location(OTHER, -INFINITY, "web"), symmetric=True) == (False, False)
+
+
+def test_ban_of_the_promoted_role_does_not_keep_instances_off_a_node() -> None:
+    ban = Location(name=ConstraintName("ban"), resource=DB, node=N2, score=-INFINITY)
+
+    assert _banned(ban, symmetric=True) == (False, True)
+    assert _banned(replace(ban, role=Role.PROMOTED), symmetric=True) == (False, False)

@@ -12,16 +12,13 @@ from clusterd.analysis.scenario import LiveScenario
 from clusterd.analysis.simulation import Simulation, run_simulation
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import history_name
-from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.rollout import Rollout, RolloutPhase
-from clusterd.model.status import Operation, Status
-from clusterd.model.transition import Action, ActionKind, Transition
+from clusterd.model.status import Status
+from clusterd.model.transition import ActionKind, Transition
 from clusterd.policy.live.cib_rollouts import without_waiting_changes
 from clusterd.policy.live.transition import to_transition
-from clusterd.state.command import Forget, Intend, Record
-from clusterd.state.operations import intend
+from clusterd.state.prediction import state_after
 from clusterd.state.replicated import Replicated
-from clusterd.state.results import forget, record
 
 EXTRA_TRANSITIONS = 5
 """Transitions to simulate beyond two for each outdated instance."""
@@ -58,8 +55,16 @@ def forecast(scenario: LiveScenario) -> Iterator[Stage]:
             return
         outdated = sum(len(each.outdated) for each in transition.rollouts)
         limit = max(limit, EXTRA_TRANSITIONS + 2 * outdated)
-        status = _status_after(_as_updated(state, skipped), transition, number)
-        scenario = replace(scenario, state=replace(state, status=status))
+        current = Replicated(
+            index=state.index,
+            configuration=state.configuration,
+            members=state.members,
+            status=_as_updated(state, skipped),
+            format=state.log_format,
+        )
+        after = state_after(current, transition)
+        state = replace(state, index=after.index, status=after.status)
+        scenario = replace(scenario, state=state)
 
 
 def _middle(rollout: Rollout) -> Rollout:
@@ -82,11 +87,11 @@ def _repeated_steps(
     )
 
 
-def _as_updated(state: ClusterState, skipped: tuple[Rollout, ...]) -> ClusterState:
-    """Return the state in which the skipped instances count as up to date."""
+def _as_updated(state: ClusterState, skipped: tuple[Rollout, ...]) -> Status:
+    """Return the status in which the skipped instances count as up to date."""
     hidden = replace(state, status=replace(state.status, rollouts=skipped))
     history = without_waiting_changes(hidden).status.history
-    return replace(state, status=replace(state.status, history=history))
+    return replace(state.status, history=history)
 
 
 def _has_successor(transition: Transition) -> bool:
@@ -95,54 +100,3 @@ def _has_successor(transition: Transition) -> bool:
         each.phase in _ACTIVE_PHASES and each.waiting for each in transition.rollouts
     )
     return ActionKind.FENCE not in kinds and (is_rolling or ActionKind.FORGET in kinds)
-
-
-def _status_after(state: ClusterState, transition: Transition, number: int) -> Status:
-    """Return the status after the pending and the planned operations."""
-    replicated = Replicated(
-        configuration=state.configuration,
-        members=state.members,
-        status=state.status,
-        format=state.log_format,
-    )
-    for history in state.status.history.values():
-        unreported = (
-            operation
-            for key, operation in history.recurring.items()
-            if key in history.monitors
-            and history.monitors[key].outcome is Outcome.PENDING
-        )
-        for operation in (*history.pending, *unreported):
-            replicated = _succeed(replicated, operation)
-    for action in transition.actions:
-        replicated = _execute(replicated, action, f"forecast-{number}.{action.number}")
-    return replicated.status
-
-
-def _execute(state: Replicated, action: Action, operation_id: str) -> Replicated:
-    member = state.member(action.node)
-    if action.kind is ActionKind.FORGET and action.instance is not None:
-        return forget(state, Forget(node=action.node, instance=action.instance))[0]
-    if action.operation is None or member is None:
-        return state
-    if action.kind is ActionKind.CANCEL:
-        return intend(state, Intend(cancels=(action.operation,)))[0]
-    operation = replace(
-        action.operation, operation_id=operation_id, session=member.session
-    )
-    return _succeed(intend(state, Intend(operations=(operation,)))[0], operation)
-
-
-def _succeed(state: Replicated, operation: Operation) -> Replicated:
-    result = OperationResult(
-        operation_id=operation.operation_id,
-        node=operation.node,
-        instance=operation.instance,
-        operation=operation.operation,
-        interval=operation.interval,
-        code=ExitCode(operation.expected),
-        expected=ExitCode(operation.expected),
-        digest=operation.digest,
-        peer=operation.peer,
-    )
-    return record(state, Record(results=(result,)))[0]

@@ -1,23 +1,10 @@
 """Predict the service interruptions that a change would cause."""
 
-from dataclasses import replace
-
 from clusterd.analysis.documents import BreakDocument, OutlookDocument, RolloutDocument
 from clusterd.analysis.forecast import forecast
 from clusterd.analysis.scenario import LiveScenario
 from clusterd.analysis.simulation import simulation_document
-from clusterd.api.protocol import Json
 from clusterd.model.rollout import Rollout
-from clusterd.state.replicated import Replicated
-from clusterd.wire.codec import from_data
-
-
-def preview_change(scenario: LiveScenario, state: Json) -> OutlookDocument:
-    """Return the effects of replacing the scenario's state by that of a dry run."""
-    current = scenario.state
-    changed = from_data(Replicated, state)
-    view = changed.view(has_quorum=current.has_quorum, now_wall=current.now_wall)
-    return preview_scenario(replace(scenario, state=view))
 
 
 def preview_scenario(scenario: LiveScenario) -> OutlookDocument:

@@ -138,6 +138,7 @@ async def _preview_move(
     """Plan twice: once for the move, and once to check that it would not revert."""
     transition = await context.plan(simulated)
     node = move_destination(command.move, transition, simulated)
-    later = await context.plan(state_after_move(command.move, node, simulated))
+    moved = state_after_move(command.move, node, transition, simulated)
+    later = await context.plan(moved)
     require_stable_move(command.move, node, later, simulated)
     return plan_lines(transition)

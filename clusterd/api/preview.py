@@ -8,18 +8,16 @@ from dataclasses import replace
 
 from clusterd.api.errors import request_error, require_accepted
 from clusterd.api.plan_view import format_score
-from clusterd.api.switchover import (
-    promotion_target,
-    require_stable_switchover,
-    state_after_switchover,
-)
+from clusterd.model.attribute import NodeAttribute
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Placement
-from clusterd.model.result import OperationResult
-from clusterd.model.status import Move, NodeHistory, history_key
+from clusterd.model.resource import Clone
+from clusterd.model.status import Move
 from clusterd.model.transition import Transition
+from clusterd.state.activity import instance_primitives
 from clusterd.state.apply import apply
 from clusterd.state.command import Command, Proposal
+from clusterd.state.prediction import state_after
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import parts_of
 
@@ -39,7 +37,7 @@ def move_destination(move: Move, transition: Transition, state: Replicated) -> N
     """Return the node that the plan moves a resource to, or refuse the move."""
     placement = _placement(move.resource, transition, state)
     if move.is_promotion:
-        node = promotion_target(move.resource, transition, state)
+        node = _promotion_target(move.resource, transition, state)
     else:
         node = placement.node if placement else None
     if node is not None and node != move.source and move.node in (None, node):
@@ -64,36 +62,33 @@ def _placement_obstacle(move: Move, placement: Placement | None) -> str:
     return "; ".join(format_score(each) for each in shown)
 
 
-def state_after_move(move: Move, node: NodeName, state: Replicated) -> Replicated:
-    """Return the state after `move` has completed on `node`."""
-    if move.is_promotion:
-        return state_after_switchover(move, node, state)
-    status = state.status
-    history = dict(status.history)
-    for name in parts_of(move.resource, state):
-        known = status.of(move.source, name) if move.source else None
-        if known is not None:
-            history[history_key(known.node, name)] = _stopped(known)
-            history[history_key(node, name)] = _relocated(known, node)
-    moves = tuple(each for each in status.moves if each.resource != move.resource)
-    return replace(state, status=replace(status, history=history, moves=moves))
+def state_after_move(
+    move: Move, node: NodeName, transition: Transition, state: Replicated
+) -> Replicated:
+    """Return the state after `transition` has completed the move to `node`.
 
+    Agents give the promoted instance a higher promotion score, so a switchover also
+    exchanges the scores.
+    """
+    after = state_after(state, transition)
+    if not move.is_promotion:
+        return after
+    clone = state.configuration.top_of(move.resource)
+    assert isinstance(clone, Clone), "only clones have roles"
+    assert move.source is not None, "a switchover has a source"
+    demoted = [clone.child.name, *instance_primitives(move.source, clone, state)]
+    promoted = [clone.child.name, *instance_primitives(node, clone, after)]
+    swaps: dict[tuple[NodeName, str], tuple[NodeName, str]] = {}
+    for old, new in zip(demoted, promoted, strict=False):
+        one, other = (move.source, f"master-{old}"), (node, f"master-{new}")
+        swaps[one], swaps[other] = other, one
 
-def _relocated(history: NodeHistory, node: NodeName) -> NodeHistory:
-    last, start = history.last, history.last_start
-    return NodeHistory(
-        node=node,
-        instance=history.instance,
-        last=replace(last, node=node) if last else None,
-        last_start=replace(start, node=node) if start else None,
-    )
+    def exchanged(each: NodeAttribute) -> NodeAttribute:
+        host, name = swaps.get((each.node, each.name), (each.node, each.name))
+        return replace(each, node=host, name=name)
 
-
-def _stopped(history: NodeHistory) -> NodeHistory:
-    stop = OperationResult(
-        operation_id="", node=history.node, instance=history.instance, operation="stop"
-    )
-    return NodeHistory(node=history.node, instance=history.instance, last=stop)
+    attributes = tuple(map(exchanged, after.status.attributes))
+    return replace(after, status=replace(after.status, attributes=attributes))
 
 
 def require_stable_move(
@@ -101,8 +96,15 @@ def require_stable_move(
 ) -> None:
     """Raise RequestRefusedError if the plan after the move would undo it."""
     if move.is_promotion:
-        require_stable_switchover(move, node, later, state)
-        return
+        other = _promotion_target(move.resource, later, state)
+        if other in (None, node):
+            return
+        raise request_error(
+            "E-NOT-STAY",
+            f"the instance on {other} would immediately be promoted again, undoing the"
+            " move.",
+            f"to see why: clusterctl explain {move.resource}",
+        )
     placement = _placement(move.resource, later, state)
     if placement is None or placement.node in (None, node):
         return
@@ -128,6 +130,22 @@ def _stay_hint(move: Move, node: NodeName, placement: Placement) -> str:
         if strongest.what == "location":
             commands.append(f"clusterctl constraint delete {strongest.source}")
     return ", or: ".join(commands)
+
+
+def _promotion_target(
+    resource: ResourceName, transition: Transition, state: Replicated
+) -> NodeName | None:
+    """Return the node on which the transition promotes an instance, or None."""
+    names = parts_of(resource, state)
+    operations = (each.operation for each in transition.actions if each.operation)
+    return next(
+        (
+            each.node
+            for each in operations
+            if each.operation == "promote" and history_name(each.instance) in names
+        ),
+        None,
+    )
 
 
 def _placement(

@@ -4,8 +4,8 @@ from dataclasses import replace
 from typing import cast
 
 from clusterd.analysis.documents import OutlookDocument
-from clusterd.analysis.preview import preview_change, preview_scenario
-from clusterd.analysis.scenario import LiveScenario
+from clusterd.analysis.preview import preview_scenario
+from clusterd.analysis.scenario import LiveScenario, scenario_from
 from clusterd.api.protocol import Json
 from clusterd.cli.config_files import ConfigFile
 from clusterd.cli.errors import CommandLineError
@@ -55,4 +55,4 @@ def _with_configuration(scenario: LiveScenario, configuration: Json) -> LiveScen
 
 def preview_state(session: Session, state: Json) -> OutlookDocument:
     """Return the effects of a changed replicated state. Raises ApiError."""
-    return preview_change(live_scenario(session), state)
+    return preview_scenario(scenario_from(session.status(), state))

@@ -4,6 +4,7 @@ from clusterd.model.activity import PROMOTED_CODES, may_be_active, may_be_promot
 from clusterd.model.exclusive import activating_operation, release_in_force
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Clone, primitives_of
 from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
 from clusterd.state.hosts import hosts_of
@@ -56,6 +57,31 @@ def is_promoted(history: NodeHistory | None) -> bool:
     if last.operation == "monitor":
         return last.code in PROMOTED_CODES
     return last.operation == "promote" and not last.is_failure
+
+
+def promoted_nodes(clone: Clone, state: Replicated) -> list[NodeName]:
+    """Return the nodes that run a promoted instance."""
+
+    def has_one(node: NodeName) -> bool:
+        parts = instance_primitives(node, clone, state)
+        return bool(parts) and all(is_promoted(state.status.of(node, e)) for e in parts)
+
+    return [member.name for member in state.hosts if has_one(member.name)]
+
+
+def instance_primitives(
+    node: NodeName, clone: Clone, state: Replicated
+) -> list[ResourceName]:
+    """Return the primitives of the clone's instance on `node`.
+
+    If the clone has named replicas, return the active one, preferring a promoted one.
+    """
+    names = [each.name for each in primitives_of(clone)]
+    if not clone.copies:
+        return names
+    known = [each for each in names if is_active(state.status.of(node, each))]
+    known.sort(key=lambda each: not is_promoted(state.status.of(node, each)))
+    return known[:1]
 
 
 def promoted_elsewhere(

@@ -28,14 +28,17 @@ T = TypeVar("T")
 TIMEOUT = 30.0
 
 
-async def analyze(caller: WebCaller, work: Callable[[LiveScenario], T]) -> T:
-    """Run `work` on the current state, in a thread and one at a time.
+async def analyze(
+    caller: WebCaller, work: Callable[[LiveScenario], T], state: Json = None
+) -> T:
+    """Run `work` on `state` or else the current one, in a thread and one at a time.
 
     Raises ApiError, also for an unknown node or resource.
     """
     async with caller.services.analyses.place(TIMEOUT):
-        parts: list[Json] = []
-        found = await caller.call("scheduler-state", None, TIMEOUT, parts.append)
+        parts: list[Json] = [] if state is None else [state]
+        method = "scheduler-state" if state is None else "status"
+        found = await caller.call(method, None, TIMEOUT, parts.append)
         status = cast("StatusDocument", found)
         try:
             return await asyncio.to_thread(

@@ -20,7 +20,6 @@ from clusterd.api.peers import ask
 from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import MethodGroup, Web
 from clusterd.api.resource_settings import effective_settings
-from clusterd.api.switchover import promoted_nodes
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
@@ -28,7 +27,7 @@ from clusterd.model.resource import Clone
 from clusterd.model.result import NOTICED, ExitCode, OperationResult
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import Role
-from clusterd.state.activity import is_active
+from clusterd.state.activity import is_active, promoted_nodes
 from clusterd.state.command import (
     Audit,
     CleanUp,

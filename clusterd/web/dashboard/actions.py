@@ -16,7 +16,7 @@ from fastapi import APIRouter
 from fastapi.responses import RedirectResponse, Response
 
 from clusterd.analysis.documents import OutlookDocument
-from clusterd.analysis.preview import preview_change
+from clusterd.analysis.preview import preview_scenario
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Json
 from clusterd.web.analysis import analyze
@@ -199,9 +199,7 @@ async def _plan(
     try:
         answer: Any = await caller.call(action.method, params, TIMEOUT)
         if "state" in answer:
-            outlook = await analyze(
-                caller, lambda e: preview_change(e, answer["state"])
-            )
+            outlook = await analyze(caller, preview_scenario, answer["state"])
     except ApiError as error:
         return _refusal(wanted, error)
     variables = {

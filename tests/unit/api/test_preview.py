@@ -1,5 +1,7 @@
 """Simulation of commands and moves for dry runs."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.api.errors import RequestRefusedError
@@ -10,9 +12,10 @@ from clusterd.api.preview import (
     simulate_commands,
     state_after_move,
 )
+from clusterd.model.cib import CibConstraint
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind, Move
-from clusterd.model.transition import Transition
+from clusterd.model.transition import ActionKind, Transition
 from clusterd.policy.plan import plan
 from clusterd.state.activity import is_active
 from clusterd.state.command import Configure, SetHold, StartMove
@@ -25,6 +28,12 @@ PREFERS_N1 = (
     f"nodes: {{n1: {{}}}}\n{CONFIGURATION}"
     "  location:\n    - {resource: vip, node: n1, score: 1000}\n"
 )
+PAIR = """
+nodes: {n1: {}}
+resources:
+  vip: {agent: "ocf:test:Dummy", meta: {stickiness: 30}}
+  app: {agent: "ocf:test:Dummy", meta: {stickiness: 30}}
+"""
 
 
 def _plan(state: Replicated) -> Transition:
@@ -59,7 +68,7 @@ def test_simulation_raises_for_a_refused_command() -> None:
 def test_state_after_move_has_the_resource_only_on_the_target() -> None:
     state, move = _moving()
 
-    there = state_after_move(move, N2, state)
+    there = state_after_move(move, N2, _plan(state), state)
 
     assert is_active(there.status.of(N2, VIP))
     assert not is_active(there.status.of(N1, VIP))
@@ -69,7 +78,7 @@ def test_state_after_move_has_the_resource_only_on_the_target() -> None:
 
 def test_move_that_would_revert_is_refused_with_scores() -> None:
     state, move = _moving(PREFERS_N1)
-    later = _plan(state_after_move(move, N2, state))
+    later = _plan(state_after_move(move, N2, _plan(state), state))
 
     with pytest.raises(
         RequestRefusedError, match=r"move back to n1 immediately\.\n  n1 total"
@@ -95,7 +104,57 @@ def test_move_without_a_location_preference_is_stable() -> None:
     state, move = _moving()
 
     assert move_destination(move, _plan(state), state) == N2
-    require_stable_move(move, N2, _plan(state_after_move(move, N2, state)), state)
+    later = _plan(state_after_move(move, N2, _plan(state), state))
+    require_stable_move(move, N2, later, state)
+
+
+def test_move_is_stable_if_the_stickiness_of_its_dependents_keeps_it() -> None:
+    state, move = _moving(f"""{PAIR}
+constraints:
+  colocation: [{{resource: app, with: vip, score: mandatory}}]
+  location: [{{resource: vip, node: n1, score: 50}}]
+""")
+    there = state_after_move(move, N2, _plan(state), state)
+
+    assert is_active(there.status.of(N2, ResourceName("app")))
+    assert _plan(there).actions == ()
+
+
+def test_live_migration_leaves_nothing_to_do() -> None:
+    text = "resources: {vip: {agent: 'ocf:test:Dummy', meta: {allow-migrate: true}}}"
+    state, move = _moving(text)
+    transition = _plan(state)
+
+    there = state_after_move(move, N2, transition, state)
+
+    assert ActionKind.MIGRATE_FROM in {each.kind for each in transition.actions}
+    assert (there.status.moves, _plan(there).actions) == ((), ())
+
+
+def test_move_off_a_lost_node_is_predicted_to_follow_its_fencing() -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.lose("n1")
+    move = Move(resource=VIP, node=N2, source=N1)
+    state = simulate_commands(backend.state(), [StartMove(move=move)])
+
+    there = state_after_move(move, N2, _plan(state), state)
+
+    assert is_active(there.status.of(N2, VIP))
+    assert there.status.moves == ()
+
+
+def test_runtime_constraint_does_not_hide_a_predicted_start() -> None:
+    state, move = _moving()
+    values = {"rsc": VIP, "node": "n3", "score": "-INFINITY"}
+    ban = CibConstraint(kind="rsc_location", id="ban", attributes=values)
+    hold = Hold(
+        kind=HoldKind.CONSTRAINT, resource=VIP, constraint=ban, index=state.index
+    )
+    state = replace(state, status=replace(state.status, holds=(hold,)))
+
+    there = state_after_move(move, N2, _plan(state), state)
+
+    assert is_active(there.status.of(N2, VIP))
 
 
 def test_plan_is_available_as_text_and_as_json() -> None:

@@ -9,11 +9,11 @@ import pytest
 
 from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Request
-from clusterd.api.switchover import promoted_nodes
 from clusterd.config.loader import load
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import Clone
 from clusterd.policy.plan import plan
+from clusterd.state.activity import promoted_nodes
 from clusterd.state.command import Configure, Intend
 from clusterd.state.formats import FORMAT_1
 from clusterd.state.reply import Accepted, Refused, Reply

@@ -1,7 +1,7 @@
 """The sentences of an explanation, without layout."""
 
 from clusterd.analysis.durations import format_seconds
-from clusterd.model.reason import Reason, ScorePart
+from clusterd.model.reason import Reason
 from clusterd.model.score import INFINITY, score_text
 from clusterd.policy.events import NodeChange
 from clusterd.policy.explain.findings import (
@@ -72,13 +72,7 @@ def score_reason(finding: NodeFinding) -> str:
 
 def score_parts(finding: NodeFinding) -> str:
     """Return the components of a node's score."""
-    return " · ".join(score_part(each) for each in finding.parts) or "no preference"
-
-
-def score_part(part: ScorePart) -> str:
-    """Return one component of a score, with its source."""
-    source = f" {part.source}" if part.source else ""
-    return f"{part.what}{source} {score_text(part.score)}"
+    return " · ".join(map(str, finding.parts)) or "no preference"
 
 
 def check_source(check: Check) -> str:

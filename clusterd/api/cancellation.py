@@ -1,10 +1,9 @@
 """Decide whether cancelling an operation may get its node fenced."""
 
-from collections.abc import Iterator
-
+from clusterd.model.backoff import configured_on_fail
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import history_name
-from clusterd.model.resource import OnFail, OperationSpec
+from clusterd.model.resource import OnFail
 from clusterd.model.status import Operation
 
 _STOP_WITHOUT_FENCING = (OnFail.BLOCK, OnFail.IGNORE)
@@ -18,24 +17,12 @@ def failure_may_fence(configuration: Configuration, operation: Operation) -> boo
     """
     if not configuration.has_fencing:
         return False
-    name, is_stop = history_name(operation.instance), operation.operation == "stop"
-    specs = [
-        spec
-        for each in configuration.primitives()
-        if each.name == name
-        for spec in each.operations
-        if (spec.name == "stop") == is_stop
-    ]
+    primitive = configuration.primitive(history_name(operation.instance))
+    is_stop = operation.operation == "stop"
+    operations = primitive.operations if primitive else ()
+    specs = [each for each in operations if (each.name == "stop") == is_stop]
     if is_stop:  # It fences by default.
         return not specs or any(e.on_fail not in _STOP_WITHOUT_FENCING for e in specs)
-    return OnFail.FENCE.value in _on_fail_values(configuration, specs)
-
-
-def _on_fail_values(
-    configuration: Configuration, specs: list[OperationSpec]
-) -> Iterator[str]:
-    yield from (each.on_fail.value for each in specs if each.on_fail is not None)
-    defaults = configuration.operation_defaults
-    rules = [*defaults.rules, *(rule for each in specs for rule in each.rules)]
-    for meta in (defaults.meta, *(e.meta for e in specs), *(e.meta for e in rules)):
-        yield meta.get("on-fail", "").lower()
+    return OnFail.FENCE.value in map(
+        str.lower, configured_on_fail(configuration, specs)
+    )

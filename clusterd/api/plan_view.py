@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from clusterd.api.protocol import Json
 from clusterd.model.names import InstanceName, history_name
-from clusterd.model.reason import NodeScore, Placement, Reason, ScorePart
+from clusterd.model.reason import NodeScore, Placement, Reason
 from clusterd.model.resource import names_within
 from clusterd.model.rollout import RolloutPhase
 from clusterd.model.score import score_text
@@ -134,11 +134,5 @@ def _reason(reason: Reason) -> Json:
 
 def format_score(score: NodeScore) -> str:
     """Return `n1 total +1100 = location l-vip +1000, stickiness +100`."""
-    parts = [_format_score_part(each) for each in score.parts]
-    sum_of = f" = {', '.join(parts)}" if parts else ""
+    sum_of = f" = {', '.join(map(str, score.parts))}" if score.parts else ""
     return f"{score.node} total {score_text(score.total)}{sum_of}"
-
-
-def _format_score_part(part: ScorePart) -> str:
-    source = f" {part.source}" if part.source else ""
-    return f"{part.what}{source} {score_text(part.score)}"

@@ -10,6 +10,7 @@ from clusterd.config.report import Report, list_choices, suggestion
 from clusterd.config.vip_addresses import bare_address
 from clusterd.model.address_agents import with_scoped_address
 from clusterd.model.agent import LINUX_HA_BRIDGE, AgentMetadata, AgentName, Parameter
+from clusterd.model.booleans import BOOLEANS
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import plain_params, possible_params
 from clusterd.model.names import ResourceName
@@ -22,7 +23,6 @@ COMMON_PARAMETERS = frozenset({"trace_ra", "trace_file", "OCF_CHECK_LEVEL"})
 _UNSCHEDULED_ACTIONS = frozenset({"meta-data", "validate-all"})
 """Actions that only tools and administrators call."""
 
-_FLAG_WORDS = frozenset({"true", "yes", "on", "y", "1", "false", "no", "off", "n", "0"})
 """Boolean spellings that agents accept. Source: OCF agent API 1.1."""
 
 _PATTERNS = {
@@ -219,7 +219,7 @@ def _expected_type(parameter: Parameter, value: str) -> str | None:
     Other types, such as string and select, accept any value.
     """
     if parameter.kind == "boolean":
-        return None if value.lower() in _FLAG_WORDS else "true or false"
+        return None if value.lower() in BOOLEANS else "true or false"
     if parameter.kind not in _PATTERNS:
         return None
     pattern, expected = _PATTERNS[parameter.kind]

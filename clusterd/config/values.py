@@ -7,6 +7,7 @@ Each `read_*` function raises InvalidValueError with a message for the user. Eac
 import re
 from decimal import Decimal
 
+from clusterd.model.booleans import BOOLEANS
 from clusterd.model.durations import is_number, parse_seconds
 from clusterd.model.score import INFINITY
 
@@ -41,11 +42,6 @@ AGENT_PATTERN = (
     r":[A-Za-z0-9_/][A-Za-z0-9_.@/+-]*)$"
 )
 
-_FLAGS = {
-    **dict.fromkeys(("true", "yes", "on", "y", "1"), True),
-    **dict.fromkeys(("false", "no", "off", "n", "0"), False),
-}
-
 _OLD_ROLE_NAMES = {"master": "promoted", "slave": "unpromoted"}
 
 
@@ -60,9 +56,9 @@ class InvalidValueError(ValueError):
 
 def read_flag(text: str) -> bool:
     """Read `true` or `false`, also spelled yes/no, y/n, on/off or 1/0."""
-    if text.lower() not in _FLAGS:
+    if text.lower() not in BOOLEANS:
         raise InvalidValueError(f"`{_short(text)}` is not `true` or `false`")
-    return _FLAGS[text.lower()]
+    return BOOLEANS[text.lower()]
 
 
 def flag_text(value: bool) -> str:  # noqa: FBT001  # the value to write is a flag

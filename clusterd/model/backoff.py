@@ -190,7 +190,7 @@ def _retries_after_stop(state: ClusterState, name: ResourceName) -> bool:
         if on_fail_values(configuration, name, None) & _FINAL_RESPONSES:
             return False
     stops = (each for each in specs if each.name == "stop")
-    return is_enabled and OnFail.BLOCK.value not in _configured_on_fail(
+    return is_enabled and OnFail.BLOCK.value not in configured_on_fail(
         configuration, stops
     )
 
@@ -227,19 +227,19 @@ def on_fail_values(
 
     If the failure is unknown, that includes all operations except the stop.
     """
-    top = configuration.top_of(name)
+    primitive = configuration.primitive(name)
     specs = (
         spec
-        for primitive in (primitives_of(top) if top is not None else ())
-        for spec in (primitive.operations if primitive.name == name else ())
+        for spec in (primitive.operations if primitive else ())
         if (spec.name == failure.operation if failure else spec.name != "stop")
     )
-    return _configured_on_fail(configuration, specs)
+    return configured_on_fail(configuration, specs)
 
 
-def _configured_on_fail(
+def configured_on_fail(
     configuration: Configuration, specs: Iterable[OperationSpec]
 ) -> frozenset[str]:
+    """Return every `on-fail` of these operations, their rules and the defaults."""
     defaults = configuration.operation_defaults
     found = [*_on_fail_in(Ruled(meta=defaults.meta), *defaults.rules)]
     for spec in specs:

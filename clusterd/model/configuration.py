@@ -209,6 +209,12 @@ class Configuration:
         for each in self.resources:
             yield from primitives_of(each)
 
+    def primitive(self, name: ResourceName) -> Primitive | None:
+        """Return the primitive of that name, also inside a group or clone, or None."""
+        top = self.top_of(name)
+        parts = () if top is None else primitives_of(top)
+        return next((each for each in parts if each.name == name), None)
+
     def members_of(self, name: str) -> tuple[ResourceName, ...]:
         """Return the members of a tag; any other name stands for itself."""
         tagged = (each.members for each in self.tags if each.name == name)

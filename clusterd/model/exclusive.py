@@ -11,15 +11,7 @@ from clusterd.model.configuration import Configuration, NoQuorumPolicy
 from clusterd.model.names import ResourceName
 from clusterd.model.protection import Suspension
 from clusterd.model.release_class import configured_release
-from clusterd.model.resource import (
-    Clone,
-    Meta,
-    OnDoubt,
-    Primitive,
-    Release,
-    Resource,
-    primitives_of,
-)
+from clusterd.model.resource import Clone, Meta, OnDoubt, Primitive, Release
 from clusterd.model.status import NodeHistory, Operation
 
 _ACTIVATING = ("start", "migrate_from")
@@ -64,11 +56,8 @@ def lease_loss_policies(
     configuration: Configuration,
 ) -> dict[ResourceName, LeaseLossPolicy | None]:
     """Return the policy of each primitive; None if it is not exclusive."""
-    return {
-        each.name: _lease_loss_policy(configuration, top, each.name)
-        for top in configuration.resources
-        for each in primitives_of(top)
-    }
+    names = (each.name for each in configuration.primitives())
+    return {name: _lease_loss_policy(configuration, name) for name in names}
 
 
 def release_of(configuration: Configuration, name: ResourceName) -> Release | None:
@@ -77,21 +66,21 @@ def release_of(configuration: Configuration, name: ResourceName) -> Release | No
     This applies to a node that was never told to start or probe the resource. For other
     nodes, see `release_in_force`.
     """
-    loss_policy = _lease_loss_policy(configuration, configuration.top_of(name), name)
+    loss_policy = _lease_loss_policy(configuration, name)
     return None if loss_policy is None else loss_policy.proof
 
 
 def _lease_loss_policy(
-    configuration: Configuration, top: Resource | None, name: ResourceName
+    configuration: Configuration, name: ResourceName
 ) -> LeaseLossPolicy | None:
-    """Return the policy of primitive `name` in `top`; None if not exclusive.
+    """Return the policy of primitive `name`; None if it is not exclusive.
 
     Anonymous clone instances are not exclusive, because they never fail over. The
     exceptions are promotable clones (an instance may still be promoted), clones limited
     to one instance, and named instances (each has its own identity, such as an
     address).
     """
-    primitive = _primitive(top, name)
+    top, primitive = configuration.top_of(name), configuration.primitive(name)
     # Removed, or from before the clone had named instances.
     if top is None or primitive is None:
         return ORPHAN_POLICY
@@ -114,8 +103,7 @@ def release_setting(
     configuration: Configuration, name: ResourceName
 ) -> tuple[Release | None, bool]:
     """Return the explicit or declared class of a primitive, and if it is explicit."""
-    top = configuration.top_of(name)
-    primitive = _primitive(top, name)
+    top, primitive = configuration.top_of(name), configuration.primitive(name)
     if top is None or primitive is None:
         return None, False
     metas = [primitive.meta, top.meta, configuration.resource_defaults]
@@ -129,11 +117,6 @@ def _setting(
         return Release.FENCE, True
     explicit = next((each.release for each in metas if each.release), None)
     return configured_release(primitive, explicit), explicit is not None
-
-
-def _primitive(top: Resource | None, name: ResourceName) -> Primitive | None:
-    parts = () if top is None else primitives_of(top)
-    return next((each for each in parts if each.name == name), None)
 
 
 def release_in_force(
@@ -169,7 +152,7 @@ def is_unleased(
     operation = activating_operation(history)
     if operation is not None:
         return not operation.exclusive
-    loss_policy = _lease_loss_policy(configuration, configuration.top_of(name), name)
+    loss_policy = _lease_loss_policy(configuration, name)
     return loss_policy is None or not loss_policy.is_leased
 
 

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.score import score_text
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,6 +24,10 @@ class ScorePart:
     score: int
     source: str = ""
     rule: str = ""
+
+    def __str__(self) -> str:
+        source = f" {self.source}" if self.source else ""
+        return f"{self.what}{source} {score_text(self.score)}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -15,6 +15,7 @@ from typing import TypeAlias
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Order, OrderKind, SetOrder
 from clusterd.model.exclusive import lease_loss_policies
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.inheritance import longest_timeout
 from clusterd.model.names import ResourceName
 from clusterd.model.protection import StopStep
@@ -26,21 +27,10 @@ _Edge: TypeAlias = tuple[Sequence[ResourceName], Sequence[ResourceName]]
 
 _STOPPING = ("stop", "demote")
 
-_recent: list[tuple[Configuration, StopPlan]] = []
-"""The last few results: the plan is needed for every operation that is dispatched."""
 
-
+@IdentityCache
 def stop_plan(configuration: Configuration) -> StopPlan:
     """Return the step of every primitive that ends with the lease."""
-    for known, plan in _recent:
-        if known is configuration:
-            return plan
-    plan = _plan(configuration)
-    _recent[:] = [(configuration, plan), *_recent[:3]]
-    return plan
-
-
-def _plan(configuration: Configuration) -> StopPlan:
     leased = {
         n for n, f in lease_loss_policies(configuration).items() if f and f.is_leased
     }
@@ -228,10 +218,9 @@ def _ordered(
 
 def _primitives(configuration: Configuration, names: Iterable[str]) -> list[str]:
     """Return the primitives that resource or tag names stand for."""
-    tags = {each.name: each.members for each in configuration.tags}
     found: list[str] = []
-    for name in (member for each in names for member in tags.get(each, (each,))):
-        top = configuration.top_of(ResourceName(name))
+    for name in (member for each in names for member in configuration.members_of(each)):
+        top = configuration.top_of(name)
         parts = [] if top is None else [each.name for each in primitives_of(top)]
         found += [name] if name in parts else parts
     return found

@@ -21,7 +21,6 @@ from clusterd.model.score import INFINITY
 from clusterd.model.status import NodeHistory, history_key
 from clusterd.state.command import Backoff
 from clusterd.state.formats import FORMAT_2, FORMAT_3
-from clusterd.state.operations import with_history
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
@@ -86,7 +85,7 @@ def count_success(
     if state.format >= FORMAT_2 and is_answered and was_missing:
         history = state.status.of(result.node, name)
         assert history is not None, "the result has been recorded"
-        status = with_history(state.status, replace(history, last_failure=None))
+        status = state.status.with_history(replace(history, last_failure=None))
         left = replace(old, count=0, pause=0.0) if old and old.restarts else None
         return _with_count(replace(state, status=status), result.node, name, left)
     if old is None or not old.streak or result.outcome is not Outcome.DONE:

@@ -14,12 +14,7 @@ from clusterd.model.names import NodeName, history_name
 from clusterd.model.remote_placement import placement_refusal
 from clusterd.model.resource import Clone
 from clusterd.model.result import OperationResult, Outcome
-from clusterd.model.status import (
-    NodeHistory,
-    Operation,
-    Status,
-    monitor_key,
-)
+from clusterd.model.status import NodeHistory, Operation, monitor_key
 from clusterd.state.activity import active_elsewhere, promoted_elsewhere
 from clusterd.state.command import Intend
 from clusterd.state.formats import FORMAT_3
@@ -206,9 +201,4 @@ def _pending_result(operation: Operation) -> OperationResult:
 
 
 def _with_history(state: Replicated, history: NodeHistory) -> Replicated:
-    return replace(state, status=with_history(state.status, history))
-
-
-def with_history(status: Status, history: NodeHistory) -> Status:
-    """Return the status with this node's history of this primitive replaced."""
-    return status.with_history(history)
+    return replace(state, status=state.status.with_history(history))

@@ -12,7 +12,6 @@ from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory
 from clusterd.state.formats import FORMAT_2
 
-_DEGRADED = (ExitCode.DEGRADED, ExitCode.PROMOTED_DEGRADED)
 _DOWN = (ExitCode.NOT_RUNNING, ExitCode.PROMOTED_FAILED)
 
 
@@ -28,7 +27,7 @@ def is_refused_reload(
         return False
     if log_format < FORMAT_2:
         return False  # All members must reach the same state as those of format 1.
-    if result.code in _DEGRADED:
+    if result.is_degraded:
         return True
     if not result.is_failure or result.code in _DOWN:
         return False

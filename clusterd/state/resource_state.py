@@ -217,7 +217,8 @@ def _granted_tickets(attributes: tuple[NodeAttribute, ...]) -> frozenset[str]:
 
 
 def _dependents(constraint: Ticket, state: Replicated) -> set[str]:
-    members = {each for one in constraint.sets for each in one.members}
-    named = members | {constraint.resource or ""}
-    tagged = (each.members for each in state.configuration.tags if each.name in named)
-    return {*named, *(each for tag in tagged for each in tag)}
+    named = (
+        constraint.resource or "",
+        *(e for s in constraint.sets for e in s.members),
+    )
+    return {each for name in named for each in state.configuration.members_of(name)}

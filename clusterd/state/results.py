@@ -17,7 +17,6 @@ from clusterd.state.configuration import finish_moves
 from clusterd.state.fail_counts import clear_count, count_failure, count_success
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.history import accept, append_history, entry
-from clusterd.state.operations import with_history
 from clusterd.state.protection import after_result
 from clusterd.state.reloads import after_reload, is_refused_reload
 from clusterd.state.replicated import Replicated
@@ -96,9 +95,9 @@ def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
         del history[history_key(command.node, name)]
         status = replace(status, history=history)
         if (kept := reset_for_probe(old)) is not None:
-            status = with_history(status, kept)
+            status = status.with_history(kept)
     elif old is not None:
-        status = with_history(status, replace(old, last_failure=old.failure))
+        status = status.with_history(replace(old, last_failure=old.failure))
     return replace(state, status=status), Accepted(index=state.index)
 
 
@@ -169,7 +168,7 @@ def _apply_result(
             new = _keep_start(history, new, result)
         if new.protection is not None:
             new = replace(new, protection=after_result(new, result))
-    state = replace(state, status=with_history(state.status, new))
+    state = replace(state, status=state.status.with_history(new))
     if _is_same_failure(history, result):
         return state
     if not _counts_as_failure(result):
@@ -192,7 +191,7 @@ def _apply_refused_reload(
     state: Replicated, history: NodeHistory, result: OperationResult
 ) -> Replicated:
     """Report the reload as failed, without a fail count or a recovery."""
-    status = with_history(state.status, after_reload(history, result, result))
+    status = state.status.with_history(after_reload(history, result, result))
     operation = _pending(history, result)
     event = entry(
         "failed",

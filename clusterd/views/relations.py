@@ -14,7 +14,6 @@ from clusterd.model.constraint import (
     SetColocation,
     SetOrder,
 )
-from clusterd.model.names import ResourceName
 from clusterd.model.score import INFINITY
 from clusterd.state.documents import RelationDocument, RelationKind
 
@@ -31,10 +30,9 @@ class _Link(NamedTuple):
 
 def relation_documents(configuration: Configuration) -> list[RelationDocument]:
     """Return the relations; those within a group or clone are left out."""
-    tags = {each.name: each.members for each in configuration.tags}
 
     def tops(name: str) -> list[str]:
-        found = (configuration.top_of(ResourceName(e)) for e in tags.get(name, [name]))
+        found = map(configuration.top_of, configuration.members_of(name))
         return [each.name for each in found if each is not None]
 
     def pairs() -> Iterator[tuple[_Link, str]]:

@@ -10,7 +10,6 @@ from clusterd.analysis.explanation_text import (
     placement_summary,
     ranked_nodes,
     reason_text,
-    score_part,
     score_parts,
     score_reason,
     total_text,
@@ -101,7 +100,7 @@ def _instance(finding: InstanceFinding, only: str | None, width: int) -> Iterato
     yield BLANK_LINE
     yield from _score_table(finding, only, width)
     if finding.promotion:
-        parts = " · ".join(score_part(each) for each in finding.promotion)
+        parts = " · ".join(map(str, finding.promotion))
         yield line(f"  promotion score: {parts}")
     if finding.actions:
         yield BLANK_LINE

@@ -11,17 +11,13 @@ from enum import Enum
 from typing import TypeVar
 
 from clusterd.config.values import DURATION_MAX
+from clusterd.model.booleans import BOOLEANS
 from clusterd.model.integers import clamped_int
 from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
 
 E = TypeVar("E", bound=Enum)
 V = TypeVar("V")
-
-_FLAGS = {
-    **dict.fromkeys(("true", "on", "yes", "y", "1"), True),
-    **dict.fromkeys(("false", "off", "no", "n", "0"), False),
-}
 
 _ROLES = {
     "stopped": Role.STOPPED,
@@ -47,7 +43,7 @@ _PERIOD_SECONDS = (365 * 86400, 30 * 86400, 7 * 86400, 86400, 3600, 60, 1)
 
 def flag_of(text: str | None) -> bool | None:
     """Return a flag (INP-10)."""
-    return None if text is None else _FLAGS.get(text.lower())
+    return None if text is None else BOOLEANS.get(text.lower())
 
 
 def role_of(text: str | None) -> Role | None:

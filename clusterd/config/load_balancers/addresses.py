@@ -17,7 +17,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import possible_params
 from clusterd.model.load_balancer import VirtualAddress
 from clusterd.model.names import ResourceName
-from clusterd.model.resource import Bundle, Clone, Primitive, primitives_of
+from clusterd.model.resource import Bundle, Clone, Primitive
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,7 +133,7 @@ def resolve_shared(
     top = configuration.top_of(name)
     if top is None:  # Its definition has an error.
         return None
-    primitive = next((e for e in primitives_of(top) if e.name == name), None)
+    primitive = configuration.primitive(name)
     ips = possible_addresses(configuration, primitive) if primitive else set()
     if not ips or isinstance(top, Clone | Bundle):
         report.error(

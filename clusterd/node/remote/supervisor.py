@@ -16,7 +16,7 @@ from clusterd.model.membership import machine_boot_id
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.remote_placement import may_run_on
-from clusterd.model.resource import OnFail, Primitive, primitives_of
+from clusterd.model.resource import OnFail, Primitive
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import HoldKind, Operation
 from clusterd.state.activity import is_active, is_promoted
@@ -215,9 +215,7 @@ def _restartable_primitive(
 ) -> Primitive | None:
     """Return the primitive if it needs no lease and the cluster would restart it."""
     configuration = view.configuration
-    top = configuration.top_of(name)
-    parts = () if top is None else primitives_of(top)
-    primitive = next((each for each in parts if each.name == name), None)
+    top, primitive = configuration.top_of(name), configuration.primitive(name)
     if top is None or primitive is None or release_of(configuration, name) is not None:
         return None
     is_kept_away = any(

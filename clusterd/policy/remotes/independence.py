@@ -148,10 +148,6 @@ def _orderings(configuration: Configuration) -> Iterator[_Ordering]:
 
 def _tops(configuration: Configuration, names: Iterable[str]) -> list[Resource]:
     """Return the top-level resources behind the names of resources and tags."""
-    tags = {each.name: each.members for each in configuration.tags}
-    found = (
-        configuration.top_of(ResourceName(member))
-        for name in names
-        for member in tags.get(name, (name,))
-    )
+    members = (each for name in names for each in configuration.members_of(name))
+    found = map(configuration.top_of, members)
     return [each for each in found if each is not None]

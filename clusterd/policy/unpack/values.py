@@ -7,6 +7,7 @@ Scheduler rules: INP-10..16.
 
 from functools import lru_cache
 
+from clusterd.model.booleans import BOOLEANS
 from clusterd.model.durations import parse_amount
 from clusterd.model.integers import leading_int
 from clusterd.model.score import INFINITY
@@ -14,8 +15,6 @@ from clusterd.policy.unpack.iso8601 import parse_duration
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.world import Options, World
 
-_TRUE = frozenset({"true", "on", "yes", "y", "1"})
-_FALSE = frozenset({"false", "off", "no", "n", "0"})
 _INFINITIES = {"INFINITY": INFINITY, "+INFINITY": INFINITY, "-INFINITY": -INFINITY}
 _ROLES = {
     "unknown": Role.UNKNOWN,
@@ -30,15 +29,12 @@ _ROLES = {
 
 def parse_bool(text: str | None) -> bool | None:
     """Parse a boolean; None if it is invalid (INP-10)."""
-    folded = (text or "").lower()
-    if folded in _TRUE:
-        return True
-    return False if folded in _FALSE else None
+    return BOOLEANS.get((text or "").lower())
 
 
 def is_true(text: str | None) -> bool:
     """Return whether the text means true; invalid text is false (INP-10)."""
-    return (text or "").lower() in _TRUE
+    return BOOLEANS.get((text or "").lower(), False)
 
 
 def parse_int(text: str | None) -> int | None:

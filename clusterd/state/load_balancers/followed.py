@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from clusterd.model.balancer_state import BalancerState, ServingInstance
 from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.configuration import Configuration
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -53,19 +54,10 @@ class BalancerIndex:
     """The node attributes that hold member addresses."""
 
 
-_recent: list[tuple[Configuration, Mapping[ResourceName, BalancerIndex]]] = []
-
-
+@IdentityCache
 def indexes_of(configuration: Configuration) -> Mapping[ResourceName, BalancerIndex]:
-    """Return the index of each load balancer, by name; the last few are cached."""
-    if not configuration.load_balancers:
-        return {}
-    for known, found in _recent:
-        if known is configuration:
-            return found
-    indexes = {e.name: _index(configuration, e) for e in configuration.load_balancers}
-    _recent[:] = [(configuration, indexes), *_recent[:7]]
-    return indexes
+    """Return the index of each load balancer, by name."""
+    return {e.name: _index(configuration, e) for e in configuration.load_balancers}
 
 
 def _index(configuration: Configuration, balancer: LoadBalancer) -> BalancerIndex:

@@ -22,7 +22,6 @@ from clusterd.node.inputs import LeadershipRequested
 from clusterd.state.apply import apply
 from clusterd.state.command import Proposal, Record, Restart
 from clusterd.state.formats import FORMAT_1, readable
-from clusterd.state.operations import with_history
 from clusterd.state.replicated import Replicated
 from clusterd.views.failures import describe_failure, failures, restart_loops
 from tests.unit.node.harness import N1, N2, N3, WALL, World, three
@@ -171,7 +170,7 @@ def test_explain_says_starting_while_the_start_is_pending() -> None:
         node=N1, instance=history.instance, pending=(history.started,)
     )
 
-    starting = replace(state, status=with_history(state.status, pending))
+    starting = replace(state, status=state.status.with_history(pending))
 
     assert "is starting on n1, because" in _explained(starting)
     assert "is started on n1, because" in _explained(state)

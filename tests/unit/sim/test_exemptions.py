@@ -11,7 +11,6 @@ from clusterd.model.status import NodeHistory
 from clusterd.sim.exemptions import Exemptions
 from clusterd.sim.ground_truth import GroundTruth
 from clusterd.state.command import Evict, Release
-from clusterd.state.operations import with_history
 from clusterd.state.replicated import Replicated
 
 LOST = Member(name="n1", raft_id=1, address="", state=MemberState.LOST, session=1)
@@ -25,7 +24,7 @@ def evicted(needed, promised):
     protection = Protection(release=promised)
     history = NodeHistory(node="n1", instance="app", protection=protection)
     state = Replicated(members=(LOST,))
-    state = replace(state, status=with_history(state.status, history))
+    state = replace(state, status=state.status.with_history(history))
     exemptions.committed(Evict(node="n1", session=1, reason=""), state)
     return truth, exemptions
 

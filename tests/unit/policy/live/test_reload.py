@@ -22,7 +22,6 @@ from clusterd.model.status import Operation
 from clusterd.policy.plan import plan
 from clusterd.state.command import Configure, Record
 from clusterd.state.formats import FORMAT_2
-from clusterd.state.operations import with_history
 from clusterd.state.results import record
 from tests.fakes.backend import FakeBackend
 
@@ -167,7 +166,7 @@ def test_format_1_records_a_degraded_reload_as_its_members_do(
     )
     status = backend.replicated.status
     history = replace(status.history["n1/proxy"], pending=(operation,))
-    state = replace(backend.replicated, format=1, status=with_history(status, history))
+    state = replace(backend.replicated, format=1, status=status.with_history(history))
 
     after, _ = record(state, Record(results=(result,)))
 

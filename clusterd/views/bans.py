@@ -8,6 +8,8 @@ node here.
 from functools import cached_property, partial
 
 from clusterd.model.attribute import AttributeKind
+from clusterd.model.configuration import Configuration
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.locations import AllowedNodes, targets_by_resource
 from clusterd.model.names import NodeName
 from clusterd.model.remote_placement import is_interpreted, labels_of
@@ -66,9 +68,8 @@ def _facts(state: Replicated, node: NodeName) -> RuleFacts:
     configuration, status = state.configuration, state.status
 
     def is_undefined(name: str) -> bool:
-        rules = (r for e in configuration.nodes if e.name == node for r in e.rules)
         is_derived = is_interpreted(name) and not name.startswith("#health")
-        return not is_derived and all(name not in each.attributes for each in rules)
+        return not is_derived and name not in _set_by_rules(configuration)
 
     attributes = {
         **labels_of(configuration, status, node),
@@ -78,3 +79,9 @@ def _facts(state: Replicated, node: NodeName) -> RuleFacts:
         "#kind": "remote" if _is_remote(state, node) else "cluster",
     }
     return RuleFacts(attributes=attributes, is_undefined=is_undefined)
+
+
+@IdentityCache
+def _set_by_rules(configuration: Configuration) -> set[str]:
+    rules = (rule for node in configuration.nodes for rule in node.rules)
+    return {name for rule in rules for name in rule.attributes}

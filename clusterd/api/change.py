@@ -1,14 +1,15 @@
 """Preview the effect of a state-changing API request and commit it through Raft.
 
-A change builder is a pure function from a request and the replicated state to a
-`Change`. It returns no commands if the state is already as requested, and raises
-RequestRefusedError if the request is invalid or unsafe.
+A change builder is a pure function from the replicated state, the author and the
+arguments to a `Change`. It returns no commands if the state is already as requested,
+and raises RequestRefusedError if the request is invalid or unsafe.
 """
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import TypeAlias, cast
+from typing import NamedTuple, cast
 
+from clusterd.api.arguments import PREVIEW, WITH_STATE
 from clusterd.api.context import RequestContext
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import (
@@ -17,7 +18,8 @@ from clusterd.api.preview import (
     simulate_commands,
     state_after_move,
 )
-from clusterd.api.protocol import Json, Request
+from clusterd.api.protocol import Json
+from clusterd.api.responses import ChangeAnswer
 from clusterd.api.state_parts import scheduler_state
 from clusterd.model.transition import ActionKind
 from clusterd.state.command import Command, Forget, StartMove
@@ -33,10 +35,16 @@ class Change:
     summary: tuple[str, ...] = ()
 
 
-ChangeBuilder: TypeAlias = Callable[[Request, Replicated, float], Change]
+class Author(NamedTuple):
+    """The user who requests a change, and the Unix time of the request."""
+
+    name: str
+    wall: float
 
 
-async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
+async def run_change(
+    context: RequestContext, build: Callable[[Replicated, float], Change]
+) -> ChangeAnswer:
     """Build and commit a change, unless its request ID was already applied."""
     before = context.previous_reply()
     if before is not None:
@@ -46,34 +54,29 @@ async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
                 f" {before.index}"
             ),
         )
-        is_dry = context.arguments.flag("dry_run")
-        return change_response(
-            Change(summary=summary), before.index, plan=[], is_dry=is_dry
-        )
+        return change_response(context, Change(summary=summary), before.index, plan=[])
     state = context.state()
-    change = build(context.request, state, context.backend.now_wall())
-    return await commit_change(context, state, change)
+    return await commit_change(context, state, build(state, context.backend.now_wall()))
 
 
 async def commit_change(
     context: RequestContext, state: Replicated, change: Change
-) -> Json:
+) -> ChangeAnswer:
     """Validate a change on a copy of the state, then commit it unless `dry_run`.
 
     Only a dry run, a move and a request with `preview` are planned, in a request
     worker; otherwise `plan` is None in the result.
     """
-    is_dry = context.arguments.flag("dry_run")
     if not change.commands:
-        return change_response(change, state.index, plan=[], is_dry=is_dry)
+        return change_response(context, change, state.index, plan=[])
     is_move = isinstance(change.commands[0], StartMove)
-    if is_dry or is_move or context.arguments.flag("preview"):
+    if context.is_dry_run or is_move or PREVIEW.read(context.request.args):
         return await context.isolated(_preview_and_commit, change)
     simulate_commands(state, change.commands)
     return await _commit(context, state, change, plan=None)
 
 
-async def _preview_and_commit(context: RequestContext, change: Change) -> Json:
+async def _preview_and_commit(context: RequestContext, change: Change) -> ChangeAnswer:
     state, first = context.state(), change.commands[0]
     simulated = simulate_commands(state, change.commands)
     if isinstance(first, StartMove):
@@ -81,21 +84,21 @@ async def _preview_and_commit(context: RequestContext, change: Change) -> Json:
     else:
         plan = await preview_lines(context, simulated)
     response = await _commit(context, state, change, plan)
-    if context.arguments.flag("dry_run") and context.arguments.flag("with_state"):
-        response["state"] = _encode_state(context, simulated)
+    if context.is_dry_run and WITH_STATE.read(context.request.args):
+        shown = _encode_state(context, simulated)
+        return cast("ChangeAnswer", {**response, "state": shown})
     return response
 
 
 async def _commit(
     context: RequestContext, state: Replicated, change: Change, plan: list[str] | None
-) -> dict[str, Json]:
-    is_dry = context.arguments.flag("dry_run")
+) -> ChangeAnswer:
     index = state.index
-    if not is_dry:
+    if not context.is_dry_run:
         for done, command in enumerate(change.commands):
             left = len(change.commands) - done
             index = (await context.commit(command, left)).index
-    return change_response(change, index, plan=plan, is_dry=is_dry)
+    return change_response(context, change, index, plan=plan)
 
 
 def _encode_state(context: RequestContext, state: Replicated) -> Json:
@@ -106,16 +109,16 @@ def _encode_state(context: RequestContext, state: Replicated) -> Json:
 
 
 def change_response(
-    change: Change, index: int, *, plan: list[str] | None, is_dry: bool
-) -> dict[str, Json]:
-    """Return the result of a change method; see `responses.ChangeAnswer`."""
+    context: RequestContext, change: Change, index: int, *, plan: list[str] | None
+) -> ChangeAnswer:
+    """Return the result of a change method."""
     return {
         "index": index,
-        "changed": bool(change.commands) and not is_dry,
-        "dry_run": is_dry,
+        "changed": bool(change.commands) and not context.is_dry_run,
+        "dry_run": context.is_dry_run,
         "would_change": bool(change.commands),
         "summary": list(change.summary),
-        "plan": None if plan is None else [str(each) for each in plan],
+        "plan": plan,
     }
 
 

@@ -8,11 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
-from clusterd.api.member_names import (
-    Renames,
-    remaining_mentions,
-    rename_nodes,
-)
+from clusterd.api.member_names import Renames, remaining_mentions, rename_nodes
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
 from clusterd.config.ignored_settings import ignored_settings
 from clusterd.config.late_diagnostics import locate_diagnostic
@@ -28,12 +24,15 @@ from clusterd.model.activity import may_be_active
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.configuration import Configuration, NodeKind
+from clusterd.model.constraint import RuledLocation
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName, short_name
+from clusterd.model.patterns import STEPS_MAX, NamePattern, compile_pattern
 from clusterd.model.remote_placement import RemotePlacement, labels_of
-from clusterd.model.resource import Bundle, Clone, Group, Primitive
+from clusterd.model.resource import Bundle, Clone, Group, Primitive, names_within
+from clusterd.model.rule_matching import resource_pattern
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.policy.remotes.hosting import coupling_resources
@@ -43,6 +42,9 @@ from clusterd.state.replicated import Replicated
 
 COUPLED_REMOTES_MAX = 32
 """Remote members in the main plan above which `config apply` warns."""
+TOTAL_STEPS_MAX = 500_000
+"""Steps for all patterns and names together above which `config apply` warns."""
+_PATTERN_HINT = "avoid nested repeats such as `(a+)+`, large counts and backreferences"
 
 
 def check_fencing(
@@ -486,3 +488,57 @@ def warn_non_members(
             )
         )
     return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
+
+
+def check_patterns(
+    loaded: Loaded, text: str, file: str, members: Collection[str]
+) -> Loaded:
+    """Reject a pattern that the matcher gives up on; warn if all of them are slow."""
+    if (new := loaded.configuration) is None:
+        return loaded
+    total, costliest = 0, (0, "")
+    for written, pattern, names in _patterns(new, members):
+        steps = 0
+        for name in names:
+            if (own := pattern.steps(name)) > STEPS_MAX:
+                message = (
+                    f"the pattern `{written}` needs more than {STEPS_MAX} steps for"
+                    f" the name {name}"
+                )
+                rejected = replace(loaded, configuration=None)
+                return _pattern_diagnostic(
+                    rejected, Severity.ERROR, message, text, file
+                )
+            steps += own
+        total, costliest = total + steps, max(costliest, (steps, written))
+    if total <= TOTAL_STEPS_MAX:
+        return loaded
+    message = (
+        f"matching the patterns takes {total} steps, which can delay heartbeats when a"
+        f" node loads this configuration; the slowest is `{costliest[1]}`"
+    )
+    return _pattern_diagnostic(loaded, Severity.WARNING, message, text, file)
+
+
+def _patterns(
+    configuration: Configuration, members: Collection[str]
+) -> Iterator[tuple[str, NamePattern, Collection[str]]]:
+    """Yield each valid pattern, as written and compiled, with the names it gets."""
+    resources = sorted(e for top in configuration.resources for e in names_within(top))
+    nodes = sorted({*members, *(each.name for each in configuration.nodes)})
+    for each in configuration.constraints:
+        if isinstance(each, RuledLocation) and each.pattern is not None:
+            with suppress(ValueError):
+                yield each.pattern, resource_pattern(each.pattern), resources
+    for level in configuration.fencing_levels:
+        if level.pattern is not None:
+            with suppress(ValueError):
+                yield level.pattern, compile_pattern(level.pattern), nodes
+
+
+def _pattern_diagnostic(
+    loaded: Loaded, severity: Severity, message: str, text: str, file: str
+) -> Loaded:
+    found = locate_diagnostic(message, text, file)
+    found = replace(found, code=Code.BAD_VALUE, severity=severity, hint=_PATTERN_HINT)
+    return replace(loaded, diagnostics=(*loaded.diagnostics, found))

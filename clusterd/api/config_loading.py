@@ -6,16 +6,18 @@ The cost depends on the text, so a cluster member runs this only in a request wo
 from collections.abc import Iterator
 from dataclasses import replace
 
+from clusterd.agents import lsb
 from clusterd.api.backend import Backend
-from clusterd.api.remote_units import remote_unit_metadata, unchecked_unit_warning
 from clusterd.config.cluster_nodes import UNKNOWN_CLUSTER, ClusterNodes
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
 from clusterd.config.late_diagnostics import locate_diagnostic
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
 from clusterd.host.unit_boot import enabled_units
-from clusterd.model.agent import AgentMetadata
+from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.configuration import Configuration
+from clusterd.model.remote_placement import RemotePlacement
+from clusterd.model.resource import primitives_of
 from clusterd.state.replicated import Replicated
 
 AGENTS_PER_CALL = 64
@@ -51,7 +53,7 @@ async def load_with_agents(
         stored=stored,
         nodes=nodes,
     )
-    warnings = (unchecked_unit_warning(each, text, file) for each in sorted(assumed))
+    warnings = (_unchecked_unit_warning(each, text, file) for each in sorted(assumed))
     loaded = replace(loaded, diagnostics=(*loaded.diagnostics, *warnings))
     return _for_this_node(loaded, text, file)
 
@@ -95,3 +97,40 @@ def _enabled_unit_warnings(
             hint=f"run `systemctl disable {' '.join(units)}`;"
             " `clusterctl cluster health` checks every node",
         )
+
+
+def remote_unit_metadata(
+    missing: set[AgentName], configuration: Configuration, state: Replicated
+) -> dict[str, AgentMetadata]:
+    """Return metadata for the `missing` units that a remote member may run.
+
+    A configuration is checked on a full member, which need not have a compute node's
+    packages. Unlike an OCF agent, a unit has no parameters to check.
+    """
+    units = {each for each in missing if each.standard == "systemd"}
+    if not units:
+        return {}
+    placement = RemotePlacement(configuration, state.status)
+    selected = {name for e in state.remotes for name in placement.resources_on(e.name)}
+    for top in configuration.resources:
+        if top.name not in selected:
+            units -= {each.agent for each in primitives_of(top)}
+    return {
+        str(name): AgentMetadata(
+            name=name, version="1.0", summary=name.type, operations=lsb.OPERATIONS
+        )
+        for name in units
+    }
+
+
+def _unchecked_unit_warning(agent: str, text: str, file: str) -> Diagnostic:
+    """Return the warning for a unit that `remote_unit_metadata` has accepted."""
+    message = (
+        f"`{agent}` is not installed on this node; assuming that remote members have it"
+    )
+    return replace(
+        locate_diagnostic(message, text, file),
+        code=Code.UNKNOWN_AGENT,
+        severity=Severity.WARNING,
+        hint="after applying, `clusterctl cluster health` checks every node",
+    )

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeVar, TypeVarTuple
 
-from clusterd.api.arguments import Arguments
+from clusterd.api.arguments import DRY_RUN, REQUEST_ID
 from clusterd.api.authorization import Caller
 from clusterd.api.backend import Backend
 from clusterd.api.errors import (
@@ -56,9 +56,14 @@ class RequestContext:
     """Shared by the requests of a socket."""
 
     @property
-    def arguments(self) -> Arguments:
-        """The request's arguments, with validating accessors."""
-        return Arguments(self.request.args)
+    def is_dry_run(self) -> bool:
+        """Whether the request must change nothing."""
+        return bool(DRY_RUN.read(self.request.args))
+
+    @property
+    def request_id(self) -> str:
+        """The request's idempotency key, or ""."""
+        return str(REQUEST_ID.read(self.request.args))
 
     def state(self) -> Replicated:
         """Return the cluster state; raise RequestRefusedError if there is none."""
@@ -93,10 +98,9 @@ class RequestContext:
 
     def previous_reply(self) -> Accepted | None:
         """Return the earlier reply if this request ID was already applied."""
-        name = self.arguments.name("request_id")
-        if not name:
+        if not self.request_id:
             return None
-        reply = cached_reply(self.state(), idempotency_id(name, left=1))
+        reply = cached_reply(self.state(), idempotency_id(self.request_id, left=1))
         return reply if isinstance(reply, Accepted) else None
 
     def require_quorum(self) -> None:
@@ -108,13 +112,6 @@ class RequestContext:
         if not live.has_majority:
             raise no_quorum(live)
 
-    def refuse_on_witness(self, action: str) -> None:
-        """Raise RequestRefusedError if this node is a witness without the CA key."""
-        state, node = self.state(), self.backend.live().node
-        if is_restricted_witness(state, node):
-            text = f"{node} is a witness and may not {action}"
-            raise not_safe(text, "run the command on another node")
-
     async def commit(self, command: Command, left: int = 1) -> Accepted:
         """Propose a command and wait until it is applied.
 
@@ -122,8 +119,7 @@ class RequestContext:
         this one. Raises RequestRefusedError.
         """
         self.require_quorum()
-        name = self.arguments.name("request_id")
-        request = idempotency_id(name, left) if name else ""
+        request = idempotency_id(self.request_id, left) if self.request_id else ""
         reply = await self.await_change(self.backend.propose(command, request))
         return require_accepted(reply)
 
@@ -183,6 +179,13 @@ class RequestContext:
                         await self.backend.changed(state.index)
             except TimeoutError:
                 continue
+
+
+def refuse_on_witness(backend: Backend, action: str) -> None:
+    """Raise RequestRefusedError if this node is a witness without the CA key."""
+    if is_restricted_witness(backend.state(), node := backend.live().node):
+        text = f"{node} is a witness and may not {action}"
+        raise not_safe(text, "run the command on another node")
 
 
 async def _plan(context: RequestContext, state: ClusterState) -> Transition:

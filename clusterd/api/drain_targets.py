@@ -6,7 +6,6 @@ A server is drained when no running proxy has a connection to it.
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from clusterd.api.arguments import Arguments
 from clusterd.api.close_match import closest_match
 from clusterd.api.errors import RequestRefusedError, request_error
 from clusterd.api.protocol import Exit
@@ -57,14 +56,13 @@ def known_balancer(name: str, state: Replicated) -> LoadBalancer:
     return found[0]
 
 
-def drain_target(arguments: Arguments, state: Replicated) -> DrainTarget:
-    """Resolve the arguments `balancer` and `server`. Raises RequestRefusedError.
+def drain_target(balancer_name: str, written: str, state: Replicated) -> DrainTarget:
+    """Select servers of a load balancer. Raises RequestRefusedError.
 
-    `server` is `[POOL/]NAME`, where NAME is a server, a followed resource, or a node or
-    IP address for all of its ports.
+    `written` is `[POOL/]NAME`, where NAME is a server, a followed resource, or a node
+    or IP address for all of its ports.
     """
-    balancer = known_balancer(arguments.text("balancer"), state)
-    written = arguments.text("server")
+    balancer = known_balancer(balancer_name, state)
     pool, _, name = written.rpartition("/")
     name = name.replace("[", "").replace("]", "")
     known = state.balancers[balancer.name]

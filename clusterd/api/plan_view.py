@@ -1,6 +1,7 @@
 """Format a scheduler transition as text lines or as JSON."""
 
 from collections.abc import Iterator
+from typing import Literal, TypeAlias
 
 from clusterd.api.protocol import Json
 from clusterd.model.names import InstanceName, history_name
@@ -12,6 +13,9 @@ from clusterd.model.transition import Action, Summary, Transition, Verb
 from clusterd.state.replicated import Replicated
 
 _MOVING = (Verb.MOVE, Verb.MIGRATE, Verb.RECOVER)
+PlanData: TypeAlias = dict[
+    Literal["index", "summary", "actions", "placements", "recheck_wall"], Json
+]
 
 
 def plan_lines(transition: Transition) -> list[str]:
@@ -62,7 +66,9 @@ def summary_line(summary: Summary) -> str:
     return f"{summary.verb.value} {summary.subject}{where}{why}"
 
 
-def plan_data(transition: Transition, resource: str | None, state: Replicated) -> Json:
+def plan_data(
+    transition: Transition, resource: str | None, state: Replicated
+) -> PlanData:
     """Return the transition as JSON, optionally limited to one resource."""
     names = _matching_names(resource, state)
     placements = [

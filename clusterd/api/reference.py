@@ -1,9 +1,29 @@
 """Generate docs/reference/api.md from the API method registry."""
 
+from enum import EnumType
+from types import NoneType
+from typing import (
+    Annotated,
+    Any,
+    ForwardRef,
+    Literal,
+    NotRequired,
+    get_args,
+    get_origin,
+    is_typeddict,
+)
+
 from clusterd.api.handlers import GROUPS
-from clusterd.api.protocol import REQUEST_BYTES, RESPONSE_BYTES, SOCKET_PATH, TIMEOUT
-from clusterd.api.registry import Method, Web
+from clusterd.api.protocol import (
+    REQUEST_BYTES,
+    RESPONSE_BYTES,
+    SOCKET_PATH,
+    TIMEOUT,
+    Json,
+)
+from clusterd.api.registry import Method, Remote, Web
 from clusterd.api.server import REQUESTS_MAX
+from clusterd.model.names import NodeName, ResourceName
 
 _INTRODUCTION = f"""\
 # API
@@ -22,8 +42,8 @@ request, as lines of JSON:
     <- {{"done": {{...}}}}     # the result, or:
     <- {{"error": {{"code": "E-NO-QUORUM", "text": "...", "hint": "...", "exit": 7}}}}
 
-`verb` is the method name. Any node serves any request and responds within `timeout`
-seconds (default {TIMEOUT:g}), even without quorum. Reads use the node's own replica.
+`verb` is the method name. Any full member serves any request and responds within
+`timeout` seconds (default {TIMEOUT:g}), even without quorum. Reads use its own replica.
 A change fails with `E-NO-QUORUM` without quorum, and with `E-TIMEOUT` if its commit is
 not confirmed in time; `"unknown": true` in the error means that it may still commit.
 [The command reference](cli.md) lists the error codes.
@@ -38,11 +58,19 @@ Each role includes the previous one: `read`, `operate`, `admin`. The Unix socket
 `admin`. Over TLS, the certificate identifies the user and replaces `author`. Every
 call of a method that requires more than `read` is written to the journal.
 
+## Members
+
+A remote member serves only the methods marked below, and refuses the others with
+`E-REMOTE`. A witness refuses the marked methods with `E-NOT-SAFE`, and likewise any
+request for which it would have to run the scheduler.
+
 ## Arguments and results
 
-`?` marks an optional argument or key. Names ending in `wall` are Unix timestamps, and
-durations are in seconds. [documents.schema.json](documents.schema.json) describes the
-documents as `clusterctl -o json` prints them.
+`?` marks an optional argument or key, and a null argument counts as absent. The types
+`node` and `resource` are the names of existing ones. Names ending in `wall` are Unix
+timestamps, and durations are in seconds.
+[documents.schema.json](documents.schema.json) describes the documents as
+`clusterctl -o json` prints them.
 
 | Argument | Meaning |
 | --- | --- |
@@ -56,6 +84,19 @@ _WEB = {
     Web.CLUSTER: "with a user token",
     Web.LOAD_BALANCERS: "with a user token, even one for load balancers only",
     Web.PROCESS: "with or without a user token",
+}
+_REMOTE = {Remote.SERVED: "served", Remote.OWN_NODE: "served for its own node"}
+_TYPE_NAMES = {
+    str: "string",
+    int: "integer",
+    float: "number",
+    bool: "boolean",
+    NoneType: "null",
+    Any: "JSON",
+    Json: "JSON",
+    ForwardRef(str(Json)): "JSON",
+    NodeName: "node",
+    ResourceName: "resource",
 }
 
 
@@ -75,12 +116,49 @@ def _row(method: Method) -> str:
 
 
 def _section(method: Method) -> str:
-    return (
-        f"### `{method.name}`\n\n{method.description}\n\n"
-        f"- Arguments: {_names(method.args)}\n- Result: {_names(method.result)}"
-        + ("" if method.web is Web.NONE else f"\n- Web process: {_WEB[method.web]}")
-    )
+    arguments = [
+        _key(e.name, e.hint, is_required=e.is_required)
+        for e in method.arguments.values()
+    ]
+    facts = {
+        "Arguments": ", ".join(arguments) or "none",
+        "Result": _result(method.result),
+        "Web process": _WEB.get(method.web),
+        "Witness": method.witness_may_not and "refused",
+        "Remote member": _REMOTE.get(method.remote),
+    }
+    lines = "\n".join(f"- {label}: {text}" for label, text in facts.items() if text)
+    return f"### `{method.name}`\n\n{method.description}\n\n{lines}"
 
 
-def _names(names: str) -> str:
-    return ", ".join(f"`{each}`" for each in names.split()) or "none"
+def _result(hint: Any) -> str:
+    """List the keys of a TypedDict, or of a `dict` whose keys are a `Literal`."""
+    if is_typeddict(hint):
+        keys, required = hint.__annotations__, hint.__required_keys__
+    elif get_origin(hint) is dict:
+        names, value = get_args(hint)
+        keys = required = dict.fromkeys(get_args(names), value)
+    else:
+        return (
+            f"`{get_args(hint)[-1].__name__}`"  # `Annotated[Json, the encoded type]`.
+        )
+    return ", ".join(_key(k, v, is_required=k in required) for k, v in keys.items())
+
+
+def _key(name: str, hint: Any, *, is_required: bool) -> str:
+    return f"`{name}{'' if is_required else '?'}: {_type_name(hint)}`"
+
+
+def _type_name(hint: Any) -> str:
+    origin, parts = get_origin(hint), get_args(hint)
+    if origin in (Annotated, NotRequired):
+        return _type_name(parts[0])
+    if origin in (list, tuple):
+        return f"list[{_type_name(parts[0])}]"
+    if origin is dict:
+        return f"map[{_type_name(parts[1])}]"
+    if origin is Literal or isinstance(hint, EnumType):
+        return " | ".join(f'"{each}"' for each in parts or (e.value for e in hint))
+    if parts:
+        return " | ".join(map(_type_name, parts))
+    return _TYPE_NAMES.get(hint) or str(hint.__name__)

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from itertools import chain
+from typing import Literal
 
 from clusterd.model.cib import (
     Block,
@@ -15,9 +16,10 @@ from clusterd.model.cluster import ClusterState
 from clusterd.policy.live.cib_configuration import defaults, resources
 
 Table = dict[str, str]
+Settings = dict[Literal["params", "meta", "utilization"], Table]
 
 
-def effective_settings(name: str, state: ClusterState) -> dict[str, Table]:
+def effective_settings(name: str, state: ClusterState) -> Settings:
     """Return a resource's `params`, `meta` and `utilization` under their CIB names.
 
     The innermost value wins. Values that depend on a rule are omitted.

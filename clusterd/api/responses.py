@@ -1,10 +1,11 @@
-"""Result types of the API methods that change the cluster or read its configuration.
+"""Result types of API methods, shared by their handlers and the clients.
 
 The class names determine the JSON `kind` and must not change.
 """
 
 from typing import NotRequired, TypedDict
 
+from clusterd.api.protocol import Json
 from clusterd.state.documents import Health, ProblemDocument, ProtectionDocument
 
 
@@ -74,6 +75,7 @@ class ComparisonDocument(TypedDict):
     protection: NotRequired[list[ProtectionDocument]]
     protection_changed: NotRequired[list[str]]
     api_load_balancers: NotRequired[list[str]]
+    configuration: NotRequired[Json]
 
 
 class ApplyAnswer(ComparisonDocument):
@@ -138,3 +140,260 @@ class FileChangeDocument(TypedDict):
     would_change: bool
     nodes: list[FileNodeDocument]
     warnings: list[str]
+
+
+class TextDocument(TypedDict):
+    """The response to `config-show`."""
+
+    version: int
+    text: str
+    author: str
+    message: str
+    wall: float | None
+
+
+class FileStatusDocument(TypedDict):
+    """A managed file, and the condition of its copy on each node."""
+
+    file: FileDocument
+    nodes: list[FileNodeDocument]
+
+
+class FileContentDocument(TypedDict):
+    """The content of a managed file, in Base64."""
+
+    content: str
+
+
+class ProgramDocument(TypedDict):
+    """A program's version and API protocol version. 0.1.0 reports no `build`."""
+
+    version: str
+    protocol: int
+    build: NotRequired[str]
+
+
+class DaemonDocument(ProgramDocument):
+    """A daemon's version. `node` and `cluster` are empty before it joins a cluster."""
+
+    node: str
+    cluster: str
+
+
+class MetricsDocument(TypedDict):
+    """Metrics in the Prometheus text format."""
+
+    text: str
+
+
+class MembershipDocument(TypedDict):
+    """The cluster that a node created or joined."""
+
+    cluster: str
+    node: str
+    fingerprint: str
+    members: list[str]
+    remote: NotRequired[bool]
+
+
+class LeaveDocument(TypedDict):
+    """The cluster that a node left. `alone`: no other member was notified."""
+
+    cluster: str
+    node: str
+    index: int
+    alone: bool
+
+
+class HandOverDocument(TypedDict):
+    """The current coordinator and the previous one (`before`)."""
+
+    index: int
+    changed: bool
+    coordinator: str
+    before: str | None
+
+
+class DestructionDocument(TypedDict):
+    """The destroyed cluster, and the members that were unreachable (`missed`)."""
+
+    cluster: str
+    missed: list[str]
+
+
+class RecoveryDocument(TypedDict):
+    """The node that continues alone, and the members it removed."""
+
+    index: int
+    node: str
+    removed: list[str]
+
+
+class SecretDocument(TypedDict):
+    """A secret's name, and the members that were unreachable (`missed`)."""
+
+    name: str
+    missed: list[str]
+    warnings: NotRequired[list[str]]
+    has_remotes: NotRequired[bool]
+
+
+class VersionOfNodeDocument(TypedDict):
+    """The version that a node last reported."""
+
+    name: str
+    version: str
+
+
+class FinalizedDocument(TypedDict):
+    """The oldest version now allowed. `changed`: false if it was already finalized."""
+
+    changed: bool
+    version: str
+
+
+class TimingDocument(TypedDict):
+    """The timing profile and its values in seconds.
+
+    `address_wait`: from a node's last heartbeat until its addresses may move. During a
+    change, `previous` lists the earlier profiles and `waiting_for` the nodes that have
+    not confirmed the new one.
+    """
+
+    profile: str
+    heartbeat: float
+    loss: float
+    lease: float
+    drift: float
+    address_wait: float
+    previous: list[str]
+    waiting_for: list[str]
+
+
+class TokenDocument(TypedDict):
+    """A new join token; `id` names it in `--list` and `--revoke`."""
+
+    token: str
+    expires_wall: float
+    id: str
+
+
+class ListedTokenDocument(TypedDict):
+    """A join token that has not expired; its secret is not stored."""
+
+    id: str
+    kind: str
+    uses: int
+    uses_left: int
+    labels: dict[str, str]
+    author: str
+    expires_wall: float
+
+
+class AuthorityDocument(TypedDict):
+    """The new CA's fingerprint, and the `users` who need new access files.
+
+    `left_out` are the remote members that must join again.
+    """
+
+    fingerprint: str
+    users: list[str]
+    left_out: NotRequired[list[str]]
+
+
+class ConversionDocument(AuthorityDocument):
+    """The converted nodes, the CA rotation, and the `secrets` that the nodes knew.
+
+    `skipped` are those of `nodes` that already were remote members.
+    """
+
+    nodes: list[str]
+    skipped: list[str]
+    secrets: list[str]
+    warnings: list[str]
+
+
+class AddressDocument(TypedDict):
+    """A node's new address; until it is `committed`, only this node knows of it."""
+
+    name: str
+    address: str
+    committed: bool
+
+
+class AddressesDocument(TypedDict):
+    """The nodes whose addresses were given."""
+
+    nodes: list[AddressDocument]
+
+
+class CancelDocument(TypedDict):
+    """The operations that were cancelled."""
+
+    cancelled: list[str]
+
+
+class ServerStateDocument(TypedDict):
+    """A server's new state, and the `nodes` on which it was set."""
+
+    server: str
+    state: str
+    nodes: list[str]
+
+
+class UserDocument(TypedDict):
+    """A user with remote access."""
+
+    name: str
+    role: str
+    expires_wall: float
+    author: str
+    since_wall: float
+
+
+class AccessDocument(UserDocument):
+    """A user and the content of their `access` file."""
+
+    access: str
+
+
+class RemovalDocument(TypedDict):
+    """The log index at which the user was removed."""
+
+    index: int
+
+
+class CallerDocument(TypedDict):
+    """The caller's name and role, and the `origin` of the request."""
+
+    name: str
+    role: str
+    origin: str
+
+
+class UserTokenDocument(TypedDict):
+    """A user token, without its secret. `type` is `api`, `login` or `session`."""
+
+    id: str
+    user: str
+    role: str
+    type: str
+    only: str | None
+    author: str
+    since_wall: float
+    expires_wall: float
+
+
+class NewUserTokenDocument(UserTokenDocument):
+    """A new user token; `token` is shown only once."""
+
+    token: str
+
+
+class UpgradeAnswer(TypedDict):
+    """The result of `upgrade`; `behind` lists the members with another version."""
+
+    version: str
+    finalized: bool
+    behind: list[str]
+    nodes: list[VersionOfNodeDocument]

@@ -43,7 +43,6 @@ from clusterd.api.protocol import (
     decode_request,
     encode_response,
 )
-from clusterd.api.remote_member import restrict_to_remote
 from clusterd.api.workers import LOCAL_WORKERS, WorkerLimits, WorkerPool
 from clusterd.host.storage_errors import is_disk_full
 from clusterd.model.note import Note
@@ -214,8 +213,7 @@ class ApiServer(ABC):
         method = METHODS.get(request.verb)
         if method is None:
             raise unknown_method(request.verb, METHODS)
-        if (remote := self._backend.remote_name()) is not None:
-            request = restrict_to_remote(request, remote)
+        request = method.admit(request, self._backend)
         deadline = asyncio.get_running_loop().time() + request.timeout
         context = RequestContext(
             request=request,
@@ -230,7 +228,7 @@ class ApiServer(ABC):
             self._reauthorize(caller, request, writer)
             await _send(writer, Event(data=data))
 
-        limit = None if method.is_endless(context) else deadline + TIMEOUT_GRACE
+        limit = None if method.is_endless(request) else deadline + TIMEOUT_GRACE
         try:
             async with asyncio.timeout_at(limit):
                 if method.is_streaming:

@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from clusterd.api.arguments import WITH_STATE
 from clusterd.api.authorization import Caller, token_digest
 from clusterd.api.backend import Backend
 from clusterd.api.budget import CONNECTION_OVERHEAD, Budget, BudgetedServer
@@ -38,7 +39,7 @@ TIMEOUT_MAX = 30.0
 REFUSAL_AUDIT_INTERVAL = 1.0
 """Refusals of unauthenticated requests are logged at most this often."""
 ORIGIN_MAX = 64
-_WITHHELD_ARGUMENTS = {"config-diff": {"text", "file"}}
+_WITHHELD_ARGUMENTS = {"config-diff": {"text", "file", "adopt"}}
 """An administrator's configuration text reaches `haproxy -c`, which runs as root."""
 
 
@@ -135,10 +136,9 @@ class WebServer(BudgetedServer):
                 f"permission denied: this token is only for load balancers, not for"
                 f" `{method.name}`"
             )
-        declared = {each.rstrip("?") for each in method.args.split()}
-        declared -= _WITHHELD_ARGUMENTS.get(method.name, set())
-        if method.build is not None and not caller.is_limited:
-            declared.add("with_state")
+        declared = {*method.arguments} - _WITHHELD_ARGUMENTS.get(method.name, set())
+        if method.is_change and not caller.is_limited:
+            declared.add(WITH_STATE.name)
         if unknown := sorted(request.args.keys() - declared):
             raise usage_error(
                 f"`{method.name}` has no argument `{unknown[0][:ORIGIN_MAX]}` over HTTP"

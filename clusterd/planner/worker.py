@@ -151,8 +151,7 @@ class _WorkerContext(RequestContext):
     """Leaves commits and the edit lock to the request's context in the daemon."""
 
     async def commit(self, command: Command, left: int = 1) -> Accepted:
-        args = {"request_id": self.arguments.name("request_id")}
-        request = replace(self.request, args=args)
+        request = replace(self.request, args={"request_id": self.request_id})
         return cast("Accepted", await self._call("commit", request, command, left))
 
     async def lock_edits(self) -> None:

@@ -1,7 +1,7 @@
 """The REST API for the cluster, under /api/v1.
 
-A method's path, role, arguments and description come from its declaration in the API
-registry. Only the types of arguments and results, which it lacks, are listed here.
+A method's path, role, arguments, result and description come from its declaration in
+the API registry. This module adds tighter limits for the arguments.
 """
 
 import asyncio
@@ -16,16 +16,16 @@ from pydantic import BaseModel, ConfigDict, Field, create_model
 
 from clusterd.analysis.explanation import ExplanationDocument, explanation_document
 from clusterd.analysis.simulation import SimulationDocument
-from clusterd.api.arguments import MESSAGE_MAX
+from clusterd.api.arguments import MESSAGE_MAX, AnyText, Nodes
 from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.client import ApiError
 from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Json
 from clusterd.api.registry import Method
-from clusterd.api.responses import ChangeAnswer
+from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.policy.events import Event, NodeChange, NodeEvent, QuorumEvent
-from clusterd.state.documents import HistoryDocument, StatusDocument
+from clusterd.state.documents import HistoryDocument
 from clusterd.web import analysis
 from clusterd.web.auth import Caller, Feed, WebCaller, with_role
 from clusterd.web.errors import WebError
@@ -51,16 +51,16 @@ _Name = Annotated[str, Field(min_length=1, max_length=255)]
 _Names = Annotated[list[_Name], Field(max_length=NODES_MAX)]
 _Wall = Annotated[float, Field(ge=0, le=2**35, description="A Unix timestamp.")]
 _Index = Annotated[int, Field(ge=0, le=2**53, description="A Raft log index.")]
-_ARGUMENT_TYPES: dict[str, Any] = {
-    "resource": _Name,
-    "node": _Name,
-    "nodes": _Names,
+_BY_TYPE: dict[object, Any] = {
+    **dict.fromkeys((str, AnyText, NodeName), _Name),
+    Nodes: _Names,
+    int: _Index,
+    float: _Wall,
+    bool: bool,
+}
+_BY_NAME: dict[str, Any] = {
     "override": list[Literal["last-home"]],
     "message": Annotated[str, Field(max_length=MESSAGE_MAX, description="The reason.")],
-    "since_index": _Index,
-    "since_wall": _Wall,
-    "until_wall": _Wall,
-    "until_reboot": bool,
     "dry_run": Annotated[bool, Field(description="Only return what would happen.")],
     "preview": Annotated[bool, Field(description="Also return the actions as `plan`.")],
     "request_id": Annotated[_Name, Field(description="An idempotency key.")],
@@ -74,18 +74,7 @@ class EventsDocument(TypedDict):
     events: list[HistoryDocument]
 
 
-_RESULT_TYPES: dict[str, type] = {
-    "status": StatusDocument,
-    "events": EventsDocument,
-    "move": ChangeAnswer,
-    "standby": ChangeAnswer,
-    "online": ChangeAnswer,
-    "cleanup": ChangeAnswer,
-}
-"""The API methods that have a route."""
-
-
-def _add_route(method: Method, result_type: type) -> None:
+def _add_route(method: Method) -> None:
     """Serve a method by GET if role `read` may call it, and otherwise by POST."""
     is_read = method.role is Role.READ
 
@@ -106,6 +95,7 @@ def _add_route(method: Method, result_type: type) -> None:
     summary, _, details = method.description.partition("\n")
     if method.endless_flag:
         details = f"To follow them, use `/api/v1/{method.name}/stream`."
+    result_type = EventsDocument if method.is_streaming else method.result
     router.add_api_route(
         f"/{method.name}",
         call,
@@ -120,15 +110,16 @@ def _add_route(method: Method, result_type: type) -> None:
 def _arguments_model(method: Method, *, is_json: bool) -> type[BaseModel]:
     """Return the model of the arguments; only a query string's text is converted."""
     fields: dict[str, Any] = {}
-    for word in method.args.split():
-        if (name := word.rstrip("?")) != method.endless_flag:
-            fields[name] = (_ARGUMENT_TYPES[name], ... if name == word else None)
+    for name, each in method.arguments.items():
+        if name != method.endless_flag:
+            hint = _BY_NAME.get(name) or _BY_TYPE[each.hint]
+            fields[name] = (hint, ... if each.is_required else None)
     config = ConfigDict(extra="forbid", strict=is_json, allow_inf_nan=False)
     return create_model(f"{method.name.title()}Request", __config__=config, **fields)
 
 
-for _name, _result_type in _RESULT_TYPES.items():
-    _add_route(METHODS[_name], _result_type)
+for _name in ("status", "events", "move", "standby", "online", "cleanup"):
+    _add_route(METHODS[_name])
 
 _Analyst = Annotated[WebCaller, Depends(with_role(PARAMETER_ROLE))]
 

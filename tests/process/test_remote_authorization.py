@@ -16,7 +16,7 @@ import pytest
 from clusterd.api.access_file import Access
 from clusterd.api.client import ApiError
 from clusterd.api.handlers import METHODS
-from clusterd.api.remote_member import SERVED
+from clusterd.api.registry import Remote
 from clusterd.api.tls_client import TlsClient
 from clusterd.daemon.identity import load_identity
 from clusterd.daemon.peers.dispatch import FORBIDDEN
@@ -142,6 +142,7 @@ def test_every_api_method_is_refused_on_the_api_port(nodes, tmp_path):
 def test_its_own_socket_refuses_or_answers_from_its_own_part(nodes):
     _, remote = nodes
     arguments = {"nodes": ["n1"], "resource": "workers", "name": "a", "value": "b"}
+    served = {name for name, each in METHODS.items() if each.remote is not Remote.NONE}
     outcomes = {}
 
     for name in METHODS.keys() - {"cluster-leave", "facts"}:  # Both are only local.
@@ -152,9 +153,9 @@ def test_its_own_socket_refuses_or_answers_from_its_own_part(nodes):
         else:
             assert not any(each in str(result) for each in HIDDEN), name
 
-    assert METHODS.keys() > SERVED
-    assert {outcomes[name] for name in METHODS.keys() - SERVED} == {"E-REMOTE"}
-    assert {name: outcomes[name] for name in SERVED & outcomes.keys()} == {
+    assert METHODS.keys() > served
+    assert {outcomes[name] for name in METHODS.keys() - served} == {"E-REMOTE"}
+    assert {name: outcomes[name] for name in served & outcomes.keys()} == {
         "attribute-set": "E-REMOTE",
         "builds": "E-REMOTE",
         "cluster-join": "E-USAGE",

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 
+from clusterd.api.arguments import Texts
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     from_refusal,
@@ -10,8 +11,8 @@ from clusterd.api.errors import (
     request_error,
     usage_error,
 )
-from clusterd.api.protocol import Json
-from clusterd.api.registry import MethodGroup
+from clusterd.api.registry import MethodGroup, Remote
+from clusterd.api.responses import AddressesDocument
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.net.addresses import complete_address
@@ -24,8 +25,10 @@ methods = MethodGroup("Addresses")
 _POLL_INTERVAL = 0.05
 
 
-@methods.request("node-address", Role.ADMIN, args="addresses", result="nodes")
-async def change_addresses(context: RequestContext) -> Json:
+@methods.add("node-address", Role.ADMIN, remote=Remote.SERVED)
+async def change_addresses(
+    context: RequestContext, *, addresses: Texts
+) -> AddressesDocument:
     """Tell this node the new addresses of members; `addresses` lists `NAME=ADDRESS`.
 
     Needs no quorum, and also works while the daemon waits for its address. A full
@@ -33,7 +36,7 @@ async def change_addresses(context: RequestContext) -> Json:
     committed by the full member that gets the request. `nodes` lists `name`, `address`
     and whether it was `committed` within half of the request's timeout.
     """
-    backend, wanted = context.backend, _parse(context.arguments.texts("addresses"))
+    backend, wanted = context.backend, _parse(addresses)
     state, own = backend.state(), backend.live().node
     if backend.live().waiting is None:
         context.state()
@@ -89,6 +92,4 @@ def _parse(assignments: tuple[str, ...]) -> dict[NodeName, str]:
             wanted[NodeName(name)] = complete_address(address)
         except NetworkError as error:
             raise usage_error(error.text) from None
-    if not wanted:
-        raise usage_error("`addresses` is missing")
     return wanted

@@ -9,8 +9,9 @@ import contextlib
 import hashlib
 from collections.abc import Generator, Iterator, Mapping
 from dataclasses import replace
-from typing import TypeVar, cast
+from typing import Literal, TypedDict, TypeVar, cast
 
+from clusterd.api.arguments import REQUEST_ID, Deferred, Texts, one_line
 from clusterd.api.backend import Backend
 from clusterd.api.change import Change, commit_change
 from clusterd.api.context import RequestContext
@@ -23,11 +24,12 @@ from clusterd.api.errors import (
 )
 from clusterd.api.handlers.cluster import audit
 from clusterd.api.handlers.config import reload_agent_metadata
-from clusterd.api.old_cluster import probe_old_members
+from clusterd.api.old_cluster import OldMemberDocument, probe_old_members
 from clusterd.api.peers import store_secret
 from clusterd.api.preview import simulate_commands
-from clusterd.api.protocol import Exit, Json
-from clusterd.api.registry import CHANGE_RESULT, Emit, MethodGroup
+from clusterd.api.protocol import Exit
+from clusterd.api.registry import Emit, MethodGroup
+from clusterd.api.responses import ChangeAnswer
 from clusterd.host.secret_files import is_secret_file_name
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.membership import MemberState
@@ -45,15 +47,29 @@ methods = MethodGroup("Backup and restore")
 T = TypeVar("T")
 
 
-@methods.stream("backup", Role.ADMIN, args="", result="digest warnings")
-async def back_up(context: RequestContext, emit: Emit) -> Json:
+class _Sent(TypedDict):
+    digest: str
+    warnings: list[str]
+
+
+class _Restored(TypedDict):
+    index: int
+    changed: bool
+    version: int
+    old_members: list[OldMemberDocument]
+    tickets: list[str]
+    users: list[dict[str, str]]
+    warnings: list[str]
+
+
+@methods.add("backup", Role.ADMIN, witness_may_not="make a backup")
+async def back_up(context: RequestContext, emit: Emit) -> _Sent:
     """Send the content of a backup, including this node's secrets in plain text.
 
     Each event is a part in base64; `digest` is the SHA-256 of all parts. This also
     works without quorum, with a warning.
     """
     context.state()
-    context.refuse_on_witness("make a backup")
     backend, support = context.backend, context.backend.backup_support()
     warnings = [
         f"secret {name} is missing on this node, and therefore in the backup"
@@ -83,32 +99,36 @@ async def back_up(context: RequestContext, emit: Emit) -> Json:
         digest.update(part)
         await emit(base64.b64encode(part).decode())
         await asyncio.sleep(0)
-    return {"digest": digest.hexdigest(), "warnings": [*warnings]}
+    return {"digest": digest.hexdigest(), "warnings": warnings}
 
 
-@methods.request("restore-upload", Role.ADMIN, args="digest offset part", result="size")
-async def upload(context: RequestContext) -> Json:
+@methods.add("restore-upload", Role.ADMIN)
+async def upload(
+    context: RequestContext, *, digest: str, offset: int = 0, part: str
+) -> dict[Literal["size"], int]:
     """Receive a base64 `part` of the backup whose SHA-256 is `digest`, for `restore`.
 
     Parts must arrive in order and at the same node, which keeps them for a minute.
     """
     context.state()
-    arguments = context.arguments
     try:
-        part = base64.b64decode(arguments.text("part"), validate=True)
+        data = base64.b64decode(part, validate=True)
     except ValueError:
         raise usage_error("`part` must be base64") from None
-    digest, offset = arguments.text("digest"), arguments.integer("offset") or 0
-    return {"size": context.backend.backup_support().upload.add(digest, offset, part)}
+    return {"size": context.backend.backup_support().upload.add(digest, offset, data)}
 
 
-@methods.request(
-    "restore",
-    Role.ADMIN,
-    args="digest replace? override? dry_run? request_id?",
-    result="index changed version old_members tickets users warnings",
+@methods.add(
+    "restore", Role.ADMIN, witness_may_not="restore a backup", options=(REQUEST_ID,)
 )
-async def restore(context: RequestContext) -> Json:
+async def restore(
+    context: RequestContext,
+    *,
+    digest: str,
+    replace_: Deferred[bool],
+    override: Deferred[Texts],
+    dry_run: bool = False,
+) -> _Restored:
     """Restore the uploaded backup; no resource starts until `restore-confirm`.
 
     Refused if the cluster is not empty, unless `replace` is set, and if it lacks a node
@@ -116,15 +136,13 @@ async def restore(context: RequestContext) -> Json:
     and are now in standby. `users` need new credentials.
     """
     support = context.backend.backup_support()
-    content = await support.upload.take(context.arguments.text("digest"))
-    backup = await _decode(content)
+    backup = await _decode(await support.upload.take(digest))
     async with support.restoring:
         context.state()
-        context.refuse_on_witness("restore a backup")
         secrets, state = await support.read_secrets(), context.state()
         is_repeated = context.previous_reply() is not None
         if not is_repeated:
-            _check_restorable(context, state, backup, secrets)
+            _check_restorable(context, state, backup, secrets, replace_, override)
         command = Restore(
             saved=backup.state,
             fingerprint=backup.fingerprint,
@@ -136,18 +154,15 @@ async def restore(context: RequestContext) -> Json:
         if after.restored is None:
             raise usage_error("this request ID was used for another request")
         old_members = await probe_old_members(context.backend, after.restored)
-        index, commits = (
-            state.index,
-            not (is_repeated or context.arguments.flag("dry_run")),
-        )
+        index, commits = state.index, not (is_repeated or dry_run)
         if commits:
             index = await _commit(context, command, backup.secrets, secrets)
     return {
         "index": index,
         "changed": commits,
         "version": after.version,
-        "old_members": cast("Json", old_members),
-        "tickets": [*sorted(_granted(backup.state) - _granted(after))],
+        "old_members": old_members,
+        "tickets": sorted(_granted(backup.state) - _granted(after)),
         "users": [
             {"name": each.name, "role": each.role.value}
             for each in after.users
@@ -157,26 +172,23 @@ async def restore(context: RequestContext) -> Json:
     }
 
 
-@methods.request(
-    "restore-confirm",
-    Role.ADMIN,
-    args="override? message? dry_run? preview? request_id?",
-    result=CHANGE_RESULT,
-)
-async def confirm_restore(context: RequestContext) -> Json:
+@methods.add("restore-confirm", Role.ADMIN)
+async def confirm_restore(
+    context: RequestContext, *, override: Deferred[Texts], message: str = ""
+) -> ChangeAnswer:
     """Declare that the old cluster is permanently off, and let resources start.
 
     Refused while clusterd responds at an address of the old cluster, unless `override`
     lists `old-cluster`. `summary` has the result for each address.
     """
-    state, arguments = context.state(), context.arguments
+    state = context.state()
     if state.restored is None or state.restored.is_confirmed:
         change = Change(summary=("no restore is waiting for confirmation",))
         return await commit_change(context, state, change)
     found = await probe_old_members(context.backend, state.restored)
     lines = [f"old {e['name']} at {e['address']}: {e['text']}" for e in found]
     running = [line for line, e in zip(lines, found, strict=True) if e["running"]]
-    if running and "old-cluster" not in arguments.texts("override"):
+    if running and "old-cluster" not in (override() or ()):
         raise not_safe(
             f"resources could run twice, so nothing was started: {'; '.join(running)}",
             "destroy the old cluster or power it off; if it cannot run the same"
@@ -184,7 +196,7 @@ async def confirm_restore(context: RequestContext) -> Json:
         )
     command = ConfirmRestore(
         author=context.request.author,
-        message=arguments.message(),
+        message=one_line(message),
         wall=context.backend.now_wall(),
     )
     change = Change(commands=(command,), summary=tuple(lines))
@@ -214,12 +226,14 @@ def _check_restorable(
     state: Replicated,
     backup: Backup,
     secrets: Mapping[str, str],
+    may_replace: Deferred[bool],
+    override: Deferred[Texts],
 ) -> None:
     context.require_quorum()
     if state.format < max(FORMAT_2, backup.state.format):
         raise not_finalized()
     overwrites = any(secrets.get(k, v) != v for k, v in backup.secrets.items())
-    if (overwrites or not is_empty(state)) and not context.arguments.flag("replace"):
+    if (overwrites or not is_empty(state)) and not may_replace():
         raise request_error(
             "E-EXISTS",
             f"cluster {state.cluster} is not empty; nothing was restored",
@@ -232,7 +246,7 @@ def _check_restorable(
         text = f"a restore needs every node online, but not: {abbreviate(away)}"
         raise not_safe(text, "clusterctl node list")
     absent = _absent_nodes(backup.state, state)
-    if absent and "nodes" not in context.arguments.texts("override"):
+    if absent and "nodes" not in (override() or ()):
         raise not_safe(
             f"the backup has nodes that this cluster lacks: {abbreviate(absent)};"
             " nothing was restored",

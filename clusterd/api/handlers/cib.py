@@ -1,14 +1,19 @@
-"""The API methods behind `cibadmin`: resources and constraints in CIB form."""
+"""The API methods behind `cibadmin`: resources and constraints in CIB form.
 
+The scheduler skips what it does not understand, so an `<rsc_location>` with anything
+else is refused here.
+"""
+
+import re
 from collections.abc import Iterable, Iterator, Mapping
+from typing import TypedDict
 
-from clusterd.api.arguments import Arguments, known_resource
+from clusterd.api.arguments import Deferred, known_resource
 from clusterd.api.authorization import PARAMETER_ROLE
-from clusterd.api.change import Change
-from clusterd.api.cib_location import read_location
+from clusterd.api.change import Author, Change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import not_finalized, usage_error
-from clusterd.api.protocol import Json, Request
+from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup
 from clusterd.model import cib
 from clusterd.model.status import Hold, HoldKind, constraint_holds, describe_constraint
@@ -19,10 +24,40 @@ from clusterd.state.formats import FORMAT_2
 from clusterd.state.replicated import Replicated
 
 methods = MethodGroup("Pacemaker tools")
+_ID = r"[\w.:-]{1,255}"
+_TEXT = r"[^\x00-\x1f\x7f-\x9f]{1,255}"
+_SCORE = r"[+-]?(INFINITY|[0-9]{1,7})"
+_ROLE = "Promoted|Master|Started"
+_UNARY = ("defined", "not_defined")
+_ATTRIBUTES = {
+    "rsc_location": {
+        "id": _ID,
+        "rsc": _ID,
+        "node": _ID,
+        "score": _SCORE,
+        "role": _ROLE,
+    },
+    "rule": {"id": _ID, "score": _SCORE, "role": _ROLE, "boolean-op": "and|or"},
+    "expression": {
+        "id": _ID,
+        "attribute": _TEXT,
+        "operation": "eq|ne|lt|lte|gt|gte|defined|not_defined",
+        "value": _TEXT,
+        "type": "string|integer|number|version",
+    },
+}
+"""The supported attributes of each element, with the pattern of their values."""
+_CHILDREN_MAX = 256
 
 
-@methods.request("cib-sections", PARAMETER_ROLE, result="resources constraints epoch")
-async def get_cib_sections(context: RequestContext) -> Json:
+class _Sections(TypedDict):
+    resources: list[Json]
+    constraints: list[Json]
+    epoch: int
+
+
+@methods.add("cib-sections", PARAMETER_ROLE)
+async def get_cib_sections(context: RequestContext) -> _Sections:
     """Return the scheduler's resources and constraints as CIB elements.
 
     An element is a list of its tag, its attributes and its children. `epoch` is the
@@ -41,19 +76,25 @@ async def get_cib_sections(context: RequestContext) -> Json:
     }
 
 
-@methods.change("constraint-set", Role.ADMIN, args="name element? base? resource?")
-def set_constraint(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("constraint-set", Role.ADMIN)
+def set_constraint(
+    state: Replicated,
+    by: Author,
+    *,
+    name: str,
+    element: Json = None,
+    base: int | None = None,
+    resource: Deferred[str],
+) -> Change:
     """Set a runtime location constraint, or delete it if `element` is null.
 
     It is kept outside the configuration, whose constraints this cannot change. Refused
     with `E-CONFLICT` if it has changed since `base`. With `resource`, only a constraint
     on that resource is deleted.
     """
-    arguments = Arguments(request.args)
-    name, base = arguments.text("name"), arguments.integer("base")
     if state.format < FORMAT_2:
         raise not_finalized()
-    element, hold = arguments.raw("element"), None
+    hold = None
     if any(each.name == name for each in state.configuration.constraints):
         raise usage_error(
             f"constraint {name} is part of the configuration; change it with"
@@ -64,29 +105,90 @@ def set_constraint(request: Request, state: Replicated, now_wall: float) -> Chan
             f"the constraint id {name} is reserved for bans, pins and moves"
         )
     if element is not None:
-        location = read_location(name, element)
+        location = _read_location(name, element)
         hold = Hold(
             kind=HoldKind.CONSTRAINT,
             resource=known_resource(location.attributes["rsc"], state),
             constraint=location,
-            author=request.author,
-            since_wall=now_wall,
+            author=by.name,
+            since_wall=by.wall,
         )
     elif name not in constraint_holds(state.status):
         return Change(summary=(f"there is no constraint {name}",))
-    elif (given := arguments.optional_text("resource")) is not None:
-        resource = known_resource(given, state)
-        if constraint_holds(state.status)[name].resource != resource:
-            return Change(summary=(f"{resource} has no runtime constraint {name}",))
+    elif (given := resource()) is not None:
+        named = known_resource(given, state)
+        if constraint_holds(state.status)[name].resource != named:
+            return Change(summary=(f"{named} has no runtime constraint {name}",))
     command = SetConstraint(
         name=name,
         hold=hold,
         base=state.index if base is None else base,
-        author=request.author,
-        wall=now_wall,
+        author=by.name,
+        wall=by.wall,
     )
     summary = describe_constraint(hold) if hold else f"constraint {name} deleted"
     return Change(commands=(command,), summary=(summary,))
+
+
+def _read_location(name: str, element: Json) -> cib.CibConstraint:
+    """Return the constraint `name`. Raises RequestRefusedError.
+
+    It has either a node and a score, or one rule of node attribute expressions.
+    """
+    attributes, children = _read_element(element, "rsc_location", "id", "rsc")
+    if attributes.pop("id") != name:
+        raise usage_error(f"the id of the constraint must be {name}")
+    given = len(attributes.keys() & {"node", "score"})
+    if (given, len(children)) not in ((2, 0), (0, 1)):
+        raise usage_error("<rsc_location> needs either `node` and `score`, or one rule")
+    rule = _read_rule(children[0]) if children else None
+    return cib.CibConstraint(
+        kind="rsc_location", id=name, attributes=attributes, rule=rule
+    )
+
+
+def _read_rule(element: Json) -> cib.Rule:
+    attributes, children = _read_element(element, "rule", "id", "score")
+    if not 1 <= len(children) <= _CHILDREN_MAX:
+        raise usage_error(f"<rule> needs 1 to {_CHILDREN_MAX} expressions")
+    return cib.Rule(
+        id=attributes["id"],
+        score=attributes["score"],
+        role=attributes.get("role"),
+        boolean_op=attributes.get("boolean-op"),
+        conditions=tuple(map(_read_expression, children)),
+    )
+
+
+def _read_expression(element: Json) -> cib.Expression:
+    attributes, children = _read_element(
+        element, "expression", "id", "attribute", "operation"
+    )
+    if children:
+        raise usage_error("<expression> cannot contain elements")
+    if attributes["operation"] not in _UNARY and "value" not in attributes:
+        raise usage_error("<expression> needs the attribute `value`")
+    return cib.Expression(**attributes)
+
+
+def _read_element(
+    element: Json, tag: str, *required: str
+) -> tuple[dict[str, str], list[Json]]:
+    """Return the checked attributes and the children of a `[tag, {...}, [...]]`."""
+    match element:
+        case [found, dict(attributes), list(children)] if found == tag:
+            pass
+        case _:
+            raise usage_error(f"unsupported element in a constraint; expected <{tag}>")
+    for key, value in attributes.items():
+        if key not in _ATTRIBUTES[tag]:
+            raise usage_error(f"attribute `{key}` of <{tag}> is not supported")
+        if not isinstance(value, str) or not re.fullmatch(_ATTRIBUTES[tag][key], value):
+            raise usage_error(f"invalid or unsupported `{key}` of <{tag}>: {value!r}")
+    for key in required:
+        if key not in attributes:
+            raise usage_error(f"<{tag}> needs the attribute `{key}`")
+    return {key: str(value) for key, value in attributes.items()}, children
 
 
 def _element(

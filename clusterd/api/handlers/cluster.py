@@ -2,8 +2,9 @@
 
 import asyncio
 from dataclasses import replace
+from datetime import UTC, datetime
 
-from clusterd.api.arguments import Arguments, known_member
+from clusterd.api.arguments import Name, Texts, known_member
 from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
@@ -22,12 +23,24 @@ from clusterd.api.preconditions import (
     require_other_eligible_node,
     require_quorum_after_leave,
 )
-from clusterd.api.protocol import Exit, Json
-from clusterd.api.registry import MethodGroup
-from clusterd.api.secret_checks import check_secret
+from clusterd.api.protocol import Exit
+from clusterd.api.registry import MethodGroup, Remote
+from clusterd.api.responses import (
+    DestructionDocument,
+    FinalizedDocument,
+    HandOverDocument,
+    LeaveDocument,
+    MembershipDocument,
+    RecoveryDocument,
+    SecretDocument,
+    UpgradeAnswer,
+)
+from clusterd.balancing.config_file import secret_uses
+from clusterd.model.configuration import Configuration
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
+from clusterd.net.errors import CertificateError
 from clusterd.state.command import Audit, Finalize
 from clusterd.state.destroy import destroy_refusal
 from clusterd.state.formats import FORMAT, FORMAT_2
@@ -41,34 +54,37 @@ _BEHIND_LISTED = 10
 _POLL_INTERVAL = 0.05
 
 
-@methods.request(
-    "cluster-init",
-    Role.ADMIN,
-    args="name? cluster? address? timing?",
-    result="cluster node fingerprint members",
-)
-async def bootstrap(context: RequestContext) -> Json:
+@methods.add("cluster-init", Role.ADMIN)
+async def bootstrap(
+    context: RequestContext,
+    *,
+    name: Name = "",
+    cluster: Name = "",
+    address: str = "",
+    timing: str = "",
+) -> MembershipDocument:
     """Bootstrap a new cluster with this node as its first member."""
     _require_no_cluster(context)
-    arguments = context.arguments
     options = BootstrapOptions(
-        node=_node_name(arguments),
-        cluster=arguments.name("cluster") or "cluster",
-        address=arguments.optional_text("address") or "",
-        timing=arguments.optional_text("timing") or "",
+        node=NodeName(name) if name else None,
+        cluster=cluster or "cluster",
+        address=address,
+        timing=timing,
         author=context.request.author,
     )
     membership = await context.await_change(context.backend.cluster_init(options))
     return _membership_response(membership)
 
 
-@methods.request(
-    "cluster-join",
-    Role.ADMIN,
-    args="token name? address? witness?",
-    result="cluster node fingerprint members remote?",
-)
-async def join(context: RequestContext) -> Json:
+@methods.add("cluster-join", Role.ADMIN, remote=Remote.SERVED)
+async def join(
+    context: RequestContext,
+    *,
+    token: str,
+    name: Name = "",
+    address: str = "",
+    witness: bool = False,
+) -> MembershipDocument:
     """Join the cluster that issued the token.
 
     On a remote member or witness, with a token of the same cluster for that kind of
@@ -77,22 +93,19 @@ async def join(context: RequestContext) -> Json:
     """
     if not _may_join_again(context):
         _require_no_cluster(context)
-    arguments = context.arguments
     options = JoinOptions(
-        token=arguments.text("token").strip(),
-        node=_node_name(arguments),
-        address=arguments.optional_text("address") or "",
+        token=token.strip(),
+        node=NodeName(name) if name else None,
+        address=address,
         author=context.request.author,
-        is_witness=arguments.flag("witness"),
+        is_witness=witness,
     )
     membership = await context.await_change(context.backend.cluster_join(options))
     return _membership_response(membership)
 
 
-@methods.request(
-    "cluster-leave", Role.ADMIN, args="override?", result="index node cluster alone"
-)
-async def leave(context: RequestContext) -> Json:
+@methods.add("cluster-leave", Role.ADMIN, remote=Remote.SERVED)
+async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocument:
     """Remove this node from the cluster and delete its cluster data.
 
     Refused if the cluster would lose quorum or a resource its last eligible node,
@@ -100,18 +113,18 @@ async def leave(context: RequestContext) -> Json:
     only deletes its local data. So does, with `quorum`, one whose daemon is waiting.
     """
     await _wait_for_election(context)
-    live, overrides = context.backend.live(), context.arguments.texts("override")
-    if live.waiting is not None and "quorum" not in overrides:
+    live = context.backend.live()
+    if live.waiting is not None and "quorum" not in override:
         raise waiting_error(live.waiting, may_abandon=True)
     state = _state_to_abandon(context)
-    if "quorum" not in overrides and not live.removal:
+    if "quorum" not in override and not live.removal:
         if live.is_remote and not live.has_majority:
             hint = "to leave without notifying the cluster, use --override quorum"
             raise RequestRefusedError(replace(no_quorum(live).fault, hint=hint))
         context.require_quorum()
         require_quorum_after_leave(live)
     is_alone = not live.has_majority
-    if "last-home" not in overrides and not is_alone:
+    if "last-home" not in override and not is_alone:
         require_other_eligible_node(frozenset({live.node}), state)
     leaving = context.backend.cluster_leave(context.request.author, is_alone=is_alone)
     reply = require_accepted(await context.await_change(leaving))
@@ -123,8 +136,8 @@ async def leave(context: RequestContext) -> Json:
     }
 
 
-@methods.request("cluster-recover", Role.ADMIN, result="index node removed")
-async def recover(context: RequestContext) -> Json:
+@methods.add("cluster-recover", Role.ADMIN)
+async def recover(context: RequestContext) -> RecoveryDocument:
     """Remove all other members after a permanent loss of quorum.
 
     Refused while any other member is reachable.
@@ -153,8 +166,8 @@ async def recover(context: RequestContext) -> Json:
     return {"index": reply.index, "node": live.node, "removed": [*map(str, others)]}
 
 
-@methods.request("cluster-destroy", Role.ADMIN, result="cluster missed")
-async def destroy(context: RequestContext) -> Json:
+@methods.add("cluster-destroy", Role.ADMIN)
+async def destroy(context: RequestContext) -> DestructionDocument:
     """Destroy the cluster; requires quorum and that all resources are stopped.
 
     `missed` lists the members that did not confirm. A waiting daemon can destroy a
@@ -172,13 +185,10 @@ async def destroy(context: RequestContext) -> Json:
     return {"cluster": state.cluster, "missed": [str(each) for each in missed]}
 
 
-@methods.request(
-    "secret-set",
-    Role.ADMIN,
-    args="name value?",
-    result="name missed warnings? has_remotes?",
-)
-async def set_secret(context: RequestContext) -> Json:
+@methods.add("secret-set", Role.ADMIN, witness_may_not="set or delete a secret")
+async def set_secret(
+    context: RequestContext, *, name: Name, value: str | None = None
+) -> SecretDocument:
     """Store the value of `secret:NAME` on every full member; a null value deletes it.
 
     Requires quorum. `missed` lists the members that did not confirm. A secret that a
@@ -186,24 +196,69 @@ async def set_secret(context: RequestContext) -> Json:
     Remote members (`has_remotes`) receive it later, if their resources use it.
     """
     configuration = context.state().configuration
-    context.refuse_on_witness("set or delete a secret")
-    name = context.arguments.name("name")
-    if name is None:
-        raise usage_error("`name` is missing")
-    value = context.arguments.optional_text("value")
-    warnings = check_secret(configuration, name, value, context.backend.now_wall())
+    warnings = _check_secret(configuration, name, value, context.backend.now_wall())
     await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
     missed = await context.await_change(store_secret(context.backend, name, value))
-    result: dict[str, Json] = {"name": name, "missed": [str(each) for each in missed]}
+    result: SecretDocument = {"name": name, "missed": [str(each) for each in missed]}
     if context.state().remotes:
         result["has_remotes"] = True
-    return {**result, "warnings": [*warnings]} if warnings else result
+    return {**result, "warnings": warnings} if warnings else result
 
 
-@methods.request(
-    "hand-over", Role.OPERATE, args="node?", result="index changed coordinator before"
-)
-async def hand_over(context: RequestContext) -> Json:
+def _check_secret(
+    configuration: Configuration, name: str, value: str | None, now_wall: float
+) -> list[str]:
+    """Return warnings about the new `value` of a secret; None deletes the secret.
+
+    Raises RequestRefusedError.
+    """
+    # The planner imports the handlers for its workers, and should not hold OpenSSL.
+    from clusterd.net.pem_checks import check_ca_pem, check_server_pem  # noqa: PLC0415
+
+    warnings: dict[str, None] = {}
+    uses = {  # One place for each way in which the secret is used.
+        "ca" if path[-1] == "ca" else "tls": f"{balancer.name}.{'.'.join(path[:3])}"
+        for balancer in configuration.load_balancers
+        for used, path in secret_uses(balancer)
+        if used == name
+    }
+    for kind, place in uses.items():
+        where = f"`load-balancers.{place}`"
+        if value is None:
+            raise not_safe(
+                f"secret {name} is used by {where}; it was not deleted",
+                "first remove the references to the secret from the configuration",
+            )
+        try:
+            validity = check_ca_pem(value) if kind == "ca" else check_server_pem(value)
+        except CertificateError as error:
+            files = "ca.pem" if kind == "ca" else "chain.pem key.pem"
+            raise usage_error(
+                f"{where} cannot use the new value of secret {name}: {error}; the"
+                " secret was not changed",
+                f"cat {files} | clusterctl secret set {name}",
+            ) from None
+        if problem := _validity_problem(*validity, now_wall):
+            warnings[f"the certificate in secret {name} {problem}"] = None
+    return list(warnings)
+
+
+def _validity_problem(begins_wall: float, expires_wall: float, now_wall: float) -> str:
+    if expires_wall < now_wall:
+        return f"expired at {_format_time(expires_wall)}"
+    if begins_wall > now_wall:
+        return f"is not valid until {_format_time(begins_wall)}"
+    return ""
+
+
+def _format_time(wall: float) -> str:
+    return f"{datetime.fromtimestamp(wall, UTC):%Y-%m-%d %H:%M} UTC"
+
+
+@methods.add("hand-over", Role.OPERATE)
+async def hand_over(
+    context: RequestContext, *, node: NodeName | None = None
+) -> HandOverDocument:
     """Transfer the coordinator role and wait until the transfer is complete.
 
     Without `node`, another online node is chosen, preferably one not in standby.
@@ -211,23 +266,22 @@ async def hand_over(context: RequestContext) -> Json:
     state = context.state()
     context.require_quorum()
     before = state.coordinator
-    node = _choose_coordinator(context.arguments, state)
+    chosen = _choose_coordinator(node, state)
     await context.retry_until(
-        lambda: ask(context.backend, CAMPAIGN, node, ""),
-        lambda state: state.coordinator == node,
-        f"{node} did not become the coordinator (Raft leader)",
+        lambda: ask(context.backend, CAMPAIGN, chosen, ""),
+        lambda state: state.coordinator == chosen,
+        f"{chosen} did not become the coordinator (Raft leader)",
     )
     return {
         "index": context.state().index,
-        "changed": before != node,
-        "coordinator": node,
+        "changed": before != chosen,
+        "coordinator": chosen,
         "before": before,
     }
 
 
-def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
+def _choose_coordinator(wanted: NodeName | None, state: Replicated) -> NodeName:
     """Return the requested or best new coordinator. Raises RequestRefusedError."""
-    wanted = arguments.node("node", state)
     eligible = [
         each.name
         for each in state.hosts
@@ -255,8 +309,8 @@ def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
     return wanted
 
 
-@methods.request("upgrade", Role.READ, result="version finalized behind nodes")
-async def get_upgrade_status(context: RequestContext) -> Json:
+@methods.add("upgrade", Role.READ)
+async def get_upgrade_status(context: RequestContext) -> UpgradeAnswer:
     """Return the version of each member and whether the upgrade is finalized."""
     versions, own = await _member_versions(context), context.backend.live().version
     return {
@@ -267,8 +321,8 @@ async def get_upgrade_status(context: RequestContext) -> Json:
     }
 
 
-@methods.request("upgrade-finalize", Role.ADMIN, result="changed version")
-async def finalize_upgrade(context: RequestContext) -> Json:
+@methods.add("upgrade-finalize", Role.ADMIN)
+async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
     """Switch the log to the current format; older versions can no longer read it.
 
     Every member must run this version, except remote members that do not respond.
@@ -362,16 +416,11 @@ def _require_no_cluster(context: RequestContext) -> None:
         )
 
 
-def _node_name(arguments: Arguments) -> NodeName | None:
-    name = arguments.name("name")
-    return None if name is None else NodeName(name)
-
-
-def _membership_response(membership: ClusterMembership) -> Json:
-    return {
-        **({"remote": True} if membership.is_remote else {}),
+def _membership_response(membership: ClusterMembership) -> MembershipDocument:
+    found: MembershipDocument = {
         "cluster": membership.cluster,
         "node": membership.node,
         "fingerprint": membership.fingerprint,
         "members": [str(each) for each in membership.members],
     }
+    return {**found, "remote": True} if membership.is_remote else found

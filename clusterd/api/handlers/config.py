@@ -1,8 +1,10 @@
 """API methods to show, validate, compare and apply the configuration."""
 
 from dataclasses import replace
-from typing import cast
+from functools import partial
+from typing import Literal, cast
 
+from clusterd.api.arguments import REQUEST_ID, AnyText, Texts, one_line
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
 from clusterd.api.change import preview_lines
 from clusterd.api.config_checks import (
@@ -10,6 +12,7 @@ from clusterd.api.config_checks import (
     check_agent_names,
     check_fencing,
     check_load_balancers,
+    check_patterns,
     check_script_paths,
     warn_large_main_plan,
     warn_misdeclared_remotes,
@@ -20,15 +23,22 @@ from clusterd.api.config_checks import (
     with_live_clones,
     with_member_names,
 )
-from clusterd.api.context import RequestContext
+from clusterd.api.context import RequestContext, refuse_on_witness
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.api.member_names import match_members
-from clusterd.api.pattern_checks import check_patterns
 from clusterd.api.preview import simulate_commands
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import Exit
 from clusterd.api.proxy_checks import check_proxies
 from clusterd.api.registry import MethodGroup, Web
-from clusterd.config.diagnostic import Diagnostic
+from clusterd.api.responses import (
+    ApplyAnswer,
+    ComparisonDocument,
+    ConfigVersionDocument,
+    DiagnosticDocument,
+    DifferenceDocument,
+    TextDocument,
+    ValidationAnswer,
+)
 from clusterd.config.diff import Change, diff
 from clusterd.config.late_diagnostics import limit_diagnostics
 from clusterd.config.loader import Loaded
@@ -54,37 +64,38 @@ from clusterd.state.load_balancers.api_records import (
 )
 from clusterd.state.protection import with_verifications_done
 from clusterd.state.replicated import ConfigVersion, Replicated
+from clusterd.state.reply import Accepted
 from clusterd.views.protection import protection_documents
 from clusterd.wire.codec import to_data
 
 methods = MethodGroup("Configuration")
-
-
-@methods.request(
-    "config-show",
-    PARAMETER_ROLE,
-    args="version?",
-    result="version text author message wall",
-    web=Web.CLUSTER,
+_loading = partial(
+    methods.add, witness_may_not="load a configuration", is_isolated=True
 )
-async def show_config(context: RequestContext) -> Json:
+
+
+@methods.add("config-show", PARAMETER_ROLE, web=Web.CLUSTER)
+async def show_config(
+    context: RequestContext, *, version: int | None = None
+) -> TextDocument:
     """Return the original text of a configuration version, by default the latest."""
     state = context.state()
-    number = context.arguments.integer("version")
-    if not state.versions and number is None:
+    if not state.versions and version is None:
         return {"version": 0, "text": "", "author": "", "message": "", "wall": None}
-    version = state.versions[-1] if number is None else _find_version(number, state)
-    return {**_version_document(version), "text": version.text}
+    found = state.versions[-1] if version is None else _find_version(version, state)
+    return {**_version_document(found), "text": found.text}
 
 
-@methods.request("config-log", Role.READ, result="versions", web=Web.CLUSTER)
-async def list_versions(context: RequestContext) -> Json:
+@methods.add("config-log", Role.READ, web=Web.CLUSTER)
+async def list_versions(
+    context: RequestContext,
+) -> dict[Literal["versions"], list[ConfigVersionDocument]]:
     """List the stored configuration versions, newest first."""
     versions = reversed(context.state().versions)
     return {"versions": [_version_document(each) for each in versions]}
 
 
-def _version_document(version: ConfigVersion) -> dict[str, Json]:
+def _version_document(version: ConfigVersion) -> ConfigVersionDocument:
     return {
         "version": version.version,
         "author": version.author,
@@ -108,33 +119,30 @@ def _find_version(number: int, state: Replicated) -> ConfigVersion:
     )
 
 
-@methods.request(
-    "config-validate",
-    Role.READ,
-    args="text file?",
-    result="ok diagnostics",
-    is_isolated=True,
-)
-async def validate_config(context: RequestContext) -> Json:
+@_loading("config-validate", Role.READ)
+async def validate_config(
+    context: RequestContext, *, text: AnyText, file: str = "", adopt: Texts = ()
+) -> ValidationAnswer:
     """Validate a configuration against the agents installed on this node.
 
     For role `admin`, new and changed load balancers are also checked with HAProxy on
     the nodes that would run them, as in `config-diff` and `config-apply`.
     """
-    loaded = await _load_request(context)
-    return {"ok": loaded.configuration is not None, **_diagnostics(loaded)}
+    loaded = await _load_request(context, text, file, adopt)
+    return {"ok": loaded.configuration is not None, "diagnostics": _diagnostics(loaded)}
 
 
-@methods.request(
-    "config-diff",
-    Role.READ,
-    args="text? file? version? to_version? with_configuration?",
-    result="ok base changes diagnostics summary protection?"
-    " protection_changed? not_compared? configuration? api_load_balancers?",
-    is_isolated=True,
-    web=Web.CLUSTER,
-)
-async def diff_config(context: RequestContext) -> Json:
+@_loading("config-diff", Role.READ, web=Web.CLUSTER)
+async def diff_config(
+    context: RequestContext,
+    *,
+    text: str | None = None,
+    file: str = "",
+    adopt: Texts = (),
+    version: int | None = None,
+    to_version: int | None = None,
+    with_configuration: bool = False,
+) -> ComparisonDocument:
     """Compare `text`, or a stored `version`, with the active configuration.
 
     `summary` lists the actions that applying `text` would cause; it is null if no
@@ -143,17 +151,19 @@ async def diff_config(context: RequestContext) -> Json:
     With `to_version`, `version` is compared with that stored version instead.
     """
     state = context.state()
-    number = context.arguments.integer("version")
-    to_version = context.arguments.integer("to_version")
-    if number is None:
+    if version is None:
         if to_version is not None:
             raise usage_error("`to_version` requires `version`")
-        loaded = await _load_request(context)
+        if text is None:
+            raise usage_error("`text` is missing")
+        loaded = await _load_request(context, text, file, adopt)
         if loaded.configuration is None:
             return _comparison(state, loaded, ok=False)
         new = readable(loaded.configuration, state.format)
-        return await _preview(context, state, loaded, new)
-    old = await _load_version(context, state, number)
+        return await _preview(
+            context, state, loaded, new, adopt, with_configuration=with_configuration
+        )
+    old = await _load_version(context, state, version)
     if old.configuration is None:
         return _comparison(state, old, ok=False)
     new = declared_configuration(state)
@@ -185,14 +195,18 @@ def _without_source(loaded: Loaded) -> Loaded:
     return replace(loaded, diagnostics=diagnostics)
 
 
-@methods.request(
-    "config-apply",
-    Role.ADMIN,
-    args="text file? if_version? adopt? message? dry_run? request_id?",
-    result="version index changed",
-    is_isolated=True,
-)
-async def apply_config(context: RequestContext) -> Json:
+@_loading("config-apply", Role.ADMIN, options=(REQUEST_ID,))
+async def apply_config(
+    context: RequestContext,
+    *,
+    text: AnyText,
+    file: str = "",
+    if_version: int | None = None,
+    adopt: Texts = (),
+    message: str = "",
+    with_configuration: bool = False,
+    dry_run: bool = False,
+) -> ApplyAnswer:
     """Replace the configuration, or with `dry_run` only preview the result.
 
     The result also has the keys of `config-diff`. If `ok` is false, nothing was changed
@@ -200,19 +214,26 @@ async def apply_config(context: RequestContext) -> Json:
     in `api_load_balancers`, are kept, except that `text` takes over those in `adopt`.
     """
     state = context.state()
-    arguments = context.arguments
-    loaded = await _load_request(context)
+    loaded = await _load_request(context, text, file, adopt)
     if loaded.configuration is None:
-        return {**_comparison(state, loaded, ok=False), **_unchanged(state)}
+        return _unchanged(_comparison(state, loaded, ok=False), state)
     new = readable(loaded.configuration, state.format)
     before = context.previous_reply()
     if before is not None:
-        previous = {"version": before.detail, "index": before.index, "changed": False}
-        return {**_comparison(state, loaded, ok=True), **previous}
-    command = _configure_command(context, new)
+        return _applied(_comparison(state, loaded, ok=True), before, changed=False)
+    if not text:
+        raise usage_error("`text` is missing")
+    command = Configure(
+        text=text,
+        configuration=new,
+        base=if_version,
+        author=context.request.author,
+        message=one_line(message),
+        wall=context.backend.now_wall(),
+        adopted=_resource_names(adopt),
+    )
     if command.base is not None:
         simulate_commands(state, [command])  # Report a conflict before planning.
-    text = arguments.text("text")
     old = declared_configuration(state)
     if (
         new == old
@@ -221,13 +242,13 @@ async def apply_config(context: RequestContext) -> Json:
         and state.versions
         and text == state.versions[-1].text
     ):
-        return {**_comparison(state, loaded, ok=True), **_unchanged(state)}
-    response = await _preview(context, state, loaded, new)
-    if arguments.flag("dry_run"):
-        return {**response, **_unchanged(state)}
-    accepted = await context.commit(command)
-    applied = {"version": accepted.detail, "index": accepted.index, "changed": True}
-    return {**response, **applied}
+        return _unchanged(_comparison(state, loaded, ok=True), state)
+    response = await _preview(
+        context, state, loaded, new, adopt, with_configuration=with_configuration
+    )
+    if dry_run:
+        return _unchanged(response, state)
+    return _applied(response, await context.commit(command), changed=True)
 
 
 async def reload_agent_metadata(
@@ -244,6 +265,7 @@ async def _reload_agent_metadata(context: RequestContext, after: str) -> bool:
     state = context.state()
     if not state.versions:
         return True
+    refuse_on_witness(context.backend, "load a configuration")
     text = state.versions[-1].text
     new = (await _load_text(context, text, f"version {state.version}")).configuration
     old = declared_configuration(state)
@@ -269,41 +291,29 @@ def _declarations(configuration: Configuration) -> list[tuple[str, tuple[str, ..
     return [(e.declared_release, e.private) for e in configuration.primitives()]
 
 
-def _unchanged(state: Replicated) -> dict[str, Json]:
-    return {"version": state.version, "index": state.index, "changed": False}
+def _unchanged(found: ComparisonDocument, state: Replicated) -> ApplyAnswer:
+    return {**found, "version": state.version, "index": state.index, "changed": False}
 
 
-def _configure_command(context: RequestContext, new: Configuration) -> Configure:
-    arguments = context.arguments
-    return Configure(
-        text=arguments.text("text"),
-        configuration=new,
-        base=arguments.integer("if_version"),
-        author=context.request.author,
-        message=arguments.message(),
-        wall=context.backend.now_wall(),
-        adopted=_adopted(context),
-    )
+def _applied(found: ComparisonDocument, by: Accepted, *, changed: bool) -> ApplyAnswer:
+    return {**found, "version": by.detail, "index": by.index, "changed": changed}
 
 
-def _adopted(context: RequestContext) -> tuple[ResourceName, ...]:
-    return tuple(map(ResourceName, context.arguments.texts("adopt")))
+def _resource_names(names: Texts) -> tuple[ResourceName, ...]:
+    return tuple(map(ResourceName, names))
 
 
-async def _load_request(context: RequestContext) -> Loaded:
-    text = context.arguments.optional_text("text")
-    if text is None:
-        raise usage_error("`text` is missing")
-    file = context.arguments.optional_text("file") or "configuration"
+async def _load_request(
+    context: RequestContext, text: str, file: str, adopt: Texts
+) -> Loaded:
+    file = file or "configuration"
     loaded = await _load_text(context, text, file)
     if context.previous_reply() is not None:
         return loaded  # An adoption cannot be checked again once it is committed.
-    return await check_proxies(context, loaded, text, file, _adopted(context))
+    return await check_proxies(context, loaded, text, file, _resource_names(adopt))
 
 
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
-    if context.backend.state().cluster:  # Validation also works without a cluster.
-        context.refuse_on_witness("load a configuration")
     reading = context.backend.load_configuration(text, file)
     loaded = await context.await_read(reading, f"{file} was not loaded")
     backend = context.backend
@@ -348,13 +358,18 @@ def _stored_lines(context: RequestContext, text: str, loaded: Loaded) -> str:
 
 
 async def _preview(
-    context: RequestContext, state: Replicated, loaded: Loaded, new: Configuration
-) -> dict[str, Json]:
+    context: RequestContext,
+    state: Replicated,
+    loaded: Loaded,
+    new: Configuration,
+    adopt: Texts,
+    *,
+    with_configuration: bool,
+) -> ComparisonDocument:
     is_trusted = may_see_parameters(context.caller)
     secret = set() if is_trusted else await _secret_names(context, state)
     planned = _keep_secrets(state.configuration, new, secret) if secret else new
-    adopted = _adopted(context)
-    command = Configure(text="", configuration=planned, adopted=adopted)
+    command = Configure(text="", configuration=planned, adopted=_resource_names(adopt))
     simulated = simulate_commands(state, [command])
     try:
         plan: list[str] | None = await preview_lines(context, simulated)
@@ -366,18 +381,18 @@ async def _preview(
     if kept := api_owned(simulated):
         response["api_load_balancers"] = [*kept]
     if secret:
-        response["not_compared"] = [*sorted(secret)]
+        response["not_compared"] = sorted(secret)
     timing = context.backend.live().timing
     protection = protection_documents(with_verifications_done(simulated), timing)
     before = protection_documents(state, timing)
     same = {(each["resource"], each["release"], each["wait"]) for each in before}
-    response["protection"] = cast("Json", protection)
+    response["protection"] = protection
     response["protection_changed"] = [
         each["resource"]
         for each in protection
         if (each["resource"], each["release"], each["wait"]) not in same
     ]
-    if context.arguments.flag("with_configuration"):
+    if with_configuration:
         owned = split(state.configuration, kept)[1]
         owned = owned if is_trusted else hide_private_fields(owned)
         whole = merge(new, owned) if kept else new
@@ -425,27 +440,25 @@ def _comparison(
     ok: bool,
     changes: tuple[Change, ...] = (),
     plan: list[str] | None = None,
-) -> dict[str, Json]:
+) -> ComparisonDocument:
     return {
         "ok": ok,
         "base": state.version,
         "changes": [_change_document(each) for each in changes],
-        "summary": None if plan is None else [str(each) for each in plan],
-        **_diagnostics(loaded),
+        "summary": plan,
+        "diagnostics": _diagnostics(loaded),
     }
 
 
-def _diagnostics(loaded: Loaded) -> dict[str, Json]:
-    shown = limit_diagnostics(loaded.diagnostics)
-    return {"diagnostics": [_diagnostic_document(each) for each in shown]}
+def _diagnostics(loaded: Loaded) -> list[DiagnosticDocument]:
+    return [
+        cast("DiagnosticDocument", {**each.as_data(), "rendered": each.render()})
+        for each in limit_diagnostics(loaded.diagnostics)
+    ]
 
 
-def _diagnostic_document(diagnostic: Diagnostic) -> Json:
-    return cast("Json", {**diagnostic.as_data(), "rendered": diagnostic.render()})
-
-
-def _change_document(change: Change) -> Json:
-    return {
+def _change_document(change: Change) -> DifferenceDocument:
+    found = {
         "kind": change.kind.value,
         "subject": change.subject,
         "name": change.name,
@@ -454,3 +467,4 @@ def _change_document(change: Change) -> Json:
         "after": change.after,
         "rendered": change.render(),
     }
+    return cast("DifferenceDocument", found)

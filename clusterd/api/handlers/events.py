@@ -3,9 +3,9 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TypeAlias, cast, get_args
+from typing import Literal, TypeAlias, cast, get_args
 
-from clusterd.api.arguments import Arguments
+from clusterd.api.arguments import known_node, known_resource
 from clusterd.api.context import RequestContext
 from clusterd.api.drain_targets import drain_target, is_drained
 from clusterd.api.errors import (
@@ -15,11 +15,12 @@ from clusterd.api.errors import (
     usage_error,
 )
 from clusterd.api.protocol import Json
-from clusterd.api.registry import Emit, MethodGroup, Web
+from clusterd.api.registry import Emit, MethodGroup, Remote, Web
+from clusterd.api.responses import Reached
 from clusterd.api.status_reader import read_status
 from clusterd.model.activity import may_be_active
 from clusterd.model.history import HistoryEntry
-from clusterd.model.names import NodeName, history_name
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.user import Role
 from clusterd.state.documents import NodeStateName, ResourceStateName
@@ -42,30 +43,29 @@ PAUSE_PER_REMOTE = 0.0003
 Condition: TypeAlias = Callable[[Replicated], Awaitable[bool]]
 
 
-@methods.stream(
-    "events",
-    Role.READ,
-    args="follow? since_index? since_wall? resource? node?",
-    result="index",
-    endless_flag="follow",
-    web=Web.PROCESS,
-)
-async def stream_events(context: RequestContext, emit: Emit) -> Json:
+@methods.add("events", Role.READ, endless_flag="follow", web=Web.PROCESS)
+async def stream_events(
+    context: RequestContext,
+    emit: Emit,
+    *,
+    follow: bool = False,
+    since_index: int = 0,
+    since_wall: float = 0.0,
+    resource: str | None = None,
+    node: str | None = None,
+) -> dict[Literal["index"], int]:
     """Stream history entries.
 
     With `follow`, the timeout does not apply and new entries are sent until the client
     disconnects.
     """
-    arguments = context.arguments
-    since = arguments.integer("since_index") or 0
-    _check_filter_names(context.state(), arguments)
-    follow = arguments.flag("follow")
-    seen = since
+    _check_filter_names(context.state(), resource, node)
+    since = seen = since_index
     while True:
         state = context.state()
         for entry in state.history:
             if entry.index > since:
-                if _matches_filters(entry, arguments):
+                if entry.at_wall >= since_wall and _concerns(entry, resource, node):
                     await emit(cast("Json", history_document(entry)))
                 seen = entry.index
         if not follow:
@@ -74,30 +74,34 @@ async def stream_events(context: RequestContext, emit: Emit) -> Json:
         await context.backend.changed(since)
 
 
-def _check_filter_names(state: Replicated, arguments: Arguments) -> None:
+def _check_filter_names(
+    state: Replicated, resource: str | None, node: str | None
+) -> None:
     """Refuse a filter name that is in neither the cluster nor its history."""
     names = {each.resource.partition(":")[0] for each in state.history}
-    if arguments.optional_text("resource") not in names:
-        arguments.resource("resource", state)
-    if arguments.optional_text("node") not in {each.node for each in state.history}:
-        arguments.node("node", state)
+    if resource is not None and resource not in names:
+        known_resource(resource, state)
+    if node is not None and node not in {each.node for each in state.history}:
+        known_node(node, state)
 
 
-def _matches_filters(entry: HistoryEntry, arguments: Arguments) -> bool:
-    resource = arguments.optional_text("resource")
-    node = arguments.optional_text("node")
+def _concerns(entry: HistoryEntry, resource: str | None, node: str | None) -> bool:
     of_resource = resource in (None, entry.resource.partition(":")[0])
-    is_late = entry.at_wall >= (arguments.number("since_wall") or 0.0)
-    return is_late and of_resource and node in (None, entry.node)
+    return of_resource and node in (None, entry.node)
 
 
-@methods.stream(
-    "wait",
-    Role.READ,
-    args="resource? node? state? balancer? server? since_index?",
-    result="reached index health problems",
-)
-async def wait(context: RequestContext, emit: Emit) -> Json:
+@methods.add("wait", Role.READ, remote=Remote.SERVED)
+async def wait(
+    context: RequestContext,
+    emit: Emit,
+    *,
+    resource: ResourceName | None = None,
+    node: NodeName | None = None,
+    state_: str = "",
+    balancer: str | None = None,
+    server: str = "",
+    since_index: int | None = None,
+) -> Reached:
     """Wait until the cluster has converged, or a resource or node is in `state`.
 
     Streams history entries meanwhile. The cluster has converged when it has quorum, no
@@ -109,9 +113,17 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
     have no connections. A remote member waits only for its own resources.
     """
     state = context.state()
-    reached = _parse_condition(context, state)
-    since = context.arguments.integer("since_index")
-    since = state.index if since is None else since
+    if resource is not None:
+        reached = _resource_in_state(context, resource, state_)
+    elif node is not None:
+        reached = _node_in_state(node, state_)
+    elif balancer is not None:
+        reached = _drained(balancer, server)
+    elif (remote := context.backend.remote_name()) is not None:
+        reached = _settled_on(context, remote)
+    else:
+        reached = _converged(context)
+    since = state.index if since_index is None else since_index
     while True:
         state = context.state()
         for entry in state.history:
@@ -124,7 +136,7 @@ async def wait(context: RequestContext, emit: Emit) -> Json:
                 "reached": True,
                 "index": state.index,
                 "health": document["health"],
-                "problems": cast("Json", document["problems"]),
+                "problems": document["problems"],
             }
         if state.remotes:
             await asyncio.sleep(PAUSE_PER_REMOTE * len(state.remotes))
@@ -140,20 +152,6 @@ async def _wait_for_change(context: RequestContext, since: int) -> None:
     with suppress(TimeoutError):
         async with asyncio.timeout(min(left, POLL_INTERVAL)):
             await context.backend.changed(since)
-
-
-def _parse_condition(context: RequestContext, state: Replicated) -> Condition:
-    arguments = context.arguments
-    resource = arguments.resource("resource", state)
-    node = arguments.node("node", state)
-    if resource is not None:
-        return _resource_in_state(context, resource, arguments.text("state"))
-    if node is not None:
-        return _node_in_state(node, arguments.text("state"))
-    if arguments.optional_text("balancer") is not None:
-        return _drained(arguments)
-    remote = context.backend.remote_name()
-    return _converged(context) if remote is None else _settled_on(context, remote)
 
 
 def _settled_on(context: RequestContext, node: NodeName) -> Condition:
@@ -174,9 +172,12 @@ def _settled_on(context: RequestContext, node: NodeName) -> Condition:
     return reached
 
 
-def _drained(arguments: Arguments) -> Condition:
+def _drained(balancer: str, server: str) -> Condition:
+    if not (balancer and server):
+        raise usage_error("`balancer` and `server` are both required")
+
     async def reached(state: Replicated) -> bool:
-        return is_drained(drain_target(arguments, state), state)
+        return is_drained(drain_target(balancer, server, state), state)
 
     return reached
 

@@ -1,16 +1,17 @@
 """API methods for fencing: status, device tests, fencing and manual confirmation."""
 
 import asyncio
-from typing import cast
+from functools import partial
 
-from clusterd.api.arguments import Arguments, known_member, known_node
-from clusterd.api.change import Change, change_response, run_change
+from clusterd.api.arguments import Texts, known_member, one_line
+from clusterd.api.change import Author, Change, change_response, run_change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import no_quorum, not_safe, request_error, require_accepted
 from clusterd.api.peers import ask
 from clusterd.api.preconditions import require_quorum_without
-from clusterd.api.protocol import Exit, Json, Request
-from clusterd.api.registry import CHANGE_RESULT, MethodGroup
+from clusterd.api.protocol import Exit
+from clusterd.api.registry import MethodGroup
+from clusterd.api.responses import ChangeAnswer
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.backoff import Backoff
 from clusterd.fencing.configuration import FencingConfig, read_fencing_config
@@ -50,15 +51,15 @@ methods = MethodGroup("Fencing")
 _TWO_NODES = 2
 
 
-@methods.request("fencing", Role.READ, result="FencingDocument")
-async def get_fencing_status(context: RequestContext) -> Json:
+@methods.add("fencing", Role.READ)
+async def get_fencing_status(context: RequestContext) -> FencingDocument:
     """Return the fence devices, the timeouts per node and the fencing history."""
     state = context.state()
     setup = _fencing_setup(context, state)
     registry = DeviceRegistry(setup.configure)
     action = state.configuration.properties.default_fence_action
     now = context.backend.now_wall()
-    document: FencingDocument = {
+    return {
         "enabled": registry.settings.enabled,
         "devices": [_device_document(each, state) for each in registry.devices],
         "targets": [
@@ -75,15 +76,14 @@ async def get_fencing_status(context: RequestContext) -> Json:
         "advice": list(configuration_warnings(registry)),
         "now_wall": now,
     }
-    return cast("Json", document)
 
 
-@methods.request("membership", Role.READ, result="MembershipDocument")
-async def get_membership(context: RequestContext) -> Json:
+@methods.add("membership", Role.READ)
+async def get_membership(context: RequestContext) -> MembershipDocument:
     """Return each member's state and whether it was fenced; cheap enough to poll."""
     state = context.state()
     suspended = suspended_nodes(state)
-    document: MembershipDocument = {
+    return {
         "has_quorum": context.backend.live().has_majority,
         "members": [
             {
@@ -95,28 +95,24 @@ async def get_membership(context: RequestContext) -> Json:
             for each in state.members
         ],
     }
-    return cast("Json", document)
 
 
-@methods.request(
-    "fencing-test", Role.ADMIN, args="node dry_run?", result="FencingTestDocument"
-)
-async def test_devices(context: RequestContext) -> Json:
+@methods.add("fencing-test", Role.ADMIN, witness_may_not="test fence devices")
+async def check_devices(
+    context: RequestContext, *, node: NodeName, dry_run: bool = False
+) -> FencingTestDocument:
     """Run the `status` action of a node's fence devices from every other node.
 
     With `dry_run`, no agent is called.
     """
     state = context.state()
-    node = known_node(context.arguments.text("node"), state)
     registry = DeviceRegistry(_fencing_setup(context, state).configure)
     action = state.configuration.properties.default_fence_action
     view = preview_target(registry, node, action)
     alive = frozenset(
         each.name for each in state.members if each.state is MemberState.ONLINE
     )
-    context.refuse_on_witness("test fence devices")
-    is_dry = context.arguments.flag("dry_run")
-    calls = () if is_dry else check_calls(registry, view, alive, f"test-{node}")
+    calls = () if dry_run else check_calls(registry, view, alive, f"test-{node}")
     results: dict[str, Answer] = {}
 
     async def test(device: ResourceName) -> None:
@@ -127,7 +123,7 @@ async def test_devices(context: RequestContext) -> Json:
 
     tests = asyncio.gather(*(test(each) for each in {e.device for e in calls}))
     await context.await_read(tests, "not every fence device responded")
-    document: FencingTestDocument = {
+    return {
         "target": _target_document(view, state),
         "trials": [
             {
@@ -139,19 +135,24 @@ async def test_devices(context: RequestContext) -> Json:
             for each in check_results(calls, results)
         ],
     }
-    return cast("Json", document)
 
 
-@methods.change("fence", Role.ADMIN, args="node off? message? override?")
-def fence(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("fence", Role.ADMIN)
+def fence(
+    state: Replicated,
+    by: Author,
+    *,
+    node: NodeName,
+    off: bool = False,
+    message: str = "",
+    override: Texts = (),
+) -> Change:
     """Fence a node; with `off`, leave it powered off.
 
     Refused if the cluster would lose quorum, unless `override` lists `quorum`.
     """
-    arguments = Arguments(request.args)
-    node = known_node(arguments.text("node"), state)
     usual = state.configuration.properties.default_fence_action
-    action = FenceAction.OFF if arguments.flag("off") else usual
+    action = FenceAction.OFF if off else usual
     obstacle = _fencing_obstacle(state, node, action)
     if obstacle:
         raise request_error(
@@ -160,15 +161,15 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
             "clusterctl fencing status",
             Exit.NOT_SAFE,
         )
-    if "quorum" not in arguments.texts("override"):
+    if "quorum" not in override:
         require_quorum_without(node, state)
     start = StartFencing(
         target=node,
         action=action,
-        reason=arguments.message() or f"requested by {request.author or 'an operator'}",
-        author=request.author,
+        reason=one_line(message) or f"requested by {by.name or 'an operator'}",
+        author=by.name,
         by_operator=True,
-        wall=now_wall,
+        wall=by.wall,
     )
     return Change(
         commands=(start,), summary=(f"fencing of {node} requested ({action.value})",)
@@ -189,40 +190,37 @@ def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) ->
     return "no other node is online to run the fence agent" if is_alone else ""
 
 
-@methods.request(
-    "confirm-off",
-    Role.ADMIN,
-    args="node dry_run? preview? request_id?",
-    result=CHANGE_RESULT,
-)
-async def confirm_off(context: RequestContext) -> Json:
+@methods.add("confirm-off", Role.ADMIN)
+async def confirm_off(context: RequestContext, *, node: str) -> ChangeAnswer:
     """Confirm manually that a lost node is powered off, allowing recovery.
 
     With two voters this also works without quorum: this node then continues alone.
     """
     live, state = context.backend.live(), context.state()
     if live.has_majority:
-        return await run_change(context, build_confirm_off)
-    member = known_member(context.arguments.text("node"), state)
-    node = member.name
+        return await run_change(
+            context, partial(build_confirm_off, context.request.author, node)
+        )
+    member = known_member(node, state)
     if live.removal or len(live.voters) != _TWO_NODES or node == live.node:
         raise no_quorum(live)
-    if live.reaches(node):
+    if live.reaches(member.name):
         raise not_safe(f"{node} is not off: it is still sending heartbeats")
     release = _release(member, context.request.author, context.backend.now_wall())
-    is_dry, index = context.arguments.flag("dry_run"), state.index
-    if not is_dry:
+    index = state.index
+    if not context.is_dry_run:
         reply = await context.await_change(context.backend.propose(release))
         index = require_accepted(reply).index
     summary = f"{node} is now treated as fenced; {live.node} continues alone"
     change = Change(commands=(release,), summary=(summary,))
-    return change_response(change, index, plan=None, is_dry=is_dry)
+    return change_response(context, change, index, plan=None)
 
 
-def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> Change:
+def build_confirm_off(
+    author: str, node: str, state: Replicated, now_wall: float
+) -> Change:
     """Build the change for `confirm-off` in a cluster that has quorum."""
-    member = known_member(Arguments(request.args).text("node"), state)
-    node = member.name
+    member = known_member(node, state)
     if not is_releasable(state, member, Proof.CONFIRMED):
         if member.state is MemberState.OFFLINE:
             return Change(summary=(f"{node} is already offline and runs no resources",))
@@ -233,7 +231,7 @@ def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> C
             f"to move its resources away: clusterctl standby {node}",
             Exit.NOT_SAFE,
         )
-    release = _release(member, request.author, now_wall)
+    release = _release(member, author, now_wall)
     summary = f"{node} is now treated as fenced; its resources may start on other nodes"
     return Change(commands=(release,), summary=(summary,))
 

@@ -5,9 +5,10 @@ import base64
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import cast
+from functools import partial
+from typing import Literal
 
-from clusterd.api.arguments import Arguments
+from clusterd.api.arguments import DRY_RUN, REQUEST_ID, Texts
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     RequestRefusedError,
@@ -20,9 +21,15 @@ from clusterd.api.file_checks import stamps_by_node
 from clusterd.api.handlers.config import reload_agent_metadata
 from clusterd.api.peers import inspect_files
 from clusterd.api.preview import simulate_commands
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import Exit
 from clusterd.api.registry import MethodGroup
-from clusterd.api.responses import FileChangeDocument, FileDocument, FileNodeDocument
+from clusterd.api.responses import (
+    FileChangeDocument,
+    FileContentDocument,
+    FileDocument,
+    FileNodeDocument,
+    FileStatusDocument,
+)
 from clusterd.model.agent import AgentName
 from clusterd.model.managed_file import (
     FILE_BYTES_MAX,
@@ -49,17 +56,23 @@ RESOURCES_MAX = 32
 _RESPONSE_TIME = 8.0
 """Seconds of a request's timeout that are kept for the work after the wait."""
 _ACCOUNT = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.@$-]{0,63}")
-_CHANGE_ARGS = "dry_run? no_wait? request_id?"
-_CHANGE_RESULT = " ".join(FileChangeDocument.__annotations__)
-
-
-@methods.request(
-    "file-set",
-    Role.ADMIN,
-    args=f"name content? mode? owner? group? resources? {_CHANGE_ARGS}",
-    result=_CHANGE_RESULT,
+_changing = partial(
+    methods.add, witness_may_not="change managed files", options=(DRY_RUN, REQUEST_ID)
 )
-async def set_file(context: RequestContext) -> Json:
+
+
+@_changing("file-set", Role.ADMIN)
+async def set_file(
+    context: RequestContext,
+    *,
+    name: str,
+    content: str | None = None,
+    mode: str | None = None,
+    owner: str | None = None,
+    group: str | None = None,
+    resources: Texts | None = None,
+    no_wait: bool = False,
+) -> FileChangeDocument:
     """Install an agent or a configuration file, and report the outcome on each node.
 
     `name` is an agent name or an absolute path, `content` is Base64, and `mode` is
@@ -67,63 +80,88 @@ async def set_file(context: RequestContext) -> Json:
     that were changed locally. Agents are not linted here. With `no_wait`, `nodes` is
     empty.
     """
-    state, name = _writable_state(context), _name(context.arguments)
-    old = find_file(state, name)
-    version = _version(context, name, None if old is None else old.current)
+    state, name = _writable_state(context), _full_name(name)
+    old, is_agent = find_file(state, name), not name.startswith("/")
+    if old is None and content is None:
+        raise from_refusal(unknown_file(name))
+    new = FileVersion(digest="", size=0, mode=0o755 if is_agent else 0o644)
+    base = new if old is None else old.current
+    data = base.content if content is None else _content(content)
+    given = {"mode": mode, "owner": owner, "group": group, "resources": resources}
+    for key, value in given.items():
+        if is_agent and value is not None:
+            raise usage_error(f"`{key}` cannot be set for an agent")
+    version = replace(
+        base,
+        digest=digest_of(data),
+        size=len(data),
+        content=data,
+        mode=base.mode if mode is None else _mode(mode),
+        owner=base.owner if owner is None else _account("owner", owner),
+        group=base.group if group is None else _account("group", group),
+        resources=base.resources if resources is None else _resources(resources),
+        author=context.request.author,
+        wall=context.backend.now_wall(),
+    )
     is_same = old is not None and old.current.description() == version.description()
     if is_same and context.previous_reply() is None:
         nodes = await _node_reports(context, name, state, state, may_wait=True)
         if all(e["state"] in (FileState.CURRENT.value, "offline") for e in nodes):
             nodes = [{**each, "detail": ""} for each in nodes]
             return _answer(context, name, state, nodes, would_change=False)
-    return await _change(context, name, SetFile(name=name, version=version))
+    command = SetFile(name=name, version=version)
+    return await _change(context, name, command, no_wait=no_wait)
 
 
-@methods.request(
-    "file-rollback", Role.ADMIN, args=f"name {_CHANGE_ARGS}", result=_CHANGE_RESULT
-)
-async def roll_back_file(context: RequestContext) -> Json:
+@_changing("file-rollback", Role.ADMIN)
+async def roll_back_file(
+    context: RequestContext, *, name: str, no_wait: bool = False
+) -> FileChangeDocument:
     """Exchange the current and the previous version of a managed file."""
-    name, wall = _name(context.arguments), context.backend.now_wall()
+    name, wall = _full_name(name), context.backend.now_wall()
     command = RollBackFile(name=name, author=context.request.author, wall=wall)
-    return await _change(context, name, command)
+    return await _change(context, name, command, no_wait=no_wait)
 
 
-@methods.request(
-    "file-remove", Role.ADMIN, args=f"name {_CHANGE_ARGS}", result=_CHANGE_RESULT
-)
-async def remove_file(context: RequestContext) -> Json:
+@_changing("file-remove", Role.ADMIN)
+async def remove_file(
+    context: RequestContext, *, name: str, no_wait: bool = False
+) -> FileChangeDocument:
     """Remove a managed file; each node restores the local file that it replaced.
 
     An agent that a resource uses is refused.
     """
-    name, wall = _name(context.arguments), context.backend.now_wall()
+    name, wall = _full_name(name), context.backend.now_wall()
     command = RemoveFile(name=name, author=context.request.author, wall=wall)
-    return await _change(context, name, command)
+    return await _change(context, name, command, no_wait=no_wait)
 
 
-@methods.request("files", Role.READ, result="files")
-async def list_files(context: RequestContext) -> Json:
+@methods.add("files", Role.READ)
+async def list_files(
+    context: RequestContext,
+) -> dict[Literal["files"], list[FileDocument]]:
     """List the managed files with their digests, without their contents."""
     state = context.state()
     needs = file_needs(state) if state.files else set()
-    return cast("Json", {"files": [_document(each, needs) for each in state.files]})
+    return {"files": [_document(each, needs) for each in state.files]}
 
 
-@methods.request("file-show", Role.READ, args="name", result="file nodes")
-async def show_file(context: RequestContext) -> Json:
+@methods.add("file-show", Role.READ)
+async def show_file(context: RequestContext, *, name: str) -> FileStatusDocument:
     """Describe a managed file, and compare each node's copy with it."""
     state = context.state()
-    file = _known_file(context)
+    file = _known_file(context, name)
     nodes = await _node_reports(context, file.name, state, state, may_wait=False)
-    return cast("Json", {"file": _document(file, file_needs(state)), "nodes": nodes})
+    return {"file": _document(file, file_needs(state)), "nodes": nodes}
 
 
-@methods.request("file-get", Role.ADMIN, args="name previous?", result="content")
-async def get_file(context: RequestContext) -> Json:
+@methods.add("file-get", Role.ADMIN)
+async def get_file(
+    context: RequestContext, *, name: str, previous: bool = False
+) -> FileContentDocument:
     """Return a managed file's current or previous content in Base64."""
-    file = _known_file(context)
-    version = file.previous if context.arguments.flag("previous") else file.current
+    file = _known_file(context, name)
+    version = file.previous if previous else file.current
     if version is None:
         text = f"{file.name} has no previous version"
         raise request_error("E-UNKNOWN-FILE", text, "", Exit.NOT_FOUND)
@@ -132,23 +170,21 @@ async def get_file(context: RequestContext) -> Json:
 
 def _writable_state(context: RequestContext) -> Replicated:
     state = context.state()
-    context.refuse_on_witness("change managed files")
     if state.format < FORMAT_2:
         raise not_finalized()
     return state
 
 
-def _known_file(context: RequestContext) -> ManagedFile:
-    name = _name(context.arguments)
+def _known_file(context: RequestContext, name: str) -> ManagedFile:
+    name = _full_name(name)
     file = find_file(context.state(), name)
     if file is None:
         raise from_refusal(unknown_file(name))
     return file
 
 
-def _name(arguments: Arguments) -> str:
+def _full_name(name: str) -> str:
     """Return a valid path, or the full name of an agent."""
-    name = arguments.text("name")
     if "/" in name or ":" not in name:
         if error := path_error(name):
             hint = "an agent is named PROVIDER:TYPE" * ("/" not in name)
@@ -163,37 +199,7 @@ def _name(arguments: Arguments) -> str:
     return str(agent)
 
 
-def _version(
-    context: RequestContext, name: str, old: FileVersion | None
-) -> FileVersion:
-    arguments, is_agent = context.arguments, not name.startswith("/")
-    content = _content(arguments)
-    if content is None:
-        if old is None:
-            raise from_refusal(unknown_file(name))
-        content = old.content
-    base = old or FileVersion(digest="", size=0, mode=0o755 if is_agent else 0o644)
-    for key in ("mode", "owner", "group", "resources"):
-        if is_agent and arguments.raw(key) is not None:
-            raise usage_error(f"`{key}` cannot be set for an agent")
-    return replace(
-        base,
-        digest=digest_of(content),
-        size=len(content),
-        content=content,
-        mode=_mode(arguments, base.mode),
-        owner=_account(arguments, "owner", base.owner),
-        group=_account(arguments, "group", base.group),
-        resources=_resources(arguments, base.resources),
-        author=context.request.author,
-        wall=context.backend.now_wall(),
-    )
-
-
-def _content(arguments: Arguments) -> bytes | None:
-    text = arguments.optional_text("content")
-    if text is None:
-        return None
+def _content(text: str) -> bytes:
     try:
         content = base64.b64decode(text, validate=True)
     except ValueError:
@@ -204,28 +210,22 @@ def _content(arguments: Arguments) -> bytes | None:
     return content
 
 
-def _mode(arguments: Arguments, default: int) -> int:
-    text = arguments.optional_text("mode")
-    if text is None:
-        return default
+def _mode(text: str) -> int:
     if not re.fullmatch("0?[0-7]{3}", text):
         hint = "use three octal digits, such as 640; setuid and setgid are not allowed"
         raise usage_error(f"invalid mode {text!r}", hint)
     return int(text, 8)
 
 
-def _account(arguments: Arguments, key: str, default: str) -> str:
-    name = arguments.optional_text(key)
+def _account(key: str, name: str) -> str:
     if name and (not _ACCOUNT.fullmatch(name) or name.isdigit()):
         hint = "use a name; each node looks up its own number"
         raise usage_error(f"invalid {key} {name!r}", hint)
-    return default if name is None else name
+    return name
 
 
-def _resources(arguments: Arguments, default: tuple[str, ...]) -> tuple[str, ...]:
-    if arguments.raw("resources") is None:
-        return default
-    names = tuple(sorted({*arguments.texts("resources")}))
+def _resources(given: Texts) -> Texts:
+    names = tuple(sorted({*given}))
     if len(names) > RESOURCES_MAX:
         raise usage_error(f"at most {RESOURCES_MAX} resources can be named")
     for each in names:
@@ -234,17 +234,19 @@ def _resources(arguments: Arguments, default: tuple[str, ...]) -> tuple[str, ...
     return names
 
 
-async def _change(context: RequestContext, name: str, command: Command) -> Json:
+async def _change(
+    context: RequestContext, name: str, command: Command, *, no_wait: bool
+) -> FileChangeDocument:
     before = _writable_state(context)
     if context.previous_reply() is not None:
         return _answer(context, name, before, [], would_change=False)
     simulated = simulate_commands(before, (command,))
-    if context.arguments.flag("dry_run"):
+    if context.is_dry_run:
         simulated = replace(simulated, index=before.index)
         return _answer(context, name, simulated, [], would_change=True)
     await context.commit(command)
     after, nodes = context.state(), []
-    if not context.arguments.flag("no_wait"):
+    if not no_wait:
         nodes = await _node_reports(context, name, before, after, may_wait=True)
     warnings = await _reload_metadata(context, name)
     return _answer(context, name, after, nodes, warnings, would_change=True)
@@ -315,9 +317,9 @@ def _answer(
     warnings: Sequence[str] = (),
     *,
     would_change: bool,
-) -> Json:
-    file, is_dry = find_file(state, name), context.arguments.flag("dry_run")
-    answer: FileChangeDocument = {
+) -> FileChangeDocument:
+    file, is_dry = find_file(state, name), context.is_dry_run
+    return {
         "name": name,
         "digest": None if file is None else file.current.digest,
         "index": state.index,
@@ -327,7 +329,6 @@ def _answer(
         "nodes": nodes,
         "warnings": [*warnings, *_warnings(context.state(), name, file)],
     }
-    return cast("Json", answer)
 
 
 def _warnings(state: Replicated, name: str, file: ManagedFile | None) -> list[str]:

@@ -4,13 +4,14 @@ They query each instance and set the state of its backend servers.
 """
 
 from dataclasses import asdict, replace
+from typing import Any, Literal
 
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import request_error, usage_error
-from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup
+from clusterd.api.responses import ServerStateDocument
 from clusterd.model.membership import MemberState
-from clusterd.model.names import history_name
+from clusterd.model.names import ResourceName, history_name
 from clusterd.model.user import Role
 from clusterd.state.haproxy_reports import Balancer, running_balancers
 from clusterd.state.resource_state import parts_of
@@ -21,33 +22,30 @@ methods = MethodGroup("HAProxy resources with a hand-written haproxy.cfg")
 SERVER_STATES = ("ready", "drain", "maint")
 
 
-@methods.request("balancers", Role.READ, args="resource?", result="balancers")
-async def list_balancers(context: RequestContext) -> Json:
+@methods.add("balancers", Role.READ)
+async def list_balancers(
+    context: RequestContext, *, resource: ResourceName | None = None
+) -> dict[Literal["balancers"], list[dict[str, Any]]]:
     """Return the server states reported by each running load balancer."""
-    found = await _query_balancers(context)
+    found = await _query_balancers(context, resource)
     return {"balancers": [asdict(each) for each in found]}
 
 
-@methods.request(
-    "server-state",
-    Role.OPERATE,
-    args="resource server state",
-    result="server state nodes",
-)
-async def set_server_state(context: RequestContext) -> Json:
+@methods.add("server-state", Role.OPERATE)
+async def set_server_state(
+    context: RequestContext, *, resource: ResourceName, server: str, state: str
+) -> ServerStateDocument:
     """Set a server's state on every instance of a load balancer.
 
     `server` is `BACKEND/SERVER`; `state` is `ready`, `drain` or `maint`.
     """
-    server, state = context.arguments.text("server"), context.arguments.text("state")
-    resource = context.arguments.text("resource")
     backend, _, name = server.partition("/")
     if not (backend and name):
         raise usage_error(f'invalid server name "{server}"', "write BACKEND/SERVER")
     if state not in SERVER_STATES:
         hint = f"use one of: {', '.join(SERVER_STATES)}"
         raise usage_error(f'invalid server state "{state}"', hint)
-    found = await _query_balancers(context, server, state)
+    found = await _query_balancers(context, resource, server, state)
     errors = [f"{each.node}: {each.trouble}" for each in found if each.trouble]
     if errors or not found:
         text = "; ".join(errors) or f"load balancer {resource} is not running"
@@ -57,10 +55,12 @@ async def set_server_state(context: RequestContext) -> Json:
 
 
 async def _query_balancers(
-    context: RequestContext, server: str = "", state: str = ""
+    context: RequestContext,
+    resource: ResourceName | None,
+    server: str = "",
+    state: str = "",
 ) -> tuple[Balancer, ...]:
     known = context.state()
-    resource = context.arguments.resource("resource", known)
     tops = known.configuration.resources if resource is None else ()
     names = [resource] if resource is not None else [each.name for each in tops]
     parts = tuple(part for name in names for part in parts_of(name, known))

@@ -8,12 +8,14 @@ import asyncio
 import secrets
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import cast
+from functools import partial
+from typing import Literal, TypeAlias, cast
 
+from clusterd.api.arguments import Texts
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
-from clusterd.api.change import run_change
+from clusterd.api.change import Author, commit_change
 from clusterd.api.config_checks import cluster_addresses
-from clusterd.api.context import RequestContext
+from clusterd.api.context import RequestContext, refuse_on_witness
 from clusterd.api.drain_targets import known_balancer
 from clusterd.api.errors import (
     RequestRefusedError,
@@ -33,7 +35,7 @@ from clusterd.api.lbaas.fields import Attributes, parse_body
 from clusterd.api.lbaas.kinds import KINDS, Kind
 from clusterd.api.lbaas.lookup import all_trees, find
 from clusterd.api.lbaas.objects import Item, ObjectTree, not_found
-from clusterd.api.lbaas.query import Query
+from clusterd.api.lbaas.query import Page, Query
 from clusterd.api.lbaas.statuses import operating_statuses, provisioning_status
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Json
@@ -48,12 +50,13 @@ from clusterd.model.user import Role
 from clusterd.state.command import SetApiBalancer, SetDrain
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.load_balancers.api_records import split, taken_claims
-from clusterd.state.load_balancers.documents import LoadBalancerDocument
+from clusterd.state.load_balancers.documents import ExportAnswer, LoadBalancerDocument
 from clusterd.state.load_balancers.servers import find_balancer, iter_servers
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal
 
 methods = MethodGroup("Octavia API")
+_octavia = partial(methods.add, web=Web.LOAD_BALANCERS, is_isolated=True)
 
 _STATISTICS = {
     "active_connections": "sessions",
@@ -68,17 +71,14 @@ _CATALOG_KEYS = {
     "provider": ("id", "name", "description"),
 }
 _OPERATING = "operating_status"
+_EDIT = "change load balancers"
+_Object: TypeAlias = dict[Literal["object"], Attributes]
 
 
-@methods.request(
-    "lbaas-list",
-    Role.READ,
-    args="kind parent? query?",
-    result="items previous next",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def list_objects(context: RequestContext) -> Json:
+@_octavia("lbaas-list", Role.READ)
+async def list_objects(
+    context: RequestContext, *, kind: str, parent: str | None = None, query: Texts = ()
+) -> Page:
     """List the Octavia objects of one `kind`, or those of the object `parent`.
 
     The kinds are `loadbalancer`, `listener`, `pool`, `member`, `healthmonitor`,
@@ -86,20 +86,21 @@ async def list_objects(context: RequestContext) -> Json:
     lists Octavia's query parameters as `NAME=VALUE`. `previous` and `next` are markers.
     All methods of this section need quorum.
     """
-    state, arguments = _current_state(context), context.arguments
-    if (name := arguments.text("kind")) in _CATALOG_KEYS:
-        query = Query.parse(_CATALOG_KEYS[name], arguments.texts("query"))
-        return query.page(_catalog(state, name))
-    kind, parent = _kind(context), arguments.optional_text("parent")
-    query = Query.parse(document_keys(kind), arguments.texts("query"))
+    state = _current_state(context)
+    if kind in _CATALOG_KEYS:
+        return Query.parse(_CATALOG_KEYS[kind], query).page(_catalog(state, kind))
+    listed = _kind(kind)
+    parsed = Query.parse(document_keys(listed), query)
     trees: Iterable[ObjectTree] = all_trees(state)
-    if parent is not None and kind.parent:
-        trees = [find(state, KINDS[kind.parent], parent)[0]]
+    if parent is not None and listed.parent:
+        trees = [find(state, KINDS[listed.parent], parent)[0]]
     wanted: list[tuple[ObjectTree, list[Item]]] = []
     for tree in trees:
         view = _view(context, state, tree, None)
-        items = [e for e in tree.items if e.kind is kind and parent in (None, e.parent)]
-        if any(query.matches(view.document(each), _OPERATING) for each in items):
+        items = [
+            e for e in tree.items if e.kind is listed and parent in (None, e.parent)
+        ]
+        if any(parsed.matches(view.document(each), _OPERATING) for each in items):
             wanted.append((tree, items))  # Only these proxies need to be asked.
         await asyncio.sleep(0)  # A witness has no workers.
     lives = await asyncio.gather(*(_live(context, state, tree) for tree, _ in wanted))
@@ -107,60 +108,45 @@ async def list_objects(context: RequestContext) -> Json:
     for (tree, items), live in zip(wanted, lives, strict=True):
         documents += map(_view(context, state, tree, live).document, items)
         await asyncio.sleep(0)
-    return query.page(documents)
+    return parsed.page(documents)
 
 
-@methods.request(
-    "lbaas-show",
-    Role.READ,
-    args="kind id parent? query?",
-    result="object",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def show_object(context: RequestContext) -> Json:
+@_octavia("lbaas-show", Role.READ)
+async def show_object(
+    context: RequestContext,
+    *,
+    kind: str,
+    id_: str,
+    parent: str | None = None,
+    query: Texts = (),
+) -> _Object:
     """Return one Octavia object, if it passes the filters in `query`."""
-    state, arguments = _current_state(context), context.arguments
-    name, wanted = arguments.text("kind"), arguments.text("id")
-    if name in _CATALOG_KEYS:
-        query = Query.parse(_CATALOG_KEYS[name], arguments.texts("query"))
-        documents = [each for each in _catalog(state, name) if each["id"] == wanted]
+    state = _current_state(context)
+    if kind in _CATALOG_KEYS:
+        parsed = Query.parse(_CATALOG_KEYS[kind], query)
+        documents = [each for each in _catalog(state, kind) if each["id"] == id_]
     else:
-        tree, item = _addressed(context, state)
-        query = Query.parse(document_keys(item.kind), arguments.texts("query"))
+        tree, item = find(state, _kind(kind), id_, parent)
+        parsed = Query.parse(document_keys(item.kind), query)
         documents = [(await _live_view(context, state, tree)).document(item)]
-    if not (found := query.page(documents)["items"]):
-        raise not_found(name, wanted)
+    if not (found := parsed.page(documents)["items"]):
+        raise not_found(kind, id_)
     return {"object": found[0]}
 
 
-@methods.request(
-    "lbaas-status",
-    Role.READ,
-    args="kind id",
-    result="object",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def show_status(context: RequestContext) -> Json:
+@_octavia("lbaas-status", Role.READ)
+async def show_status(context: RequestContext, *, kind: str, id_: str) -> _Object:
     """Return the statuses of an Octavia object and of its parts, as a tree."""
     state = _current_state(context)
-    tree, item = _addressed(context, state)
+    tree, item = find(state, _kind(kind), id_)
     return {"object": (await _live_view(context, state, tree)).status(item)}
 
 
-@methods.request(
-    "lbaas-stats",
-    Role.READ,
-    args="kind id",
-    result="object",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def show_statistics(context: RequestContext) -> Json:
+@_octavia("lbaas-stats", Role.READ)
+async def show_statistics(context: RequestContext, *, kind: str, id_: str) -> _Object:
     """Return the traffic of a load balancer or listener since HAProxy's last reload."""
     state = _current_state(context)
-    tree, item = _addressed(context, state)
+    tree, item = find(state, _kind(kind), id_)
     if item.kind not in (kinds.LOAD_BALANCER, kinds.LISTENER):
         raise usage_error("only load balancers and listeners have statistics")
     live = await _live(context, state, tree)
@@ -173,101 +159,83 @@ async def show_statistics(context: RequestContext) -> Json:
         if each["traffic"] and (item is tree.root or each["name"] == item.key)
     ]
     sums = {key: sum(each[own] for each in traffic) for key, own in _STATISTICS.items()}
-    return {"object": cast("Json", sums)}
+    return {"object": sums}
 
 
-@methods.request(
-    "lbaas-create",
-    Role.ADMIN,
-    args="kind body parent?",
-    result="object",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def create_object(context: RequestContext) -> Json:
+@_octavia("lbaas-create", Role.ADMIN, witness_may_not=_EDIT)
+async def create_object(
+    context: RequestContext, *, kind: str, body: Json, parent: str | None = None
+) -> _Object:
     """Create an Octavia object from the attributes in `body`.
 
     A load balancer gets a free address of `load-balancer-api.address-ranges`.
     """
-    kind, body = _kind(context), context.arguments.raw("body")
-    parent = context.arguments.optional_text("parent")
-    edit = await _commit(context, lambda editor: editor.create(kind, body, parent))
+    created = _kind(kind)
+    edit = await _commit(context, lambda editor: editor.create(created, body, parent))
     return await _edited_document(context, edit)
 
 
-@methods.request(
-    "lbaas-update",
-    Role.ADMIN,
-    args="kind id body parent?",
-    result="object",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def update_object(context: RequestContext) -> Json:
+@_octavia("lbaas-update", Role.ADMIN)
+async def update_object(
+    context: RequestContext,
+    *,
+    kind: str,
+    id_: str,
+    body: Json,
+    parent: str | None = None,
+) -> _Object:
     """Change the attributes of an Octavia object that `body` names.
 
     Of a declared load balancer, only a member's `weight` can change: 0 drains it, and
-    its configured weight ends the drain.
+    its configured weight ends the drain. A witness refuses every other change.
     """
-    tree, item = _addressed(context, _current_state(context))
-    body = context.arguments.raw("body")
+    tree, item = find(_current_state(context), _kind(kind), id_, parent)
     if tree.record is None and await _drain_by_weight(context, tree, item, body):
-        return await show_object(context)
+        return await show_object(context, kind=kind, id_=id_, parent=parent)
+    refuse_on_witness(context.backend, _EDIT)
     edit = await _commit(context, lambda e: e.update(item.kind, item.id, body, None))
     return await _edited_document(context, edit)
 
 
-@methods.request(
-    "lbaas-delete",
-    Role.ADMIN,
-    args="kind id parent? cascade?",
-    result="index",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def delete_object(context: RequestContext) -> Json:
+@_octavia("lbaas-delete", Role.ADMIN, witness_may_not=_EDIT)
+async def delete_object(
+    context: RequestContext,
+    *,
+    kind: str,
+    id_: str,
+    parent: str | None = None,
+    cascade: bool = False,
+) -> dict[Literal["index"], int]:
     """Delete an Octavia object; a load balancer with parts needs `cascade`."""
-    _, item = _addressed(context, _current_state(context))
-    cascade = context.arguments.flag("cascade")
+    _, item = find(_current_state(context), _kind(kind), id_, parent)
     await _commit(
         context, lambda e: e.delete(item.kind, item.id, None, cascade=cascade)
     )
     return {"index": context.state().index}
 
 
-@methods.request(
-    "lbaas-set-members",
-    Role.ADMIN,
-    args="id members additive_only?",
-    result="index",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def set_members(context: RequestContext) -> Json:
+@_octavia("lbaas-set-members", Role.ADMIN, witness_may_not=_EDIT)
+async def set_members(
+    context: RequestContext, *, id_: str, members: Json, additive_only: bool = False
+) -> dict[Literal["index"], int]:
     """Replace the members of the pool `id` in one commit, or only add and update."""
-    arguments = context.arguments
-    pool, members = arguments.text("id"), arguments.raw("members")
-    additive = arguments.flag("additive_only")
-    await _commit(context, lambda e: e.set_members(pool, members, is_additive=additive))
+    await _commit(
+        context, lambda e: e.set_members(id_, members, is_additive=additive_only)
+    )
     return {"index": context.state().index}
 
 
-@methods.request(
-    "lbaas-failover",
-    Role.OPERATE,
-    args="id",
-    result="index",
-    web=Web.LOAD_BALANCERS,
-    is_isolated=True,
-)
-async def fail_over(context: RequestContext) -> Json:
+@_octavia("lbaas-failover", Role.OPERATE)
+async def fail_over(
+    context: RequestContext, *, id_: str
+) -> dict[Literal["index"], int]:
     """Move the address of the Octavia load balancer `id` to another node.
 
     A token for load balancers only cannot move an address that is a resource of its
     own, because other services move with it.
     """
     state = _current_state(context)
-    tree, _ = find(state, kinds.LOAD_BALANCER, context.arguments.text("id"))
+    tree, _ = find(state, kinds.LOAD_BALANCER, id_)
     found = find_balancer(state, tree.name)
     top = found and state.configuration.top_of(found[0].addresses[0].resource)
     if top is None:
@@ -278,31 +246,28 @@ async def fail_over(context: RequestContext) -> Json:
             f" of {tree.name} belongs to resource {top.name}",
             f"clusterctl move {top.name}",
         )
-    args = {"resource": top.name, "message": "failover requested through the API"}
-    await run_change(
-        replace(context, request=replace(context.request, args=args)), move
-    )
+    by = Author(context.request.author, context.backend.now_wall())
+    message = "failover requested through the API"
+    change = move(state, by, resource=top.name, message=message)
+    plain = replace(context, request=replace(context.request, args={}))
+    await commit_change(plain, state, change)
     return {"index": context.state().index}
 
 
-@methods.request(
-    "lb-export",
-    PARAMETER_ROLE,
-    args="balancer",
-    result="name owner text",
-    is_isolated=True,
-)
-async def export_load_balancer(context: RequestContext) -> Json:
+@methods.add("lb-export", PARAMETER_ROLE, is_isolated=True)
+async def export_load_balancer(
+    context: RequestContext, *, balancer: str
+) -> ExportAnswer:
     """Return a load balancer as YAML; `balancer` is its name or its Octavia id.
 
     `owner` is `api` or `file`.
     """
-    state, wanted = context.state(), context.arguments.text("balancer")
-    tree = next((e for e in all_trees(state) if wanted in (e.name, e.root.id)), None)
-    balancer = known_balancer(tree.name if tree else wanted, state)
-    entry = (balancer.name, balancer_tree(state.configuration, balancer))
+    state = context.state()
+    tree = next((e for e in all_trees(state) if balancer in (e.name, e.root.id)), None)
+    found = known_balancer(tree.name if tree else balancer, state)
+    entry = (found.name, balancer_tree(state.configuration, found))
     return {
-        "name": balancer.name,
+        "name": found.name,
         "owner": "api" if tree and tree.record else "file",
         "text": emit(Block(((SECTION, Block((entry,))),))),
     }
@@ -315,16 +280,11 @@ def _current_state(context: RequestContext) -> Replicated:
     return state
 
 
-def _kind(context: RequestContext) -> Kind:
-    kind = KINDS.get(context.arguments.text("kind"))
+def _kind(name: str) -> Kind:
+    kind = KINDS.get(name)
     if kind is None:
         raise usage_error(f"`kind` must be one of {', '.join(KINDS)}")
     return kind
-
-
-def _addressed(context: RequestContext, state: Replicated) -> tuple[ObjectTree, Item]:
-    parent = context.arguments.optional_text("parent")
-    return find(state, _kind(context), context.arguments.text("id"), parent)
 
 
 def _catalog(state: Replicated, kind: str) -> Sequence[Attributes]:
@@ -368,7 +328,7 @@ def _view(
     )
 
 
-async def _edited_document(context: RequestContext, edit: Edit) -> Json:
+async def _edited_document(context: RequestContext, edit: Edit) -> _Object:
     view = await _live_view(context, context.state(), edit.tree)
     return {"object": view.document(edit.tree.by_id[edit.item.id])}
 
@@ -406,7 +366,6 @@ async def _drain_by_weight(
 async def _commit(context: RequestContext, change: Callable[[Editor], Edit]) -> Edit:
     """Apply `change` to the latest state and commit it, again after each conflict."""
     backend = context.backend
-    context.refuse_on_witness("change load balancers")
     if context.state().format < FORMAT_2:
         raise not_finalized()
     await context.lock_edits()

@@ -7,18 +7,17 @@ import asyncio
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import cast
+from typing import Literal
 
-from clusterd.api.arguments import Arguments
+from clusterd.api.arguments import one_line
 from clusterd.api.authorization import PARAMETER_ROLE
-from clusterd.api.change import Change
+from clusterd.api.change import Author, Change
 from clusterd.api.context import RequestContext
 from clusterd.api.drain_targets import DrainTarget, drain_target, known_balancer
 from clusterd.api.errors import request_error
 from clusterd.api.load_balancer_view import balancer_document, summary_of
 from clusterd.api.peers import proxy_statistics
 from clusterd.api.preview import simulate_commands
-from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import MethodGroup, Web
 from clusterd.balancing.haproxy_config import render
 from clusterd.balancing.site import PEER_FILE
@@ -27,7 +26,11 @@ from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.state.command import SetDrain
 from clusterd.state.haproxy_reports import ProxyStatistics
-from clusterd.state.load_balancers.documents import LoadBalancerDocument
+from clusterd.state.load_balancers.documents import (
+    LoadBalancerDocument,
+    LoadBalancerSummary,
+    ProxyConfigurationAnswer,
+)
 from clusterd.state.load_balancers.followed import address_holder, proxy_nodes
 from clusterd.state.load_balancers.servers import can_serve, iter_servers, proxy_spec
 from clusterd.state.replicated import Replicated
@@ -39,36 +42,29 @@ TIME_SHARE = 0.6
 _LISTED_MAX = 6
 
 
-@methods.request("lb-list", Role.READ, result="load_balancers", web=Web.LOAD_BALANCERS)
-async def list_load_balancers(context: RequestContext) -> Json:
+@methods.add("lb-list", Role.READ, web=Web.LOAD_BALANCERS)
+async def list_load_balancers(
+    context: RequestContext,
+) -> dict[Literal["load_balancers"], list[LoadBalancerSummary]]:
     """Summarize each declared load balancer, as the holder of its address sees it."""
     state = context.state()
-
-    async def summarize(balancer: LoadBalancer) -> Json:
-        document = await describe_from_holder(context, state, balancer)
-        return cast("Json", summary_of(document))
-
-    found = await asyncio.gather(*map(summarize, state.configuration.load_balancers))
-    return {"load_balancers": list(found)}
+    balancers = state.configuration.load_balancers
+    asking = (describe_from_holder(context, state, each) for each in balancers)
+    return {"load_balancers": [*map(summary_of, await asyncio.gather(*asking))]}
 
 
-@methods.request(
-    "lb-show",
-    Role.READ,
-    args="balancer offline?",
-    result="LoadBalancerDocument",
-    web=Web.LOAD_BALANCERS,
-)
-async def show_load_balancer(context: RequestContext) -> Json:
+@methods.add("lb-show", Role.READ, web=Web.LOAD_BALANCERS)
+async def show_load_balancer(
+    context: RequestContext, *, balancer: str, offline: bool = False
+) -> LoadBalancerDocument:
     """Return a load balancer's listeners, pools and members, with health and traffic.
 
     With `offline`, the proxies are not asked. Raw lines and routes are not included.
     """
     state = context.state()
-    balancer = known_balancer(context.arguments.text("balancer"), state)
-    nodes = proxy_nodes(state, balancer, state.balancers[balancer.name])
-    asked = [] if context.arguments.flag("offline") else nodes
-    return cast("Json", await _describe(context, state, balancer, asked))
+    found = known_balancer(balancer, state)
+    nodes = proxy_nodes(state, found, state.balancers[found.name])
+    return await _describe(context, state, found, [] if offline else nodes)
 
 
 async def describe_from_holder(
@@ -101,45 +97,40 @@ async def _describe(
     return balancer_document(state, balancer, found, has_quorum=has_quorum)
 
 
-@methods.request(
-    "lb-render",
-    PARAMETER_ROLE,
-    args="balancer node?",
-    result="name node version text",
-    is_isolated=True,
-)
-async def render_load_balancer(context: RequestContext) -> Json:
+@methods.add("lb-render", PARAMETER_ROLE, is_isolated=True)
+async def render_load_balancer(
+    context: RequestContext, *, balancer: str, node: NodeName | None = None
+) -> ProxyConfigurationAnswer:
     """Return a load balancer's HAProxy configuration, by default that of its holder.
 
     File names are placeholders, and keys are left out. Like `config-show`, it contains
     the raw lines.
     """
     state = context.state()
-    balancer = known_balancer(context.arguments.text("balancer"), state)
-    known = state.balancers[balancer.name]
+    found = known_balancer(balancer, state)
+    known = state.balancers[found.name]
     node = (
-        context.arguments.node("node", state)
-        or address_holder(state, balancer, known)
+        node
+        or address_holder(state, found, known)
         or next((each.name for each in state.hosts), context.backend.live().node)
     )
-    spec = proxy_spec(state, balancer.name, node)
+    spec = proxy_spec(state, found.name, node)
     assert spec is not None, "the load balancer is configured"
     text = render(replace(spec, peer_certificate=PEER_FILE)).text()
-    return {"name": balancer.name, "node": node, "version": known.version, "text": text}
+    return {"name": found.name, "node": node, "version": known.version, "text": text}
 
 
-@methods.change(
-    "lb-drain", Role.OPERATE, args="balancer server message?", web=Web.LOAD_BALANCERS
-)
-def drain(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("lb-drain", Role.OPERATE, web=Web.LOAD_BALANCERS)
+def drain(
+    state: Replicated, by: Author, *, balancer: str, server: str, message: str = ""
+) -> Change:
     """Send no new traffic to some members until `lb-enable`, across reloads.
 
     `server` is `[POOL/]NAME`. NAME is a server (`n1:8080`, `192.0.2.21:8080`), a
     followed resource, or a node or IP address for all of its ports. `wait` with
     `balancer` and `server` returns when their connections have ended.
     """
-    arguments = Arguments(request.args)
-    target = drain_target(arguments, state)
+    target = drain_target(balancer, server, state)
     name = target.balancer.name
     held = {(each.pool, each.target) for each in state.balancers[name].drains}
     wanted = {
@@ -153,12 +144,12 @@ def drain(request: Request, state: Replicated, now_wall: float) -> Change:
         SetDrain(
             balancer=name,
             pool=pool,
-            target=server,
-            author=request.author,
-            message=arguments.message(),
-            wall=now_wall,
+            target=member,
+            author=by.name,
+            message=one_line(message),
+            wall=by.wall,
         )
-        for pool, server in new
+        for pool, member in new
     )
     warnings = _emptied_pools(target, simulate_commands(state, commands))
     return Change(
@@ -175,40 +166,39 @@ def _emptied_pools(target: DrainTarget, state: Replicated) -> Iterator[str]:
             yield f"warning: pool {pool.name} has no member left; clients will fail"
 
 
-@methods.change(
-    "lb-enable", Role.OPERATE, args="balancer server message?", web=Web.LOAD_BALANCERS
-)
-def enable(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("lb-enable", Role.OPERATE, web=Web.LOAD_BALANCERS)
+def enable(
+    state: Replicated, by: Author, *, balancer: str, server: str, message: str = ""
+) -> Change:
     """End the drains of the members that `server` names, as in `lb-drain`."""
-    arguments = Arguments(request.args)
-    target = drain_target(arguments, state)
+    target = drain_target(balancer, server, state)
     name = target.balancer.name
     held = {(each.pool, each.target) for each in state.balancers[name].drains}
     ended: dict[tuple[str, str], None] = {}
-    for pool, server in target.servers:
-        resource = server.member.resource or ""
+    for pool, found in target.servers:
+        resource = found.member.resource or ""
         if (pool, resource) in held and not target.is_resource:
             text = (
-                f"{pool}/{server.name} cannot be enabled alone: all instances of"
+                f"{pool}/{found.name} cannot be enabled alone: all instances of"
                 f" {resource} are drained"
             )
             hint = f"clusterctl lb enable {name} {pool}/{resource}"
             raise request_error("E-NO-HOLD", text, hint)
-        keys = ((pool, resource), (pool, server.name))
+        keys = ((pool, resource), (pool, found.name))
         ended |= dict.fromkeys(each for each in keys if each in held)
     if not ended:
-        return Change(summary=(f"{name}: {arguments.text('server')} is not drained",))
+        return Change(summary=(f"{name}: {server} is not drained",))
     commands = tuple(
         SetDrain(
             balancer=name,
             pool=pool,
-            target=server,
+            target=member,
             is_drained=False,
-            author=request.author,
-            message=arguments.message(),
-            wall=now_wall,
+            author=by.name,
+            message=one_line(message),
+            wall=by.wall,
         )
-        for pool, server in ended
+        for pool, member in ended
     )
     return Change(commands=commands, summary=(f"{name}: enable {_listed([*ended])}",))
 

@@ -2,9 +2,18 @@
 
 from collections.abc import Collection, Iterator
 from dataclasses import asdict
+from typing import Any, Literal, TypedDict
 
-from clusterd.api.arguments import Arguments, known_member, known_node
-from clusterd.api.change import Change, commit_change
+from clusterd.api.arguments import (
+    AnyText,
+    Deferred,
+    Nodes,
+    Texts,
+    expiry,
+    known_member,
+    one_line,
+)
+from clusterd.api.change import Author, Change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     from_refusal,
@@ -14,10 +23,10 @@ from clusterd.api.errors import (
     usage_error,
 )
 from clusterd.api.preconditions import require_other_eligible_node
-from clusterd.api.protocol import Json, Request
-from clusterd.api.registry import CHANGE_RESULT, MethodGroup, Web
+from clusterd.api.protocol import Json
+from clusterd.api.registry import MethodGroup, Remote, Web
 from clusterd.model.membership import MemberState
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Group, Primitive
 from clusterd.model.status import Hold, HoldKind
 from clusterd.model.user import Role
@@ -40,10 +49,15 @@ from clusterd.views.resources import resource_document
 methods = MethodGroup("Nodes")
 
 
-@methods.request(
-    "members", Role.READ, result="node has_quorum coordinator members", web=Web.CLUSTER
-)
-async def list_members(context: RequestContext) -> Json:
+class _Members(TypedDict):
+    node: str
+    has_quorum: bool
+    coordinator: str | None
+    members: list[dict[str, Json]]
+
+
+@methods.add("members", Role.READ, web=Web.CLUSTER, remote=Remote.SERVED)
+async def list_members(context: RequestContext) -> _Members:
     """List the members with their states and node IDs, as `crm_node` needs them."""
     state = context.state()
     live = context.backend.live()
@@ -63,47 +77,51 @@ async def list_members(context: RequestContext) -> Json:
     }
 
 
-@methods.request("links", Role.READ, result="links", web=Web.CLUSTER)
-async def list_links(context: RequestContext) -> Json:
+@methods.add("links", Role.READ, web=Web.CLUSTER, remote=Remote.SERVED)
+async def list_links(
+    context: RequestContext,
+) -> dict[Literal["links"], list[dict[str, Any]]]:
     """List the links from this node to its peers, with latency and packet loss."""
     context.state()
     return {"links": [asdict(each) for each in context.backend.live().links]}
 
 
-@methods.change(
-    "standby",
-    Role.OPERATE,
-    args="nodes message? until_wall? until_reboot? override?",
-    web=Web.CLUSTER,
-)
-def standby(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("standby", Role.OPERATE, web=Web.CLUSTER, remote=Remote.OWN_NODE)
+def standby(
+    state: Replicated,
+    by: Author,
+    *,
+    nodes: Nodes,
+    message: str = "",
+    until_wall: float | None = None,
+    until_reboot: bool = False,
+    override: Texts = (),
+) -> Change:
     """Put nodes in standby, which moves their resources away.
 
     Refused if a resource would have no eligible node, unless `override` lists
     `last-home`.
     """
-    arguments = Arguments(request.args)
-    nodes = _requested_nodes(arguments, state)
     held = {h.node for h in state.status.holds if h.kind is HoldKind.STANDBY}
     pending = [each for each in nodes if each not in held]
-    if "last-home" not in arguments.texts("override"):
+    if "last-home" not in override:
         require_other_eligible_node(frozenset(pending), state)
     commands = [
         SetHold(
             hold=Hold(
                 kind=HoldKind.STANDBY,
                 node=node,
-                author=request.author,
-                message=arguments.message(),
-                since_wall=now_wall,
-                until_wall=arguments.expiry(now_wall),
-                until_reboot=arguments.flag("until_reboot"),
+                author=by.name,
+                message=one_line(message),
+                since_wall=by.wall,
+                until_wall=expiry(until_wall, by.wall),
+                until_reboot=until_reboot,
             )
         )
         for node in pending
     ]
-    if arguments.flag("until_reboot") and state.configuration.properties.shutdown_lock:
-        commands += _shutdown_lock_holds(pending, state, request.author, now_wall)
+    if until_reboot and state.configuration.properties.shutdown_lock:
+        commands += _shutdown_lock_holds(pending, state, by)
     summary = [
         f"{node} goes to standby"
         if node in pending
@@ -114,7 +132,7 @@ def standby(request: Request, state: Replicated, now_wall: float) -> Change:
 
 
 def _shutdown_lock_holds(
-    nodes: Collection[NodeName], state: Replicated, author: str, now_wall: float
+    nodes: Collection[NodeName], state: Replicated, by: Author
 ) -> Iterator[SetHold]:
     """Yield a shutdown lock for each resource that runs on just one of `nodes`.
 
@@ -134,20 +152,20 @@ def _shutdown_lock_holds(
                     kind=HoldKind.WAIT,
                     node=NodeName(where[0]),
                     resource=top.name,
-                    author=author,
+                    author=by.name,
                     message="shutdown-lock",
-                    since_wall=now_wall,
-                    until_wall=now_wall + limit if limit else None,
+                    since_wall=by.wall,
+                    until_wall=by.wall + limit if limit else None,
                 )
             )
 
 
-@methods.change("online", Role.OPERATE, args="nodes", web=Web.CLUSTER)
-def online(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("online", Role.OPERATE, web=Web.CLUSTER, remote=Remote.OWN_NODE)
+def online(state: Replicated, by: Author, *, nodes: Nodes) -> Change:
     """Take nodes out of standby and maintenance."""
     commands: list[Command] = []
     summary: list[str] = []
-    for node in _requested_nodes(Arguments(request.args), state):
+    for node in nodes:
         held = [h for h in state.status.holds if h.node == node and not h.resource]
         if held:
             # A remote member may end only its standby, and must name it.
@@ -155,9 +173,7 @@ def online(request: Request, state: Replicated, now_wall: float) -> Change:
                 each.name == node for each in state.remotes
             )
             kind = HoldKind.STANDBY if is_own else None
-            clear = ClearHold(
-                kind=kind, node=node, author=request.author, wall=now_wall
-            )
+            clear = ClearHold(kind=kind, node=node, author=by.name, wall=by.wall)
             commands.append(clear)
             words = " and ".join(sorted(each.kind.value for each in held))
             summary.append(f"{words} of {node} ends")
@@ -173,14 +189,18 @@ def online(request: Request, state: Replicated, now_wall: float) -> Change:
     return Change(commands=tuple(commands), summary=tuple(summary))
 
 
-@methods.change(
-    "maintenance", Role.OPERATE, args="on? node? resource? message? until_wall?"
-)
-def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("maintenance", Role.OPERATE)
+def maintenance(
+    state: Replicated,
+    by: Author,
+    *,
+    on: bool = True,
+    node: NodeName | None = None,
+    resource: ResourceName | None = None,
+    message: Deferred[str],
+    until_wall: Deferred[float],
+) -> Change:
     """Turn maintenance mode on or off for a node, a resource or the cluster."""
-    arguments = Arguments(request.args)
-    node = arguments.node("node", state)
-    resource = arguments.resource("resource", state)
     if node is not None and resource is not None:
         raise usage_error(
             "specify either a node or a resource for maintenance, not both"
@@ -188,15 +208,15 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
     where = node or resource or "the whole cluster"
     key = (HoldKind.MAINTENANCE, node, resource)
     is_held = any((h.kind, h.node, h.resource) == key for h in state.status.holds)
-    if not arguments.flag("on", default=True):
+    if not on:
         if not is_held:
             return Change(summary=(f"{where} is not in maintenance",))
         clear = ClearHold(
             kind=HoldKind.MAINTENANCE,
             node=node,
             resource=resource,
-            author=request.author,
-            wall=now_wall,
+            author=by.name,
+            wall=by.wall,
         )
         return Change(commands=(clear,), summary=(f"maintenance of {where} ends",))
     if is_held:
@@ -205,10 +225,10 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
         kind=HoldKind.MAINTENANCE,
         node=node,
         resource=resource,
-        author=request.author,
-        message=arguments.message(),
-        since_wall=now_wall,
-        until_wall=arguments.expiry(now_wall),
+        author=by.name,
+        message=one_line(message() or ""),
+        since_wall=by.wall,
+        until_wall=expiry(until_wall(), by.wall),
     )
     words = (
         f"{where} is in maintenance: its resources are not started, stopped or"
@@ -217,76 +237,53 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
     return Change(commands=(SetHold(hold=hold),), summary=(words,))
 
 
-def _requested_nodes(arguments: Arguments, state: Replicated) -> tuple[NodeName, ...]:
-    names = arguments.texts("nodes")
-    if not names:
-        raise usage_error("`nodes` is missing")
-    return tuple(dict.fromkeys(known_node(each, state) for each in names))
-
-
-@methods.change("node-remove", Role.ADMIN, args="node override?")
-def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("node-remove", Role.ADMIN)
+def remove_node(
+    state: Replicated, by: Author, *, node: NodeName, override: Deferred[Texts]
+) -> Change:
     """Remove a permanently failed node from the cluster.
 
     Refused with `E-NOT-SAFE` while the node is online or lost. If `override` lists
     `online`, an online remote member is removed unless it may run exclusive resources.
     """
-    member = known_member(Arguments(request.args).text("node"), state)
-    node = member.name
-    is_forced = member.is_remote and "online" in Arguments(request.args).texts(
-        "override"
-    )
+    member = known_member(node, state)
+    is_forced = member.is_remote and "online" in (override() or ())
     if member.state is MemberState.ONLINE and not is_forced:
         text = f"{node} is online and may still be running resources"
         hint = f"to remove a running node, run on {node}: clusterctl cluster leave"
         if member.is_remote:
             hint += "; if it is compromised, pass --override online"
         raise not_safe(text, hint)
-    command = RemoveMember(node=node, author=request.author, wall=now_wall)
+    command = RemoveMember(node=node, author=by.name, wall=by.wall)
     words = f"{node} is no longer a member; it must join again to return"
     return Change(commands=(command,), summary=(words,))
 
 
-@methods.change("vote", Role.ADMIN, args="node on?")
-def set_vote(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("vote", Role.ADMIN)
+def set_vote(
+    state: Replicated, by: Author, *, node: NodeName, on: bool = True
+) -> Change:
     """Make a member a voter, or with `on` false a non-voter."""
-    member = known_member(Arguments(request.args).text("node"), state)
-    wanted = Arguments(request.args).flag("on", default=True)
-    word = "a vote" if wanted else "no vote"
-    if member.has_vote is wanted:
-        return Change(summary=(f"{member.name} already has {word}",))
+    word = "a vote" if on else "no vote"
+    if known_member(node, state).has_vote is on:
+        return Change(summary=(f"{node} already has {word}",))
     if state.format < FORMAT_1:
         raise not_finalized()
-    change = SetVote(
-        node=member.name, has_vote=wanted, author=request.author, wall=now_wall
-    )
-    return Change(commands=(change,), summary=(f"{member.name} has {word}",))
+    change = SetVote(node=node, has_vote=on, author=by.name, wall=by.wall)
+    return Change(commands=(change,), summary=(f"{node} has {word}",))
 
 
-@methods.request(
-    "node-link",
-    Role.ADMIN,
-    args="node add? remove? dry_run? preview?",
-    result=CHANGE_RESULT,
-)
-async def change_links(context: RequestContext) -> Json:
+@methods.add("node-link", Role.ADMIN)
+def change_links(
+    state: Replicated, by: Author, *, node: AnyText, add: Texts = (), remove: Texts = ()
+) -> Change:
     """Add or remove cluster addresses of a node; at least one must remain."""
-    state = context.state()
-    wanted = _build_link_change(context.request, state, context.backend.now_wall())
-    return await commit_change(context, state, wanted)
-
-
-def _build_link_change(request: Request, state: Replicated, now_wall: float) -> Change:
-    arguments = Arguments(request.args)
-    node = arguments.node("node", state)
-    member = state.member(node) if node is not None else None
-    if member is None:
-        raise usage_error("`node` is missing")
+    member = known_member(node, state)
     if member.is_remote:
         raise from_refusal(has_no_links(member))
     known = links_of(member.address)
-    added = [_parse_link(each) for each in arguments.texts("add")]
-    removed = [_parse_link(each) for each in arguments.texts("remove")]
+    added = [_parse_link(each) for each in add]
+    removed = [_parse_link(each) for each in remove]
     unknown = next((each for each in removed if each not in known), None)
     if unknown is not None:
         raise usage_error(
@@ -301,9 +298,7 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
     if tuple(wanted) == known:
         return Change(summary=(f"{member.name} already uses {member.address}",))
     address = ",".join(wanted)
-    change = SetAddress(
-        node=member.name, address=address, author=request.author, wall=now_wall
-    )
+    change = SetAddress(node=member.name, address=address, author=by.name, wall=by.wall)
     return Change(commands=(change,), summary=(f"{member.name} now uses {address}",))
 
 

@@ -3,12 +3,20 @@
 import asyncio
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import cast
+from dataclasses import replace
+from typing import Literal
 
-from clusterd.api.arguments import Arguments, known_member, known_node, known_resource
+from clusterd.api.arguments import (
+    AnyText,
+    Deferred,
+    expiry,
+    known_member,
+    known_node,
+    known_resource,
+    one_line,
+)
 from clusterd.api.authorization import PARAMETER_ROLE, require_role
-from clusterd.api.cancellation import failure_may_fence
-from clusterd.api.change import Change
+from clusterd.api.change import Author, Change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     RequestRefusedError,
@@ -17,13 +25,16 @@ from clusterd.api.errors import (
     usage_error,
 )
 from clusterd.api.peers import ask
-from clusterd.api.protocol import Json, Request
-from clusterd.api.registry import MethodGroup, Web
-from clusterd.api.resource_settings import effective_settings
+from clusterd.api.protocol import Json
+from clusterd.api.registry import MethodGroup, Remote, Web
+from clusterd.api.resource_settings import Settings, effective_settings
+from clusterd.api.responses import CancelDocument
 from clusterd.model.agent import AgentMetadata
+from clusterd.model.backoff import configured_on_fail
+from clusterd.model.configuration import Configuration
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.resource import Clone
+from clusterd.model.resource import Clone, OnFail
 from clusterd.model.result import NOTICED, ExitCode, OperationResult
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.user import Role
@@ -37,6 +48,7 @@ from clusterd.state.command import (
     SetHold,
     StartMove,
 )
+from clusterd.state.documents import RelationDocument
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.removed import removed_histories
@@ -56,20 +68,17 @@ _CLEARED_KINDS = {
     HoldKind.PIN: {HoldKind.PIN, HoldKind.WAIT},
 }
 """The holds that `unban` and `unpin` clear; a shutdown lock (WAIT) is a kind of pin."""
+_STOP_WITHOUT_FENCING = (OnFail.BLOCK, OnFail.IGNORE)
 
 
-@methods.request(
-    "settings", PARAMETER_ROLE, args="resource", result="params meta utilization"
-)
-async def get_settings(context: RequestContext) -> Json:
+@methods.add("settings", PARAMETER_ROLE, remote=Remote.SERVED)
+async def get_settings(context: RequestContext, *, resource: ResourceName) -> Settings:
     """Return the effective settings of a resource, including inherited values."""
-    state = context.state()
-    name = known_resource(context.arguments.text("resource"), state)
-    return cast("Json", effective_settings(name, context.view(state)))
+    return effective_settings(resource, context.view(context.state()))
 
 
-@methods.request("agents", Role.READ, result="agents")
-async def list_agents(context: RequestContext) -> Json:
+@methods.add("agents", Role.READ)
+async def list_agents(context: RequestContext) -> dict[Literal["agents"], list[Json]]:
     """Return the metadata of the agents installed on this node."""
     found = await context.await_read(
         context.backend.agents(),
@@ -110,50 +119,55 @@ def _agent_document(metadata: AgentMetadata) -> Json:
     }
 
 
-@methods.request("relations", Role.READ, result="relations", web=Web.CLUSTER)
-async def list_relations(context: RequestContext) -> Json:
+@methods.add("relations", Role.READ, web=Web.CLUSTER)
+async def list_relations(
+    context: RequestContext,
+) -> dict[Literal["relations"], list[RelationDocument]]:
     """List the orders and colocations between top-level resources.
 
     Tags and resource sets are expanded into pairs, at most 5,000.
     """
-    found = relation_documents(context.state().configuration)
-    return cast("Json", {"relations": found})
+    return {"relations": relation_documents(context.state().configuration)}
 
 
-@methods.change("move", Role.OPERATE, args="resource node? message?", web=Web.CLUSTER)
-def move(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("move", Role.OPERATE, web=Web.CLUSTER)
+def move(
+    state: Replicated,
+    by: Author,
+    *,
+    resource: AnyText,
+    node: str | None = None,
+    message: str = "",
+) -> Change:
     """Move a resource, or the promoted role of a clone, without leaving a constraint.
 
     Refused with `E-NOT-STAY` if the scheduler would move it back.
     """
-    arguments = Arguments(request.args)
-    name = arguments.resource("resource", state)
-    if name is None:
-        raise usage_error("`resource` is missing")
-    resource = state.configuration.top_of(name)
-    assert resource is not None, "known_resource found it"
-    if isinstance(resource, Clone):
-        named = (each for each in resource.copies if each.name == name)
-        resource = next(named, resource)
-    if isinstance(resource, Clone) and resource.promotable:
-        return _move_promoted_role(request, resource, state, now_wall)
-    if isinstance(resource, Clone):
+    name = known_resource(resource, state)
+    target = None if node is None else known_node(node, state)
+    top = state.configuration.top_of(name)
+    assert top is not None, "known_resource found it"
+    if isinstance(top, Clone):
+        top = next((each for each in top.copies if each.name == name), top)
+    if isinstance(top, Clone) and top.promotable:
+        return _move_promoted_role(state, by, top, target, message)
+    if isinstance(top, Clone):
         raise _not_movable(
             f"{name} is a clone: it runs on every eligible node and cannot be moved",
             "to move all resources off a node: clusterctl standby NODE",
         )
-    if resource.name != name:
+    if top.name != name:
         raise _not_movable(
-            f"{name} is a member of group {resource.name} and moves only with it",
-            f"clusterctl move {resource.name}",
+            f"{name} is a member of group {top.name} and moves only with it",
+            f"clusterctl move {top.name}",
         )
-    document = resource_document(resource, state)
+    document = resource_document(top, state)
     if not document["nodes"]:
         raise _not_movable(
             f"{name} is {document['state']} and cannot be moved",
             f"clusterctl explain {name}",
         )
-    source, target = NodeName(document["nodes"][0]), arguments.node("node", state)
+    source = NodeName(document["nodes"][0])
     if target is not None and document["nodes"] == [target]:
         return Change(summary=(f"{name} is already on {target}",))
     if target is not None:
@@ -164,9 +178,9 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
             resource=name,
             node=target,
             source=source,
-            author=request.author,
-            message=arguments.message(),
-            since_wall=now_wall,
+            author=by.name,
+            message=one_line(message),
+            since_wall=by.wall,
         )
     )
     summary = f"{name}  {source} → {target or 'elsewhere'}"
@@ -174,10 +188,9 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
 
 
 def _move_promoted_role(
-    request: Request, clone: Clone, state: Replicated, now_wall: float
+    state: Replicated, by: Author, clone: Clone, target: NodeName | None, message: str
 ) -> Change:
-    arguments = Arguments(request.args)
-    promoted, target = promoted_nodes(clone, state), arguments.node("node", state)
+    promoted = promoted_nodes(clone, state)
     if target in promoted:
         return Change(summary=(f"{clone.name} is already promoted on {target}",))
     if len(promoted) != 1:
@@ -194,9 +207,9 @@ def _move_promoted_role(
         node=target,
         source=promoted[0],
         is_promotion=True,
-        author=request.author,
-        message=arguments.message(),
-        since_wall=now_wall,
+        author=by.name,
+        message=one_line(message),
+        since_wall=by.wall,
     )
     summary = f"{clone.name}  promoted on {promoted[0]} → {target or 'elsewhere'}"
     return Change(commands=(StartMove(move=started),), summary=(summary,))
@@ -225,28 +238,31 @@ def _not_movable(text: str, hint: str) -> RequestRefusedError:
     return request_error("E-NOT-MOVABLE", text, hint)
 
 
-@methods.change("cleanup", Role.OPERATE, args="resource? node?", web=Web.CLUSTER)
-def cleanup(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("cleanup", Role.OPERATE, web=Web.CLUSTER)
+def cleanup(
+    state: Replicated,
+    by: Author,
+    *,
+    resource: str | None = None,
+    node: NodeName | None = None,
+) -> Change:
     """Clear failures, so that resources are probed again and retried."""
-    arguments = Arguments(request.args)
-    node = arguments.node("node", state)
     removed = {history_name(each.instance) for each in removed_histories(state)}
-    name = arguments.optional_text("resource")
-    resource = (
-        ResourceName(name) if name in removed else arguments.resource("resource", state)
-    )
-    clean = CleanUp(resource=resource, node=node, author=request.author, wall=now_wall)
+    name = None if resource is None else ResourceName(resource)
+    if name is not None and name not in removed:
+        known_resource(name, state)
+    clean = CleanUp(resource=name, node=node, author=by.name, wall=by.wall)
     what = resource or "all resources"
     where = f" on {node}" if node else ""
     return Change(commands=(clean,), summary=(f"failures of {what}{where} cleared",))
 
 
-@methods.change("fail", Role.ADMIN, args="resource node")
-def fail(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("fail", Role.ADMIN)
+def fail(
+    state: Replicated, by: Author, *, resource: ResourceName, node: NodeName
+) -> Change:
     """Record a monitor failure of a running primitive, which triggers its recovery."""
-    arguments = Arguments(request.args)
-    name = known_resource(arguments.text("resource"), state)
-    member = known_member(arguments.text("node"), state)
+    name, member = resource, known_member(node, state)
     if parts_of(name, state) != {name}:
         raise usage_error(
             f"{name} is not a primitive resource; name one of the primitives in it"
@@ -263,68 +279,92 @@ def fail(request: Request, state: Replicated, now_wall: float) -> Change:
         instance=start.instance,
         operation="monitor",
         code=ExitCode.GENERIC_ERROR,
-        reason=f"marked as failed by {request.author}",
-        finished_wall=now_wall,
+        reason=f"marked as failed by {by.name}",
+        finished_wall=by.wall,
         digest=start.digest,
     )
     summary = f"{name} is marked as failed on {member.name}"
     return Change(commands=(Record(results=(result,)),), summary=(summary,))
 
 
-@methods.change(
-    "ban", Role.OPERATE, args="resource node message? until_wall? promoted?"
-)
-def ban(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("ban", Role.OPERATE)
+def ban(
+    state: Replicated,
+    by: Author,
+    *,
+    node: NodeName,
+    resource: ResourceName,
+    message: str = "",
+    until_wall: float | None = None,
+    promoted: bool = False,
+) -> Change:
     """Keep a resource, or with `promoted` only its promoted role, off a node."""
-    return _set_hold(HoldKind.BAN, request, state, now_wall)
+    if promoted:
+        _require_promotable(resource, state)
+    hold = Hold(kind=HoldKind.BAN, node=node, resource=resource, is_promotion=promoted)
+    return _set_hold(state, by, hold, message, until_wall)
 
 
-@methods.change("unban", Role.OPERATE, args="resource node? promoted?")
-def unban(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("unban", Role.OPERATE)
+def unban(
+    state: Replicated,
+    by: Author,
+    *,
+    node: NodeName | None = None,
+    resource: ResourceName,
+    promoted: Deferred[bool],
+) -> Change:
     """Remove the ban of a resource from one node or from all nodes.
 
     With `promoted`, only bans of the promoted role are removed.
     """
-    return _clear_holds(HoldKind.BAN, request, state, now_wall)
+    return _clear_holds(state, by, HoldKind.BAN, resource, node, promoted)
 
 
-@methods.change("pin", Role.OPERATE, args="resource node message? until_wall?")
-def pin(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("pin", Role.OPERATE)
+def pin(
+    state: Replicated,
+    by: Author,
+    *,
+    node: NodeName,
+    resource: ResourceName,
+    message: str = "",
+    until_wall: float | None = None,
+) -> Change:
     """Keep a resource on a node, replacing any other pin."""
-    return _set_hold(HoldKind.PIN, request, state, now_wall)
+    hold = Hold(kind=HoldKind.PIN, node=node, resource=resource)
+    return _set_hold(state, by, hold, message, until_wall)
 
 
-@methods.change("unpin", Role.OPERATE, args="resource node?")
-def unpin(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("unpin", Role.OPERATE)
+def unpin(
+    state: Replicated,
+    by: Author,
+    *,
+    node: NodeName | None = None,
+    resource: ResourceName,
+) -> Change:
     """Remove the pin or shutdown lock of a resource."""
-    return _clear_holds(HoldKind.PIN, request, state, now_wall)
+    return _clear_holds(state, by, HoldKind.PIN, resource, node, lambda: False)
 
 
 def _set_hold(
-    kind: HoldKind, request: Request, state: Replicated, now_wall: float
+    state: Replicated, by: Author, hold: Hold, message: str, until_wall: float | None
 ) -> Change:
     """Build a ban or a pin."""
-    arguments = Arguments(request.args)
-    node = known_node(arguments.text("node"), state)
-    resource = known_resource(arguments.text("resource"), state)
-    is_promotion = kind is HoldKind.BAN and arguments.flag("promoted")
-    if is_promotion:
-        _require_promotable(resource, state)
-    subject = f"promotion of {resource}" if is_promotion else resource
-    wanted = Hold(
-        is_promotion=is_promotion,
-        kind=kind,
-        node=node,
-        resource=resource,
-        author=request.author,
-        message=arguments.message(),
-        since_wall=now_wall,
-        until_wall=arguments.expiry(now_wall),
+    kind, node, resource = hold.kind, hold.node, hold.resource
+    subject = f"promotion of {resource}" if hold.is_promotion else resource
+    wanted = replace(
+        hold,
+        author=by.name,
+        message=one_line(message),
+        since_wall=by.wall,
+        until_wall=expiry(until_wall, by.wall),
     )
     summary = f"{subject} is {_HOLD_PHRASES[kind]} {node}"
     for each in state.status.holds:
         is_same = (each.kind, each.node, each.resource) == (kind, node, resource)
-        is_same = is_same and each.is_promotion == is_promotion
+        is_same = is_same and each.is_promotion == hold.is_promotion
         if is_same and each.until_wall == wanted.until_wall:
             return Change(
                 summary=(f"{subject} is already {_HOLD_PHRASES[kind]} {node}",)
@@ -338,7 +378,7 @@ def _set_hold(
     ]
     before = f", and no longer pinned to {', '.join(str(e.node) for e in ended)}"
     return Change(
-        commands=(*_clear_commands(ended, request, now_wall), SetHold(hold=wanted)),
+        commands=(*_clear_commands(ended, by), SetHold(hold=wanted)),
         summary=(f"{summary}{before * bool(ended)}",),
     )
 
@@ -351,40 +391,40 @@ def _require_promotable(name: ResourceName, state: Replicated) -> None:
         raise not_finalized()
 
 
-def _clear_commands(
-    holds: Iterable[Hold], request: Request, now_wall: float
-) -> tuple[ClearHold, ...]:
+def _clear_commands(holds: Iterable[Hold], by: Author) -> tuple[ClearHold, ...]:
     return tuple(
         ClearHold(
             kind=each.kind,
             node=each.node,
             resource=each.resource,
-            author=request.author,
-            wall=now_wall,
+            author=by.name,
+            wall=by.wall,
         )
         for each in holds
     )
 
 
 def _clear_holds(
-    kind: HoldKind, request: Request, state: Replicated, now_wall: float
+    state: Replicated,
+    by: Author,
+    kind: HoldKind,
+    resource: ResourceName,
+    node: NodeName | None,
+    promoted: Deferred[bool],
 ) -> Change:
     """Build the removal of bans or pins, on one node or on all."""
-    arguments = Arguments(request.args)
-    node = arguments.node("node", state)
-    resource = known_resource(arguments.text("resource"), state)
     held = [
         each
         for each in state.status.holds
         if each.kind in _CLEARED_KINDS[kind]
         and each.resource == resource
         and node in (None, each.node)
-        and (each.is_promotion or not arguments.flag("promoted"))
+        and (each.is_promotion or not promoted())
     ]
     if not held:
         where = node or "any node"
         return Change(summary=(f"{resource} is not {_HOLD_PHRASES[kind]} {where}",))
-    commands = _clear_commands(held, request, now_wall)
+    commands = _clear_commands(held, by)
     summary = (
         f"{resource} no longer waits for node {each.node} to return and may start"
         " elsewhere"
@@ -395,40 +435,58 @@ def _clear_holds(
     return Change(commands=commands, summary=tuple(summary))
 
 
-@methods.change("restart", Role.OPERATE, args="resource node? message?")
-def restart(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("restart", Role.OPERATE)
+def restart(
+    state: Replicated,
+    by: Author,
+    *,
+    node: NodeName | None = None,
+    resource: ResourceName,
+    message: str = "",
+) -> Change:
     """Restart a resource in place, together with its dependents, in one transition."""
-    return _restart_or_reload(request, state, now_wall)
+    return _restart_or_reload("restart", state, by, resource, node, message)
 
 
-@methods.change("reload", Role.OPERATE, args="resource node? message?")
-def reload(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("reload", Role.OPERATE)
+def reload(
+    state: Replicated,
+    by: Author,
+    *,
+    node: NodeName | None = None,
+    resource: ResourceName,
+    message: str = "",
+) -> Change:
     """Reload a running resource through its agent, without stopping it."""
-    return _restart_or_reload(request, state, now_wall)
+    return _restart_or_reload("reload", state, by, resource, node, message)
 
 
-def _restart_or_reload(request: Request, state: Replicated, now_wall: float) -> Change:
-    arguments = Arguments(request.args)
-    node = arguments.node("node", state)
-    resource = known_resource(arguments.text("resource"), state)
-    is_reload = request.verb == "reload"
+def _restart_or_reload(
+    verb: str,
+    state: Replicated,
+    by: Author,
+    resource: ResourceName,
+    node: NodeName | None,
+    message: str,
+) -> Change:
+    is_reload = verb == "reload"
     nodes = [each for each in _active_nodes(resource, state) if node in (None, each)]
     if is_reload and nodes:
         _require_reloadable(resource, state)
     if not nodes:
         where = f" on {node}" if node else ""
-        text = f"cannot {request.verb} {resource}: it is not running{where}"
+        text = f"cannot {verb} {resource}: it is not running{where}"
         hint = f"clusterctl explain {resource}"
         raise request_error("E-NOT-RUNNING", text, hint)
     command = Restart(
         resource=resource,
         node=node,
         is_reload=is_reload,
-        author=request.author,
-        message=arguments.message(),
-        wall=now_wall,
+        author=by.name,
+        message=one_line(message),
+        wall=by.wall,
     )
-    summary = f"{request.verb} {resource} on {', '.join(nodes)}"
+    summary = f"{verb} {resource} on {', '.join(nodes)}"
     return Change(commands=(command,), summary=(summary,))
 
 
@@ -453,19 +511,18 @@ def _active_nodes(resource: ResourceName, state: Replicated) -> list[NodeName]:
     ]
 
 
-@methods.request(
-    "operation-cancel", Role.OPERATE, args="resource node?", result="cancelled"
-)
-async def cancel_operations(context: RequestContext) -> Json:
+@methods.add("operation-cancel", Role.OPERATE)
+async def cancel_operations(
+    context: RequestContext, *, resource: ResourceName, node: NodeName | None = None
+) -> CancelDocument:
     """Kill the running agents of a resource and wait until the results are recorded.
 
     A cancelled operation counts as failed. If that may get the node fenced, role
     `admin` is required.
     """
-    wanted = _pending_operations(context, context.state())
+    wanted = _pending_operations(resource, node, context.state())
     if not wanted:
-        name = context.arguments.text("resource")
-        text = f"no operation is in progress for {name}"
+        text = f"no operation is in progress for {resource}"
         hint = "clusterctl operation list"
         raise request_error("E-NOT-RUNNING", text, hint)
     waits, now_wall = DrainWaits(), context.backend.now_wall()
@@ -479,14 +536,15 @@ async def cancel_operations(context: RequestContext) -> Json:
             raise request_error("E-NOT-RUNNING", text, "clusterctl operation list")
     names = [f"{each.operation} {each.instance} on {each.node}" for each in wanted]
     for each, name in zip(wanted, names, strict=True):
-        if failure_may_fence(context.state().configuration, each):
+        if _failure_may_fence(context.state().configuration, each):
             when = f"the failure of {name} may get the node fenced"
             require_role(context.caller, context.request.verb, Role.ADMIN, when=when)
     await _record_cancellation(context, wanted)
     ids = {each.operation_id for each in wanted}
 
     def left(state: Replicated) -> list[Operation]:
-        return [e for e in _pending_operations(context, state) if e.operation_id in ids]
+        pending = _pending_operations(resource, node, state)
+        return [each for each in pending if each.operation_id in ids]
 
     async def end() -> None:
         for each in left(context.state()):
@@ -497,7 +555,7 @@ async def cancel_operations(context: RequestContext) -> Json:
         lambda state: not left(state),
         "the agents of the cancelled operations did not exit",
     )
-    return {"cancelled": [*names]}
+    return {"cancelled": names}
 
 
 async def _record_cancellation(
@@ -525,13 +583,33 @@ async def _record_cancellation(
                 await context.backend.propose(command)
 
 
-def _pending_operations(context: RequestContext, state: Replicated) -> list[Operation]:
+def _pending_operations(
+    resource: ResourceName, node: NodeName | None, state: Replicated
+) -> list[Operation]:
     """Return the resource's operations in progress, on one node or on all."""
-    resource = known_resource(context.arguments.text("resource"), state)
-    node, names = context.arguments.node("node", state), parts_of(resource, state)
+    names = parts_of(known_resource(resource, state), state)
     return [
         each
         for history in state.status.history.values()
         for each in history.pending
         if history.instance.partition(":")[0] in names and node in (None, each.node)
     ]
+
+
+def _failure_may_fence(configuration: Configuration, operation: Operation) -> bool:
+    """Return whether the failure of an operation may lead to fencing.
+
+    This errs towards yes. An operation can inherit the `on-fail` of another, as a
+    demote does from a monitor, and a rule can apply by the time of the failure.
+    """
+    if not configuration.has_fencing:
+        return False
+    primitive = configuration.primitive(history_name(operation.instance))
+    is_stop = operation.operation == "stop"
+    operations = primitive.operations if primitive else ()
+    specs = [each for each in operations if (each.name == "stop") == is_stop]
+    if is_stop:  # It fences by default.
+        return not specs or any(e.on_fail not in _STOP_WITHOUT_FENCING for e in specs)
+    return OnFail.FENCE.value in map(
+        str.lower, configured_on_fail(configuration, specs)
+    )

@@ -6,23 +6,28 @@ They are served from the local replica, so they also work without quorum.
 import asyncio
 import json
 from dataclasses import asdict, replace
-from typing import cast
+from typing import Annotated, Any, Literal
 
 from clusterd import __version__
+from clusterd.api.arguments import Texts
 from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.context import RequestContext
 from clusterd.api.file_checks import check_files
 from clusterd.api.old_cluster import old_cluster_checks
 from clusterd.api.peers import ask_members, collect_builds, collect_vitals
-from clusterd.api.plan_view import plan_data
+from clusterd.api.plan_view import PlanData, plan_data
 from clusterd.api.protocol import PROTOCOL, Json
-from clusterd.api.registry import Emit, MethodGroup, Web
+from clusterd.api.registry import Emit, MethodGroup, Remote, Web
+from clusterd.api.responses import DaemonDocument, MetricsDocument
 from clusterd.api.state_parts import join_state, scheduler_state, split_state
 from clusterd.api.status_reader import STEP_PAUSE, read_status
 from clusterd.host.build import LOADED_BUILD
 from clusterd.model.membership import MemberState
+from clusterd.model.names import ResourceName
 from clusterd.model.user import Role
 from clusterd.state.builds import build_checks
+from clusterd.state.documents import HealthDocument, HistoryDocument, StatusDocument
+from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
 from clusterd.views.health import (
     health_document,
@@ -38,14 +43,14 @@ _CLUSTER_CHECKS = ("votes", "fencing", "versions", "protection")
 """The health checks that a remote member cannot make from its own part."""
 
 
-@methods.request("status", Role.READ, result="StatusDocument", web=Web.PROCESS)
-async def get_status(context: RequestContext) -> Json:
+@methods.add("status", Role.READ, web=Web.PROCESS, remote=Remote.SERVED)
+async def get_status(context: RequestContext) -> StatusDocument:
     """Return the status of the cluster, its nodes and its resources."""
-    return cast("Json", await read_status(context.backend, context.state()))
+    return await read_status(context.backend, context.state())
 
 
-@methods.request("state", PARAMETER_ROLE, result="Replicated")
-async def get_state(context: RequestContext) -> Json:
+@methods.add("state", PARAMETER_ROLE)
+async def get_state(context: RequestContext) -> Annotated[Json, Replicated]:
     """Return the complete replicated state, for debugging and `explain`.
 
     Join tokens and user tokens appear only as digests, and managed files are left out.
@@ -57,10 +62,8 @@ async def get_state(context: RequestContext) -> Json:
     return join_state(parts)
 
 
-@methods.stream(
-    "scheduler-state", PARAMETER_ROLE, args="", result="StatusDocument", web=Web.CLUSTER
-)
-async def stream_scheduler_state(context: RequestContext, emit: Emit) -> Json:
+@methods.add("scheduler-state", PARAMETER_ROLE, web=Web.CLUSTER)
+async def stream_scheduler_state(context: RequestContext, emit: Emit) -> StatusDocument:
     """Stream what `explain` and `simulate` need of the state, and return its status.
 
     The events are parts of a `Replicated`: unite their objects and concatenate their
@@ -70,48 +73,42 @@ async def stream_scheduler_state(context: RequestContext, emit: Emit) -> Json:
     for part in split_state(scheduler_state(state)):
         await emit(part)
         await asyncio.sleep(STEP_PAUSE)
-    return cast("Json", await read_status(context.backend, state))
+    return await read_status(context.backend, state)
 
 
-@methods.request(
-    "plan",
-    Role.READ,
-    args="resource?",
-    result="index summary actions placements recheck_wall",
-    is_isolated=True,
-    web=Web.CLUSTER,
-)
-async def get_plan(context: RequestContext) -> Json:
+@methods.add("plan", Role.READ, is_isolated=True, web=Web.CLUSTER)
+async def get_plan(
+    context: RequestContext, *, resource: ResourceName | None = None
+) -> PlanData:
     """Return the transition the scheduler computes now, with scores and reasons."""
     state = context.state()
-    resource = context.arguments.resource("resource", state)
     return plan_data(await context.plan(state), resource, state)
 
 
-@methods.request(
-    "history",
-    Role.READ,
-    args="since_wall? resource? node? limit?",
-    result="entries",
-    web=Web.CLUSTER,
-)
-async def get_history(context: RequestContext) -> Json:
+@methods.add("history", Role.READ, web=Web.CLUSTER)
+async def get_history(
+    context: RequestContext,
+    *,
+    since_wall: float | None = None,
+    resource: str | None = None,
+    node: str | None = None,
+    limit: int = 100,
+) -> dict[Literal["entries"], list[HistoryDocument]]:
     """Return the event history, oldest first; by default at most 100 entries."""
-    state = context.state()
-    arguments = context.arguments
-    limit = arguments.integer("limit")
     entries = history_since(
-        state,
-        since_wall=arguments.number("since_wall"),
-        resource=arguments.optional_text("resource"),
-        node=arguments.optional_text("node"),
-        limit=100 if limit is None else limit,
+        context.state(),
+        since_wall=since_wall,
+        resource=resource,
+        node=node,
+        limit=limit,
     )
-    return cast("Json", {"entries": entries})
+    return {"entries": entries}
 
 
-@methods.request("names", Role.READ, result="nodes resources load_balancers")
-async def list_names(context: RequestContext) -> Json:
+@methods.add("names", Role.READ, remote=Remote.SERVED)
+async def list_names(
+    context: RequestContext,
+) -> dict[Literal["nodes", "resources", "load_balancers"], list[str]]:
     """List the names of objects for shell completion; empty without a cluster."""
     state = context.backend.state()
     return {
@@ -121,8 +118,8 @@ async def list_names(context: RequestContext) -> Json:
     }
 
 
-@methods.request("version", Role.READ, result="version build protocol node cluster")
-async def get_version(context: RequestContext) -> Json:
+@methods.add("version", Role.READ, remote=Remote.SERVED)
+async def get_version(context: RequestContext) -> DaemonDocument:
     """Return the daemon and protocol versions; works without a cluster."""
     state, live = context.backend.state(), context.backend.live()
     return {
@@ -134,18 +131,17 @@ async def get_version(context: RequestContext) -> Json:
     }
 
 
-@methods.request("health", Role.READ, result="HealthDocument", web=Web.CLUSTER)
-async def check_health(context: RequestContext) -> Json:
+@methods.add("health", Role.READ, web=Web.CLUSTER, remote=Remote.SERVED)
+async def check_health(context: RequestContext) -> HealthDocument:
     """Run the health checks on every member.
 
     A remote member, or a node that has no cluster, checks only itself.
     """
     live = context.backend.live()
     if live.waiting is not None:
-        return cast("Json", waiting_health_document(live.node, live.waiting))
+        return waiting_health_document(live.node, live.waiting)
     if live.removal:
-        document = removed_health_document(context.state(), live.node, live.removal)
-        return cast("Json", document)
+        return removed_health_document(context.state(), live.node, live.removal)
     backend = context.backend
     found, builds = await context.await_read(
         asyncio.gather(collect_vitals(backend), collect_builds(backend)),
@@ -161,11 +157,11 @@ async def check_health(context: RequestContext) -> Json:
     if live.is_remote:
         checks = document["checks"]
         document["checks"] = [e for e in checks if e["check"] not in _CLUSTER_CHECKS]
-    return cast("Json", document)
+    return document
 
 
-@methods.request("metrics", Role.READ, result="text")
-async def get_metrics(context: RequestContext) -> Json:
+@methods.add("metrics", Role.READ, remote=Remote.SERVED)
+async def get_metrics(context: RequestContext) -> MetricsDocument:
     """Return the Prometheus metrics, even if `--metrics` is not set."""
     collecting = context.backend.metrics(context.request.timeout / 2)
     found = await context.await_read(
@@ -174,8 +170,10 @@ async def get_metrics(context: RequestContext) -> Json:
     return {"text": found.decode()}
 
 
-@methods.request("usage", Role.READ, args="nodes?", result="usage")
-async def get_usage(context: RequestContext) -> Json:
+@methods.add("usage", Role.READ, remote=Remote.SERVED)
+async def get_usage(
+    context: RequestContext, *, nodes: Texts | None = None
+) -> dict[Literal["usage"], list[dict[str, Any]]]:
     """Return the CPU, memory and processes of resources on all reachable nodes.
 
     With `nodes`, other remote members are not asked. Those that do not respond within
@@ -183,8 +181,8 @@ async def get_usage(context: RequestContext) -> Json:
     """
     full_members = [each.name for each in context.state().full_members]
     only = None
-    if "nodes" in context.request.args and context.backend.remote_name() is None:
-        only = {*full_members, *context.arguments.texts("nodes")}
+    if nodes is not None and context.backend.remote_name() is None:
+        only = {*full_members, *nodes}
     found = await context.await_read(
         ask_members(context.backend, USAGE, None, only),
         "the nodes did not report the resources' CPU and memory usage",
@@ -193,8 +191,10 @@ async def get_usage(context: RequestContext) -> Json:
     return {"usage": [asdict(each) for each in usage]}
 
 
-@methods.request("facts", Role.ADMIN, result="machines")
-async def collect_facts(context: RequestContext) -> Json:
+@methods.add("facts", Role.ADMIN, remote=Remote.SERVED)
+async def collect_facts(
+    context: RequestContext,
+) -> dict[Literal["machines"], dict[str, dict[str, str]]]:
     """Collect system information from all nodes for `clusterctl report`.
 
     `machines` maps node names to file names to text. It contains no secrets.
@@ -207,7 +207,7 @@ async def collect_facts(context: RequestContext) -> Json:
         context.backend.gather(FACTS, requests),
         "the nodes did not send their diagnostic data",
     )
-    machines: dict[str, Json] = {
+    machines: dict[str, dict[str, str]] = {
         node: {"error.txt": f"{node} did not respond: {facts.text}\n"}
         if isinstance(facts, Failure)
         else json.loads(facts)

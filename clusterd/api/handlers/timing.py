@@ -7,8 +7,8 @@ from clusterd.api.change import Change, commit_change, run_change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import not_safe, usage_error
 from clusterd.api.peers import collect_vitals
-from clusterd.api.protocol import Json
-from clusterd.api.registry import CHANGE_RESULT, MethodGroup
+from clusterd.api.registry import MethodGroup
+from clusterd.api.responses import ChangeAnswer, TimingDocument
 from clusterd.model.membership import MemberState
 from clusterd.model.user import Role
 from clusterd.safety.lease import takeover_wait
@@ -22,12 +22,8 @@ from clusterd.state.vitals import VitalsResponse
 methods = MethodGroup("Timing")
 
 
-@methods.request(
-    "timing",
-    Role.READ,
-    result="profile heartbeat loss lease drift address_wait previous waiting_for",
-)
-async def get_timing(context: RequestContext) -> Json:
+@methods.add("timing", Role.READ)
+async def get_timing(context: RequestContext) -> TimingDocument:
     """Return the timing profile and its values in seconds.
 
     During a change, `previous` lists the earlier profiles and `waiting_for` the members
@@ -48,13 +44,8 @@ async def get_timing(context: RequestContext) -> Json:
     }
 
 
-@methods.request(
-    "timing-set",
-    Role.ADMIN,
-    args="profile dry_run? preview? request_id?",
-    result=CHANGE_RESULT,
-)
-async def set_timing(context: RequestContext) -> Json:
+@methods.add("timing-set", Role.ADMIN)
+async def set_timing(context: RequestContext, *, profile: str) -> ChangeAnswer:
     """Begin a change of the timing profile; `timing` shows when it is complete.
 
     Without `,drift=RATE` the cluster keeps its drift. Refused if an online member does
@@ -64,7 +55,7 @@ async def set_timing(context: RequestContext) -> Json:
     if context.previous_reply() is not None:
         return await run_change(context, lambda *_: Change())
     old = _current(context, state).profile
-    new = _requested_profile(context.arguments.text("profile"), old)
+    new = _requested_profile(profile, old)
     if replace(new, name=old.name) == old:
         same = Change(summary=(f"the timing profile is already {old.name}",))
         return await commit_change(context, state, same)

@@ -1,27 +1,19 @@
 """API methods that create, list and revoke join tokens."""
 
-from clusterd.api.arguments import Arguments
-from clusterd.api.backend import (
-    TokenOptions,
-)
-from clusterd.api.change import Change
+from typing import Literal
+
+from clusterd.api.arguments import Texts
+from clusterd.api.backend import TokenOptions
+from clusterd.api.change import Author, Change
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import (
-    not_finalized,
-    request_error,
-    usage_error,
-)
-from clusterd.api.protocol import Json, Request
+from clusterd.api.errors import not_finalized, request_error, usage_error
 from clusterd.api.registry import MethodGroup
+from clusterd.api.responses import ListedTokenDocument, TokenDocument
 from clusterd.model.membership import MemberKind
 from clusterd.model.names import is_valid_name
 from clusterd.model.user import Role
 from clusterd.state.command import RevokeToken
-from clusterd.state.enrolment import (
-    TOKEN_ID_LENGTH,
-    token_id,
-    uses_left,
-)
+from clusterd.state.enrolment import TOKEN_ID_LENGTH, token_id, uses_left
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.replicated import Replicated
 
@@ -34,32 +26,29 @@ LABELS_MAX = 16
 LABEL_VALUE_MAX = 255
 
 
-@methods.request(
-    "cluster-token",
-    Role.ADMIN,
-    args="valid_for? kind? uses? labels?",
-    result="token expires_wall id",
-)
-async def create_token(context: RequestContext) -> Json:
+@methods.add("cluster-token", Role.ADMIN, witness_may_not="create a join token")
+async def create_token(
+    context: RequestContext,
+    *,
+    valid_for: float = 0.0,
+    kind: MemberKind = MemberKind.FULL,
+    uses: int = 1,
+    labels: Texts = (),
+) -> TokenDocument:
     """Create a join token, by default for one node and valid for one hour.
 
     `kind` is `full` (the default), `witness` or `remote`. A token for remote members
     can enrol `uses` nodes, and gives them `labels`, a list of `NAME=VALUE`.
     """
-    state, arguments = context.state(), context.arguments
+    state = context.state()
     context.require_quorum()
-    context.refuse_on_witness("create a join token")
-    valid_for = arguments.number("valid_for") or TOKEN_SECONDS
+    valid_for = valid_for or TOKEN_SECONDS
     if not 0 < valid_for <= TOKEN_SECONDS_MAX:
         raise usage_error("a join token can be valid for at most 7 days")
-    try:
-        kind = MemberKind(arguments.optional_text("kind") or "full")
-    except ValueError:
-        raise usage_error("`kind` must be full, witness or remote") from None
-    uses, labels = arguments.integer("uses"), _parse_labels(arguments)
-    if uses is not None and not 0 < uses <= TOKEN_USES_MAX:
+    pairs = _parse_labels(labels)
+    if not 0 < uses <= TOKEN_USES_MAX:
         raise usage_error(f"a join token can enrol 1 to {TOKEN_USES_MAX} nodes")
-    if kind is not MemberKind.REMOTE and (labels or uses not in (None, 1)):
+    if kind is not MemberKind.REMOTE and (labels or uses != 1):
         raise usage_error(
             "only a token for remote members can have labels or several uses",
             "clusterctl cluster token --remote",
@@ -70,8 +59,8 @@ async def create_token(context: RequestContext) -> Json:
         valid_for=valid_for,
         author=context.request.author,
         kind=kind,
-        uses=uses or 1,
-        labels=labels,
+        uses=uses,
+        labels=pairs,
     )
     result = await context.await_change(context.backend.issue_token(options))
     return {
@@ -81,9 +70,9 @@ async def create_token(context: RequestContext) -> Json:
     }
 
 
-def _parse_labels(arguments: Arguments) -> tuple[tuple[str, str], ...]:
+def _parse_labels(texts: Texts) -> tuple[tuple[str, str], ...]:
     labels: dict[str, str] = {}
-    for text in arguments.texts("labels"):
+    for text in texts:
         name, _, value = text.partition("=")
         is_value = 0 < len(value) <= LABEL_VALUE_MAX and value.isprintable()
         if not is_valid_name(name) or not is_value:
@@ -99,8 +88,10 @@ def _parse_labels(arguments: Arguments) -> tuple[tuple[str, str], ...]:
     return tuple(labels.items())
 
 
-@methods.request("cluster-tokens", Role.ADMIN, result="tokens")
-async def list_tokens(context: RequestContext) -> Json:
+@methods.add("cluster-tokens", Role.ADMIN)
+async def list_tokens(
+    context: RequestContext,
+) -> dict[Literal["tokens"], list[ListedTokenDocument]]:
     """List the join tokens that have not expired, without their secrets."""
     now = context.backend.now_wall()
     return {
@@ -120,15 +111,14 @@ async def list_tokens(context: RequestContext) -> Json:
     }
 
 
-@methods.change("cluster-token-revoke", Role.ADMIN, args="id")
-def revoke_token(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("cluster-token-revoke", Role.ADMIN)
+def revoke_token(state: Replicated, by: Author, *, id_: str) -> Change:
     """Revoke a join token; the nodes that have joined with it remain members."""
-    wanted = Arguments(request.args).text("id")
-    token = next((each for each in state.tokens if token_id(each) == wanted), None)
+    token = next((each for each in state.tokens if token_id(each) == id_), None)
     if token is None:
         text, hint = "no join token has this ID", "clusterctl cluster token --list"
         raise request_error("E-TOKEN", text, hint)
     if state.format < FORMAT_2:
         raise not_finalized()
-    command = RevokeToken(digest=token.digest, author=request.author, wall=now_wall)
-    return Change(commands=(command,), summary=(f"join token {wanted} is revoked",))
+    command = RevokeToken(digest=token.digest, author=by.name, wall=by.wall)
+    return Change(commands=(command,), summary=(f"join token {id_} is revoked",))

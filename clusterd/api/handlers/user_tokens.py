@@ -1,10 +1,10 @@
 """API methods for the credentials of the web process: tokens, login links, sessions."""
 
 import secrets
+from typing import Literal
 
-from clusterd.api.arguments import Arguments
 from clusterd.api.authorization import token_digest
-from clusterd.api.change import Change
+from clusterd.api.change import Author, Change
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     forbidden,
@@ -13,8 +13,9 @@ from clusterd.api.errors import (
     unauthenticated,
     usage_error,
 )
-from clusterd.api.protocol import Exit, Json, Request
+from clusterd.api.protocol import Exit
 from clusterd.api.registry import MethodGroup, Web
+from clusterd.api.responses import NewUserTokenDocument, UserTokenDocument
 from clusterd.model.user import Role, TokenKind, TokenScope, User, UserToken
 from clusterd.state.command import AddUserToken, RedeemLoginCode, RevokeUserToken
 from clusterd.state.formats import FORMAT_2
@@ -28,37 +29,39 @@ CODE_SECONDS = 60.0
 CODE_SECONDS_MAX = 3600.0
 SESSION_SECONDS = 12 * 3600.0
 SECRET_PREFIX = "cdt_"  # noqa: S105  # Lets scanners and `report` recognize a token.
+_ISSUE = "create a user token"
 
-_FIELDS = "id user role type only author since_wall expires_wall"
 
-
-@methods.request(
-    "user-token", Role.ADMIN, args="name only? valid_for?", result=f"token {_FIELDS}"
-)
-async def create_token(context: RequestContext) -> Json:
+@methods.add("user-token", Role.ADMIN, witness_may_not=_ISSUE)
+async def create_token(
+    context: RequestContext,
+    *,
+    name: str,
+    only: str | None = None,
+    valid_for: float | None = None,
+) -> NewUserTokenDocument:
     """Create a token with which a program acts as user `name` over HTTP.
 
     It is valid for 90 days by default, and never longer than the user's certificate.
     With `only` set to `load-balancers`, it is accepted only for load balancers.
     """
-    arguments = context.arguments
-    name = arguments.text("name")
     user = _find_user(context.state(), name)
     if user is None:
         hint = f"clusterctl user create {name} --role ROLE"
         raise request_error("E-UNKNOWN-USER", f'no user "{name}"', hint, Exit.NOT_FOUND)
-    only = arguments.optional_text("only")
     if only not in (None, TokenScope.LOAD_BALANCERS.value):
         raise usage_error("`only` must be load-balancers")
     scope = TokenScope(only) if only else TokenScope.ALL
-    seconds = _validity(arguments, TOKEN_SECONDS)
+    seconds = _validity(valid_for, TOKEN_SECONDS)
     return await _issue(context, TokenKind.API, name, user.role, user, seconds, scope)
 
 
-@methods.request("user-tokens", Role.ADMIN, args="name?", result="tokens")
-async def list_tokens(context: RequestContext) -> Json:
+@methods.add("user-tokens", Role.ADMIN)
+async def list_tokens(
+    context: RequestContext, *, name: str | None = None
+) -> dict[Literal["tokens"], list[UserTokenDocument]]:
     """List the unexpired tokens, login links and sessions, without their secrets."""
-    now, name = context.backend.now_wall(), context.arguments.optional_text("name")
+    now = context.backend.now_wall()
     return {
         "tokens": [
             _token_document(each)
@@ -68,39 +71,34 @@ async def list_tokens(context: RequestContext) -> Json:
     }
 
 
-@methods.change("user-token-revoke", Role.ADMIN, args="id")
-def revoke_token(request: Request, state: Replicated, now_wall: float) -> Change:
+@methods.add("user-token-revoke", Role.ADMIN)
+def revoke_token(state: Replicated, by: Author, *, id_: str) -> Change:
     """Revoke a token, login link or session on every node."""
-    wanted = Arguments(request.args).text("id")
-    token = next((each for each in state.user_tokens if each.id == wanted), None)
+    token = next((each for each in state.user_tokens if each.id == id_), None)
     if token is None:
         text, hint = "no user token has this ID", "clusterctl user token --list"
         raise request_error("E-TOKEN", text, hint, Exit.NOT_FOUND)
-    command = RevokeUserToken(digest=token.digest, author=request.author, wall=now_wall)
-    summary = f"token {wanted} of user {token.user} is revoked"
+    command = RevokeUserToken(digest=token.digest, author=by.name, wall=by.wall)
+    summary = f"token {id_} of user {token.user} is revoked"
     return Change(commands=(command,), summary=(summary,))
 
 
-@methods.request(
-    "login-code",
-    Role.READ,
-    args="role? valid_for?",
-    result=f"token {_FIELDS}",
-    is_audited=True,
-)
-async def create_login_code(context: RequestContext) -> Json:
+@methods.add("login-code", Role.READ, witness_may_not=_ISSUE, is_audited=True)
+async def create_login_code(
+    context: RequestContext, *, role: Role | None = None, valid_for: float | None = None
+) -> NewUserTokenDocument:
     """Create a code with which one browser can log in as the caller.
 
     It is valid for 60 seconds by default. `role` can lower the session's role.
     """
-    caller, arguments = context.caller, context.arguments
-    role = arguments.role() or caller.role
+    caller = context.caller
+    role = role or caller.role
     if not caller.role.includes(role):
         raise forbidden(
             f"permission denied: user {caller.name} has role `{caller.role.value}` and"
             f" cannot log in with role `{role.value}`"
         )
-    seconds = _validity(arguments, CODE_SECONDS)
+    seconds = _validity(valid_for, CODE_SECONDS)
     if seconds > CODE_SECONDS_MAX:
         raise usage_error("a login link can be valid for at most one hour")
     user = _find_user(context.state(), caller.name)
@@ -110,40 +108,31 @@ async def create_login_code(context: RequestContext) -> Json:
     return await _issue(context, TokenKind.LOGIN, name, role, user, seconds)
 
 
-@methods.request(
-    "login",
-    Role.READ,
-    args="code",
-    result=f"token {_FIELDS}",
-    web=Web.PROCESS,
-    is_audited=True,
-)
-async def log_in(context: RequestContext) -> Json:
+@methods.add("login", Role.READ, web=Web.PROCESS, is_audited=True)
+async def log_in(context: RequestContext, *, code: str) -> NewUserTokenDocument:
     """Exchange a login code for the token of a session, which lasts 12 hours."""
     state, now = context.state(), context.backend.now_wall()
-    code = find_token(state, token_digest(context.arguments.text("code")), now)
-    if code is None or code.kind is not TokenKind.LOGIN:  # Write nothing to the log.
+    link = find_token(state, token_digest(code), now)
+    if link is None or link.kind is not TokenKind.LOGIN:  # Write nothing to the log.
         raise unauthenticated("the login link is unknown, used or expired")
     _refuse_request_id(context)
     expires = now + SESSION_SECONDS
-    user = _find_user(state, code.user)
+    user = _find_user(state, link.user)
     # A local administrator may share the name of an expired user.
-    if user is not None and user.expires_wall >= code.expires_wall:
+    if user is not None and user.expires_wall >= link.expires_wall:
         expires = min(expires, user.expires_wall)
     secret = _new_secret()
     digest = token_digest(secret)
     await context.commit(
         RedeemLoginCode(
-            code_digest=code.digest, digest=digest, wall=now, expires_wall=expires
+            code_digest=link.digest, digest=digest, wall=now, expires_wall=expires
         )
     )
     return _issued(context, secret)
 
 
-@methods.request(
-    "logout", Role.READ, result="revoked", web=Web.LOAD_BALANCERS, is_audited=True
-)
-async def log_out(context: RequestContext) -> Json:
+@methods.add("logout", Role.READ, web=Web.LOAD_BALANCERS, is_audited=True)
+async def log_out(context: RequestContext) -> dict[Literal["revoked"], bool]:
     """Revoke the session that sends this request; any other token stays valid."""
     token = context.caller.token
     if token is None or token.kind is not TokenKind.SESSION:
@@ -160,9 +149,8 @@ async def _issue(
     user: User | None,
     seconds: float,
     scope: TokenScope = TokenScope.ALL,
-) -> Json:
+) -> NewUserTokenDocument:
     """Commit a new token; `user` is None for an administrator of the local socket."""
-    context.refuse_on_witness("create a user token")
     if context.state().format < FORMAT_2:
         raise not_finalized()
     _refuse_request_id(context)
@@ -188,11 +176,11 @@ async def _issue(
 
 def _refuse_request_id(context: RequestContext) -> None:
     """All users share request IDs, so role `read` could also use up another's."""
-    if context.arguments.name("request_id"):
+    if context.request_id:
         raise usage_error("a token is shown only once, so `request_id` cannot be used")
 
 
-def _issued(context: RequestContext, secret: str) -> Json:
+def _issued(context: RequestContext, secret: str) -> NewUserTokenDocument:
     digest = token_digest(secret)
     token = next((e for e in context.state().user_tokens if e.digest == digest), None)
     if token is None:
@@ -204,8 +192,7 @@ def _new_secret() -> str:
     return SECRET_PREFIX + secrets.token_hex(32)
 
 
-def _validity(arguments: Arguments, default: float) -> float:
-    seconds = arguments.number("valid_for")
+def _validity(seconds: float | None, default: float) -> float:
     if seconds is not None and not seconds > 0:
         raise usage_error("`valid_for` must be a positive number of seconds")
     return seconds or default
@@ -215,7 +202,7 @@ def _find_user(state: Replicated, name: str) -> User | None:
     return next((each for each in state.users if each.name == name), None)
 
 
-def _token_document(token: UserToken) -> dict[str, Json]:
+def _token_document(token: UserToken) -> UserTokenDocument:
     return {
         "id": token.id,
         "user": token.user,

@@ -1,10 +1,18 @@
 """API methods that manage the users of the TLS API."""
 
+from typing import Literal, NotRequired
+
 from clusterd.api.access_file import Access, format_access_file
+from clusterd.api.arguments import Name
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import request_error, usage_error
-from clusterd.api.protocol import Json
-from clusterd.api.registry import MethodGroup, Web
+from clusterd.api.registry import MethodGroup, Remote, Web
+from clusterd.api.responses import (
+    AccessDocument,
+    CallerDocument,
+    RemovalDocument,
+    UserDocument,
+)
 from clusterd.model.user import Role, User
 from clusterd.state.command import RemoveUser, SetUser
 from clusterd.state.local_view import EXTEND_HINT
@@ -15,23 +23,25 @@ VALIDITY = 365 * 86_400.0
 VALIDITY_MAX = 10 * VALIDITY
 
 
-@methods.request(
-    "user-create",
-    Role.ADMIN,
-    args="name role? valid_for?",
-    result="name role expires_wall author since_wall access",
-)
-async def create_user(context: RequestContext) -> Json:
+class _Identity(CallerDocument):
+    scope: NotRequired[str]
+    expires_wall: NotRequired[float]
+
+
+@methods.add("user-create", Role.ADMIN, witness_may_not="create a user")
+async def create_user(
+    context: RequestContext,
+    *,
+    name: Name,
+    role: Role = Role.READ,
+    valid_for: float = 0.0,
+) -> AccessDocument:
     """Create a user with a new certificate, revoking their earlier one and tokens.
 
     `role` is `read` (the default), `operate` or `admin`. `access` is the content of the
     user's access file. The certificate ends no later than the cluster CA.
     """
-    state, arguments = context.state(), context.arguments
-    context.refuse_on_witness("create a user")
-    name, validity = arguments.name("name"), arguments.number("valid_for") or VALIDITY
-    if name is None:
-        raise usage_error("`name` is missing")
+    state, validity = context.state(), valid_for or VALIDITY
     if not 0 < validity <= VALIDITY_MAX:
         raise usage_error("a user certificate can be valid for at most ten years")
     wall = context.backend.now_wall()
@@ -43,7 +53,7 @@ async def create_user(context: RequestContext) -> Json:
     issued = context.backend.issue_credentials(name, validity)
     user = User(
         name=name,
-        role=arguments.role() or Role.READ,
+        role=role,
         fingerprint=issued.fingerprint,
         expires_wall=wall + validity,
         author=context.request.author,
@@ -56,41 +66,33 @@ async def create_user(context: RequestContext) -> Json:
     return {**_user_document(user), "access": format_access_file(access)}
 
 
-@methods.request("user-remove", Role.ADMIN, args="name", result="index")
-async def remove_user(context: RequestContext) -> Json:
+@methods.add("user-remove", Role.ADMIN)
+async def remove_user(context: RequestContext, *, name: str) -> RemovalDocument:
     """Remove a user, which revokes their certificate and tokens immediately."""
-    name = context.arguments.text("name")
     wall = context.backend.now_wall()
     command = RemoveUser(name=name, author=context.request.author, wall=wall)
     return {"index": (await context.commit(command)).index}
 
 
-@methods.request("users", Role.ADMIN, result="users")
-async def list_users(context: RequestContext) -> Json:
+@methods.add("users", Role.ADMIN)
+async def list_users(
+    context: RequestContext,
+) -> dict[Literal["users"], list[UserDocument]]:
     """List the users, without their certificates."""
     return {"users": [_user_document(each) for each in context.state().users]}
 
 
-@methods.request(
-    "whoami",
-    Role.READ,
-    result="name role origin scope? expires_wall?",
-    web=Web.LOAD_BALANCERS,
-)
-async def whoami(context: RequestContext) -> Json:
+@methods.add("whoami", Role.READ, web=Web.LOAD_BALANCERS, remote=Remote.SERVED)
+async def whoami(context: RequestContext) -> _Identity:
     """Return the caller's name, role and origin, and the limits of their token."""
     caller, name = context.caller, context.request.author
-    found: dict[str, Json] = {
-        "name": name,
-        "role": caller.role.value,
-        "origin": caller.origin,
-    }
+    found = _Identity(name=name, role=caller.role.value, origin=caller.origin)
     if (token := caller.token) is not None:
-        found |= {"scope": token.scope.value, "expires_wall": token.expires_wall}
+        return {**found, "scope": token.scope.value, "expires_wall": token.expires_wall}
     return found
 
 
-def _user_document(user: User) -> dict[str, Json]:
+def _user_document(user: User) -> UserDocument:
     return {
         "name": user.name,
         "role": user.role.value,

@@ -6,7 +6,7 @@ Clients trust `?name=` when they delete by name, so an unknown parameter is an e
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any
+from typing import Any, Literal, TypeAlias
 
 from clusterd.api.errors import usage_error
 from clusterd.api.lbaas import fields
@@ -32,6 +32,7 @@ _TAG_TESTS = {
     "not-tags": (all, False),
     "not-tags-any": (any, False),
 }
+Page: TypeAlias = dict[Literal["items", "previous", "next"], Any]
 
 
 @dataclass(slots=True)
@@ -112,7 +113,7 @@ class Query:
                 return False
         return True
 
-    def page(self, documents: Sequence[Attributes]) -> Attributes:
+    def page(self, documents: Sequence[Attributes]) -> Page:
         """Return the matching `items`, and the markers of the adjacent pages."""
         found = [each for each in documents if self.matches(each)]
         for key, is_descending in reversed(self.order):

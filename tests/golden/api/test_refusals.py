@@ -166,7 +166,7 @@ def test_error_codes_for_missing_unknown_and_wrongly_typed_arguments(cluster, go
         usual = code(await cluster.call(verb, kind))
         assert code(await cluster.call(verb, kind, unknown=1)) == usual
         yield f"{verb}: {usual}"
-        for name in sorted(each.rstrip("?") for each in METHODS[verb].args.split()):
+        for name in sorted(METHODS[verb].arguments):
             values = VALUES | ({'"x"': "x"} if name in LOOKED_UP else {})
             outcomes = {}
             for label, value in values.items():
@@ -182,6 +182,26 @@ def test_error_codes_for_missing_unknown_and_wrongly_typed_arguments(cluster, go
         return [f"{e}\n" for verb in sorted(METHODS) async for e in describe(verb)]
 
     golden(HERE / "arguments.txt", "".join(asyncio.run(describe_all())))
+
+
+@pytest.mark.parametrize(
+    ("verb", "before", "args"),
+    [
+        ("maintenance", {}, {"on": False, "message": 1, "until_wall": "now"}),
+        ("attribute-set", None, {"kind": "ticket", "value": "granted", "node": 1}),
+        ("attribute-set", None, {"name": "standby", "value": "on", "dampen": "1s"}),
+    ],
+)
+def test_change_is_not_refused_for_an_argument_that_it_does_not_use(
+    cluster, verb, before, args
+):
+    async def change():
+        backend = cluster._copy("full")
+        if before is not None:
+            await send(backend, verb, **before)
+        return await send(backend, verb, **{**VALID.get(verb, {}), **args})
+
+    assert asyncio.run(change()).data["changed"]
 
 
 def test_refusals_of_witnesses_and_remote_members(cluster, golden):

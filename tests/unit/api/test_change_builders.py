@@ -34,8 +34,10 @@ def _backend(*names: str, text: str = CONFIGURATION) -> FakeBackend:
 
 def _ask(backend: FakeBackend, verb: str, **args: Json) -> Change:
     request = Request(verb=verb, args=args, author="alice")
-    build = build_confirm_off if verb == "confirm-off" else METHODS[verb].build
-    return build(request, backend.state(), backend.now_wall())
+    state, now_wall = backend.state(), backend.now_wall()
+    if verb == "confirm-off":
+        return build_confirm_off(request.author, args["node"], state, now_wall)
+    return METHODS[verb].build(request, state, now_wall)
 
 
 def _refusal(backend: FakeBackend, verb: str, **args: Json) -> tuple[str, Exit]:

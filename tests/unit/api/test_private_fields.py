@@ -107,7 +107,7 @@ def requests(api, ids):
         *({"text": e, "with_configuration": True} for e in (GUESS, "resources: {}")),
     ]
     for method in METHODS.values():
-        names = set(method.args.replace("?", "").split())
+        names = method.arguments.keys()
         if method.role is Role.READ:
             yield from ((method.name, e) for e in variants if e.keys() <= names)
 

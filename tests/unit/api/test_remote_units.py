@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.api.remote_units import remote_unit_metadata
+from clusterd.api.config_loading import remote_unit_metadata
 from clusterd.config.loader import load
 from clusterd.state.vitals import Vitals, VitalsResponse
 from clusterd.views.health import health_document

@@ -5,12 +5,17 @@ import json
 
 import pytest
 
-from clusterd.api.budget import CALL_OVERHEAD, CONNECTION_OVERHEAD, Budget
+from clusterd.api.budget import (
+    CALL_OVERHEAD,
+    CONNECTION_OVERHEAD,
+    STEP_OVERHEAD,
+    Budget,
+    TimeBudget,
+)
 from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import WEB_REQUEST_BYTES, WEB_REQUESTS_MAX
 from clusterd.api.registry import Web
 from clusterd.api.state_parts import join_state, scheduler_state, split_state
-from clusterd.api.time_budget import STEP_OVERHEAD, TimeBudget
 from clusterd.api.web_server import WebServer
 from clusterd.model.user import Role, TokenScope
 from clusterd.state.replicated import Replicated

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.agents import metadata
-from clusterd.api import arguments, pattern_checks, protocol, server, workers
+from clusterd.api import arguments, config_checks, protocol, server, workers
 from clusterd.api.lbaas import query
 from clusterd.cli import assignments
 from clusterd.config import report, text_checks, values, yaml_tree
@@ -74,7 +74,7 @@ ENFORCED = {
     "List argument of an API request": arguments.ITEMS_MAX,
     "CPU time of an API request": workers.WorkerLimits().cpu_seconds,
     "Matching a `pattern` with one name": patterns.STEPS_MAX,
-    "Matching all patterns with all names": pattern_checks.TOTAL_STEPS_MAX,
+    "Matching all patterns with all names": config_checks.TOTAL_STEPS_MAX,
     "CIB": document.SIZE_MAX,
     "CIB tags": document.TAGS_MAX,
     "CIB elements copied by `id-ref`": document.COPIED_MAX,

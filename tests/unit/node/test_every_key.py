@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.api.config_checks import warn_unsupported
-from clusterd.api.handlers.nodes import standby
+from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Request
 from clusterd.config.loader import load
 from clusterd.config.schema import SHAPES
@@ -135,7 +135,7 @@ def moved(world, text):
 def locked(world, text):
     """Drain n1 for a reboot, and wait for 4 s."""
     arguments = {"nodes": ["n1"], "until_reboot": True}
-    change = standby(
+    change = METHODS["standby"].build(
         Request(verb="standby", args=arguments), world.state(N1), WALL + world.now
     )
     for command in change.commands:

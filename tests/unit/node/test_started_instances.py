@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from clusterd.api.handlers.resources import cleanup
+from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Request
 from clusterd.executor.inputs import AgentExited, RunnerAttached, RunnerLost
 from clusterd.model.membership import MemberState
@@ -442,7 +442,7 @@ def test_failed_stop_of_a_removed_resource_is_an_error_until_it_is_given_up():
         assert problem["next"].endswith("the stop is retried automatically")
         assert problem["cause"].endswith("; the stop of a waits for it")
         request = Request(verb="cleanup", args={"resource": "b"})
-        site.request(*cleanup(request, state, 0.0).commands)
+        site.request(*METHODS["cleanup"].build(request, state, 0.0).commands)
 
     assert not list(removed_problems(site.world.state(N1)))
     assert [each.name for each in site.everywhere()] == ["b"]

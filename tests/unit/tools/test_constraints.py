@@ -110,7 +110,6 @@ def test_unban_deletes_a_constraint_only_through_the_admin_method(
 
     with ApiServerThread(backend, socket).serving():
         unban = METHODS["unban"].build
-        assert unban is not None
         request = Request(verb="unban", args={"resource": "ms", "constraint": "fence"})
         assert unban(request, backend.replicated, 0.0).commands == ()
 

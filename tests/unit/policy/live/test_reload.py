@@ -10,12 +10,7 @@ from clusterd.api.handlers import METHODS
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.protocol import Request
 from clusterd.config.loader import load
-from clusterd.model.agent import (
-    AgentMetadata,
-    AgentName,
-    OperationAdvice,
-    Parameter,
-)
+from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Operation
@@ -103,7 +98,6 @@ def _reload(backend: FakeBackend) -> list[str]:
     before = backend.replicated.index
     request = Request(verb="reload", args={"resource": "proxy"}, author="alice")
     build = METHODS["reload"].build
-    assert build is not None
     for command in build(request, backend.state(), backend.wall).commands:
         backend.commit(command)
     backend.settle()

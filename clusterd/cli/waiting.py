@@ -12,6 +12,7 @@ from clusterd.cli.durations import format_seconds
 from clusterd.cli.render.history import progress_line
 from clusterd.cli.session import Session, inform, inform_lines
 from clusterd.state.documents import HistoryDocument, ProblemDocument
+from clusterd.views.legacy_text import problem_kind
 
 WAIT_TIMEOUT = 600.0
 """Default seconds to wait; a database may take minutes to stop."""
@@ -36,7 +37,7 @@ class WaitResult(NamedTuple):
         return [
             each
             for each in self.response["problems"]
-            if each["text"].startswith(f"rollout of {each['what']} halted")
+            if problem_kind(each) == "rollout-halted"
             and (self.with_earlier_halts or each["what"] in during)
         ]
 
@@ -57,8 +58,8 @@ class WaitResult(NamedTuple):
 
 def has_rollout(session: Session) -> bool:
     """Tell whether a rollout is unfinished or halted. Raises ApiError."""
-    problems = session.status()["problems"]
-    return any(e["text"].startswith(f"rollout of {e['what']} ") for e in problems)
+    kinds = map(problem_kind, session.status()["problems"])
+    return any(each in ("rollout-unfinished", "rollout-halted") for each in kinds)
 
 
 def wait_settled(

@@ -10,6 +10,7 @@ it (`remote_scheduling`), and their changes neither delay nor interrupt it.
 
 from collections.abc import Iterable
 from dataclasses import replace
+from functools import partial
 from math import inf
 
 from clusterd.coordinator.attribute_changes import AttributeDebouncer
@@ -22,7 +23,7 @@ from clusterd.coordinator.membership import (
     next_release_time,
 )
 from clusterd.coordinator.notifications import PostNotifications, PreNotifications
-from clusterd.coordinator.progress import TransitionProgress, summary_lines
+from clusterd.coordinator.progress import TransitionProgress, decisions_of
 from clusterd.coordinator.refusals import RefusalBackoff
 from clusterd.coordinator.remote_scheduling import (
     RemoteScheduler,
@@ -31,6 +32,7 @@ from clusterd.coordinator.remote_scheduling import (
 from clusterd.coordinator.rollouts import RolloutTracker
 from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.cluster import ClusterState
+from clusterd.model.history import Decision
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.note import Level, Note
@@ -52,7 +54,7 @@ from clusterd.state.command import (
     TakeOver,
 )
 from clusterd.state.command_table import Replan, properties_of
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.operations import describe_rejection
 from clusterd.state.protection import verifications
 from clusterd.state.remotes.authorization import is_remote_report
@@ -393,7 +395,7 @@ class CoordinatorMachine:
         effects += remotes.transitions.dispatch(
             context.now,
             state.configuration.properties,
-            lambda progress, actions: self._dispatch(progress, actions, context),
+            partial(self._dispatch, context),
         )
         if self._is_main_idle and self._attributes.due_at is None:
             self._busy_since = None
@@ -458,17 +460,22 @@ class CoordinatorMachine:
         actions = progress.ready(
             context.now, per_node=limits.node_action_limit, batch=limits.batch_limit
         )
-        effects, intend = self._dispatch(progress, actions, context)
-        if is_announced := progress.announce_with(actions):
+        is_announced = progress.announce_with(actions)
+        decisions = tuple(decisions_of(progress.transition)) if is_announced else ()
+        effects, intend = self._dispatch(context, progress, actions, decisions)
+        if is_announced:
             effects.insert(0, _transition_note(progress.name, progress.transition))
-            intend = replace(intend, summary=tuple(summary_lines(progress.transition)))
         if intend.operations or intend.cancels or is_announced:
             progress.proposed(context.now)
             effects.append(Propose(command=intend))
         return effects
 
     def _dispatch(
-        self, progress: TransitionProgress, actions: list[Action], context: Context
+        self,
+        context: Context,
+        progress: TransitionProgress,
+        actions: list[Action],
+        decisions: tuple[Decision, ...],
     ) -> tuple[list[Effect], Intend]:
         """Mark actions as dispatched; return other proposals, and their operations."""
         effects: list[Effect] = []
@@ -491,11 +498,14 @@ class CoordinatorMachine:
                     cancels.append(progress.cancel(action))
                 case _:
                     operations.append(self._dispatch_action(progress, action, context))
+        is_format_3 = context.state.format >= FORMAT_3
         return effects, Intend(
             operations=tuple(operations),
             cancels=tuple(cancels),
             planned_at=progress.transition.index,
             transition=progress.name,
+            summary=() if is_format_3 else tuple(each.text for each in decisions),
+            decisions=decisions if is_format_3 else (),
             wall=context.wall,
         )
 
@@ -536,7 +546,7 @@ class CoordinatorMachine:
 
 
 def _transition_note(name: str, transition: Transition) -> LogNote:
-    changes = list(summary_lines(transition))
+    changes = [each.text for each in decisions_of(transition)]
     if len(changes) > LOGGED_CHANGES_MAX:
         changes[LOGGED_CHANGES_MAX:] = [f"and {len(changes) - LOGGED_CHANGES_MAX} more"]
     lines = "; ".join(changes)

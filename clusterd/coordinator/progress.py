@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice
 
+from clusterd.model.history import Decision, describe_change
 from clusterd.model.names import NodeName
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import Operation
@@ -229,8 +230,8 @@ def _counts_toward_limit(action: Action) -> bool:
     )
 
 
-def summary_lines(transition: Transition) -> Iterable[str]:
-    """Yield one line for each change that this transition carries out.
+def decisions_of(transition: Transition) -> Iterator[Decision]:
+    """Yield each change that this transition carries out.
 
     Changes that are waiting, for example for a probe, appear in a later transition.
     """
@@ -246,7 +247,8 @@ def summary_lines(transition: Transition) -> Iterable[str]:
         if each.subject not in acting:
             continue
         named = (each.source, each.target) if each.subject != each.source else ()
-        nodes = [n for n in named if n]
-        where = " → ".join(dict.fromkeys(nodes))
+        verb = each.verb.value
+        subjects = (each.subject, *dict.fromkeys(filter(None, named)))
         why = f": {each.reasons[0].text}" if each.reasons else ""
-        yield f"{each.verb.value} {each.subject} {where}".rstrip() + why
+        text = describe_change(verb, subjects) + why
+        yield Decision(text=text, operation=verb, subjects=subjects)

@@ -5,7 +5,7 @@ other, and an unexpected result ends only its own part.
 """
 
 from collections.abc import Callable, Collection, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from clusterd.coordinator.effects import Effect, Propose
 from clusterd.coordinator.progress import (
@@ -13,9 +13,10 @@ from clusterd.coordinator.progress import (
     COMMIT_TIMEOUT,
     FEW_IN_FLIGHT,
     TransitionProgress,
-    summary_lines,
+    decisions_of,
 )
 from clusterd.model.configuration import Properties
+from clusterd.model.history import Decision
 from clusterd.model.names import NodeName
 from clusterd.model.result import OperationResult
 from clusterd.model.transition import Action, Transition
@@ -24,7 +25,10 @@ from clusterd.state.command import Intend
 OPERATIONS_PER_ENTRY = 64
 """Fewer than for the main plan, whose entries must not queue behind these."""
 
-Dispatch = Callable[[TransitionProgress, list[Action]], tuple[list[Effect], Intend]]
+Dispatch = Callable[
+    [TransitionProgress, list[Action], tuple[Decision, ...]],
+    tuple[list[Effect], Intend],
+]
 """Marks actions as dispatched; returns other effects, and their operations."""
 
 
@@ -44,7 +48,7 @@ class RemoteTransitions:
         self._active: dict[NodeName, TransitionProgress] = {}
         self._ready: dict[NodeName, None] = {}
         """The members that may have an action to dispatch."""
-        self._summaries: dict[NodeName, tuple[str, ...]] = {}
+        self._summaries: dict[NodeName, tuple[Decision, ...]] = {}
         """The history lines that go with a member's first dispatch."""
         self._overdue_at: dict[NodeName, float] = {}
         """When the results of a member's latest dispatch should have arrived."""
@@ -76,7 +80,7 @@ class RemoteTransitions:
             )
             own = Transition(index=transition.index, actions=actions, summary=summary)
             self._active[node] = TransitionProgress(name, own)
-            self._summaries[node] = tuple(summary_lines(own))
+            self._summaries[node] = tuple(decisions_of(own))
             self._ready[node] = None
 
     def abandon(self, node: NodeName) -> None:
@@ -151,9 +155,9 @@ class RemoteTransitions:
                 del self._ready[node]
                 continue
             room -= len(actions)
-            others, intend = send(progress, actions)
+            others, intend = send(progress, actions, summary)
             effects += others
-            parts[node] = replace(intend, summary=summary)
+            parts[node] = intend
             self._summaries.pop(node, None)
             for each in intend.operations:
                 due = now + each.start_delay + each.timeout + COMMIT_TIMEOUT
@@ -173,5 +177,6 @@ def _merged(parts: list[Intend], transition: str | None) -> Intend:
         planned_at=min(part.planned_at for part in parts),
         transition=transition or parts[0].transition,
         summary=tuple(line for part in parts for line in part.summary),
+        decisions=tuple(e for part in parts for e in part.decisions),
         wall=parts[0].wall,
     )

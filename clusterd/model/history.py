@@ -1,5 +1,6 @@
 """`HistoryEntry`, one event in the output of `clusterctl history`."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 
@@ -23,3 +24,22 @@ class HistoryEntry:
     duration: float = 0.0
     is_remote: bool = False
     """`node` was a remote member; such entries have a quota (log format 2)."""
+    operation: str = ""
+    """The agent action of a result or rejection, or a decision's verb (format 3)."""
+    subjects: tuple[str, ...] = ()
+    """Those of a `Decision` (format 3); other entries have `node` and `resource`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Decision:
+    """One change that a transition makes; it becomes an entry of kind `decided`."""
+
+    text: str
+    operation: str = ""
+    subjects: tuple[str, ...] = ()
+    """The instance or node that changes, then its current and its next node."""
+
+
+def describe_change(operation: str, subjects: Sequence[str]) -> str:
+    """Return a decision without its reason: `move vip n1 → n2`."""
+    return " ".join((operation, *subjects[:1], " → ".join(subjects[1:]))).rstrip()

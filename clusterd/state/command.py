@@ -12,6 +12,7 @@ from clusterd.model.attribute import AttributeChange
 from clusterd.model.balancer_state import ProxyReport
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import FenceAction, FencingState
+from clusterd.model.history import Decision
 from clusterd.model.managed_file import FileVersion
 from clusterd.model.membership import MemberKind, Proof
 from clusterd.model.names import InstanceName, NodeName, ResourceName
@@ -147,8 +148,9 @@ class Intend:
     """Dispatch operations to nodes, which act only once this is committed.
 
     `planned_at` is the log index that the plan was based on. Operations that have since
-    become unsafe are dropped when this is applied (`state.operations`). `summary`
-    describes the plan and is sent once per transition.
+    become unsafe are dropped when this is applied (`state.operations`). `decisions`
+    describes the plan and is sent once per transition; before log format 3, `summary`
+    has only their texts.
     """
 
     operations: tuple[Operation, ...] = ()
@@ -157,6 +159,7 @@ class Intend:
     transition: str = ""
     summary: tuple[str, ...] = ()
     wall: float = 0.0
+    decisions: tuple[Decision, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

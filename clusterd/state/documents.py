@@ -31,6 +31,42 @@ ProtectionBasis = Literal[
 ]
 RelationKind = Literal["order", "colocation", "anti-colocation"]
 Severity = Literal["error", "warning"]
+ProblemKind = Literal[
+    "no-quorum",
+    "no-coordinator",
+    "stale-status",
+    "restore-unconfirmed",
+    "certificate",
+    "disk-full",
+    "link-impaired",
+    "lease-lost",
+    "node-pending",
+    "node-down",
+    "node-stalled",
+    "node-unheard",
+    "node-removed",
+    "fencing-failed",
+    "resource-not-running",
+    "resource-failed",
+    "resource-on-lost-node",
+    "resource-hosts-offline",
+    "resource-not-promoted",
+    "resource-down-unmanaged",
+    "resource-multiply-active",
+    "resource-unreleased",
+    "resource-degraded",
+    "removed-stop-failed",
+    "earlier-failure",
+    "restart-loop",
+    "reload-failed",
+    "no-failover",
+    "rollout-unfinished",
+    "rollout-halted",
+    "proxy-outdated",
+    "pool-unavailable",
+    "pool-degraded",
+    "server-without-address",
+]
 
 
 class FreshnessDocument(TypedDict):
@@ -206,9 +242,12 @@ class BalancerDocument(TypedDict):
 class ProblemDocument(TypedDict):
     """An error or warning; `next` is the suggested command.
 
-    `nodes` is present if the entry stands for the same problem of several nodes.
+    Programs should read `kind` and `what`, which docs/reference/problems.md describes;
+    more kinds may be added, and daemons before 0.3.0 send none. `nodes` or `resources`
+    is present if the entry stands for the same problem of several.
     """
 
+    kind: NotRequired[ProblemKind]
     severity: Severity
     what: str
     text: str
@@ -216,6 +255,7 @@ class ProblemDocument(TypedDict):
     since_wall: float | None
     next: str
     nodes: NotRequired[list[str]]
+    resources: NotRequired[list[str]]
 
 
 class OperationDocument(TypedDict):
@@ -317,7 +357,12 @@ class HealthDocument(TypedDict):
 
 
 class HistoryDocument(TypedDict):
-    """One event in the cluster history."""
+    """One event in the cluster history.
+
+    `operation` is the agent action of a result, or the verb of a `decided` entry. The
+    `subjects` of that entry are the instance or node, then its current and next node.
+    Daemons before 0.3.0 send neither key.
+    """
 
     index: int
     at_wall: float
@@ -329,6 +374,8 @@ class HistoryDocument(TypedDict):
     cause: str
     transition: str
     duration: float
+    operation: NotRequired[str]
+    subjects: NotRequired[list[str]]
 
 
 class IncidentDocument(TypedDict):

@@ -42,6 +42,7 @@ def entry(kind: str, text: str, wall: float, **fields: str) -> HistoryEntry:
         text=text,
         duration=0.0,
         is_remote=False,
+        subjects=(),
         **fields,
     )
 

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from clusterd.model.agent import RELOAD
 from clusterd.model.exclusive import release_of
+from clusterd.model.history import Decision, HistoryEntry
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.remote_placement import placement_refusal
@@ -47,15 +48,17 @@ def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
             state = _add_pending(state, each)
             admitted += 1
     is_void = state.format >= FORMAT_3 and command.operations and not admitted
-    if command.summary and is_void:
+    decisions = command.decisions or [Decision(text=e) for e in command.summary]
+    if decisions and is_void:
         state = _record_rejection(state, command)
-    elif command.summary:
-        event = [
-            entry("decided", line, command.wall, transition=command.transition)
-            for line in command.summary
-        ]
-        state = append_history(state, *event)
+    else:
+        state = append_history(state, *(_decided(each, command) for each in decisions))
     return state, Accepted(index=state.index, detail=admitted)
+
+
+def _decided(decision: Decision, command: Intend) -> HistoryEntry:
+    event = entry("decided", decision.text, command.wall, transition=command.transition)
+    return replace(event, operation=decision.operation, subjects=decision.subjects)
 
 
 def _record_rejection(state: Replicated, command: Intend) -> Replicated:
@@ -65,7 +68,7 @@ def _record_rejection(state: Replicated, command: Intend) -> Replicated:
     event = entry(
         REJECTED, text, command.wall, node=first.node, resource=first.instance
     )
-    return append_history(state, event)
+    return append_history(state, replace(event, operation=first.operation))
 
 
 def describe_rejection(state: Replicated, operation: Operation) -> str:

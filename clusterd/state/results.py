@@ -182,9 +182,7 @@ def _apply_result(
         state = count_failure(state, result, is_repeat=is_repeat)
         if is_repeat:
             return state  # Repeated probes would crowd out the rest of the history.
-    operation = _pending(history, result)
-    transition = operation.transition if operation is not None else ""
-    return _record_history(state, result, transition)
+    return _record_history(state, history, result)
 
 
 def _apply_refused_reload(
@@ -192,18 +190,8 @@ def _apply_refused_reload(
 ) -> Replicated:
     """Report the reload as failed, without a fail count or a recovery."""
     status = state.status.with_history(after_reload(history, result, result))
-    operation = _pending(history, result)
-    event = entry(
-        "failed",
-        f"reload of {result.instance} failed on {result.node}",
-        result.finished_wall,
-        node=result.node,
-        resource=result.instance,
-        cause=result.reason or f"exit {result.code.value}",
-        transition=operation.transition if operation is not None else "",
-    )
-    event = replace(event, duration=result.duration)
-    return append_history(replace(state, status=status), event)
+    shown = replace(result, operation="reload")
+    return _append_result(replace(state, status=status), history, shown, "failed")
 
 
 def _is_same_failure(history: NodeHistory, result: OperationResult) -> bool:
@@ -308,26 +296,35 @@ _HISTORY_KINDS = {
 
 
 def _record_history(
-    state: Replicated, result: OperationResult, transition: str
+    state: Replicated, history: NodeHistory, result: OperationResult
 ) -> Replicated:
     if result.operation == NOTIFY:
         return state
     if result.is_failure and not _is_discovery(result):
-        kind, text = "failed", f"{result.operation} of {result.instance} failed"
+        return _append_result(state, history, result, "failed")
+    if result.operation in _HISTORY_KINDS and not result.interval:
+        return _append_result(state, history, result, _HISTORY_KINDS[result.operation])
+    return state
+
+
+def _append_result(
+    state: Replicated, history: NodeHistory, result: OperationResult, kind: str
+) -> Replicated:
+    text, cause = f"{result.instance} {kind} on {result.node}", ""
+    if kind == "failed":
+        text = f"{result.operation} of {result.instance} failed on {result.node}"
         cause = result.reason or f"exit {result.code.value}"
-    elif result.operation in _HISTORY_KINDS and not result.interval:
-        kind = _HISTORY_KINDS[result.operation]
-        text, cause = f"{result.instance} {kind}", ""
-    else:
-        return state
+    operation = "reload" if kind == "reloaded" else result.operation
+    pending = _pending(history, result)
     event = entry(
         kind,
-        f"{text} on {result.node}",
+        text,
         result.finished_wall,
         node=result.node,
         resource=result.instance,
         cause=cause,
-        transition=transition,
+        transition=pending.transition if pending is not None else "",
+        operation=operation if state.format >= FORMAT_3 else "",
     )
     return append_history(state, replace(event, duration=result.duration))
 

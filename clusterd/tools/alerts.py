@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, cast
 
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.tools.call import Call
+from clusterd.views.legacy_text import entry_operation
 
 if TYPE_CHECKING:
     from clusterd.state.documents import HistoryDocument
@@ -24,8 +25,6 @@ DELIVERY_TIMEOUT = 30.0
 """Seconds for a command or URL; the same as for Pacemaker's alert agents."""
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)
 """Seconds to wait after each failed delivery attempt."""
-_TASKS = {"started": "start", "stopped": "stop", "promoted": "promote"}
-_TASKS |= {"demoted": "demote", "migrated": "migrate_from", "reloaded": "reload"}
 _NODES = {"node-online": "member", "node-lost": "lost"}
 _FENCING = ("fencing", "fenced", "fencing-failed")
 
@@ -174,7 +173,8 @@ def alert_environment(
     elif kind in _FENCING:
         found |= {"kind": "fencing", "rc": int(kind == "fencing-failed")}
     elif event["resource"]:
-        task = _TASKS.get(kind) or str(event["text"]).partition(" ")[0]
+        request = kind.removesuffix("-ended").removesuffix("-halted")
+        task = entry_operation(cast("HistoryDocument", event)) or request
         failed = kind == "failed"
         found |= {"kind": "resource", "rsc": event["resource"], "task": task}
         found |= {"rc": int(failed), "desc": event["cause"] if failed else "ok"}

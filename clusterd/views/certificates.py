@@ -18,6 +18,7 @@ from clusterd.state.local_view import (
 )
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.views.problem_document import problem
 
 CA_WARNING_DAYS = 180
 CERTIFICATE_DAYS = 30
@@ -42,14 +43,7 @@ def certificate_problems(
     found += _early_findings(state, node, ends, now_wall)
     found += user_findings(state, "expiring", now_wall)
     return [
-        {
-            "severity": severity,
-            "what": SUBJECT,
-            "text": text,
-            "cause": "",
-            "since_wall": None,
-            "next": hint,
-        }
+        problem("certificate", severity, SUBJECT, text, hint=hint)
         for severity, text, hint in found
     ]
 

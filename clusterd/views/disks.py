@@ -9,6 +9,7 @@ from clusterd.state.attributes import attributes_of
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.views.problem_document import problem
 
 ATTRIBUTE = "clusterd-disk"
 
@@ -42,14 +43,10 @@ def disk_problems(state: Replicated) -> list[ProblemDocument]:
     ]
     if not reports:
         return []
-    return [
-        {
-            "severity": "warning",
-            "what": "disk",
-            "text": full_disk_text(abbreviate([each.node for each in reports])),
-            "cause": "",
-            "since_wall": min(each.since_wall for each in reports),
-            "next": "free space or inodes on the file system of the data directory;"
-            " when the reserve is used up, the node goes offline until there is space",
-        }
-    ]
+    text = full_disk_text(abbreviate([each.node for each in reports]))
+    hint = (
+        "free space or inodes on the file system of the data directory; when the"
+        " reserve is used up, the node goes offline until there is space"
+    )
+    since = min(each.since_wall for each in reports)
+    return [problem("disk-full", "warning", "disk", text, "", hint, since)]

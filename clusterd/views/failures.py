@@ -13,6 +13,8 @@ from clusterd.state.documents import FailureDocument, ProblemDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import why_stopped
+from clusterd.views.legacy_text import old_operation
+from clusterd.views.problem_document import problem
 
 OUTPUT_TAIL_MAX = 200
 """Characters of agent output to show when the agent gave no exit reason."""
@@ -34,7 +36,7 @@ def failures(state: Replicated, now_wall: float) -> tuple[Failure, ...]:
     """Return the recorded failures, newest first; those that were retried are gone."""
     view = state.view(has_quorum=True, now_wall=now_wall)
     deferred = {(each.node, each.name): each.text for each in deferred_restarts(view)}
-    return latest_first(
+    return _latest_first(
         _failure(
             each,
             state,
@@ -53,9 +55,11 @@ def failed_starts(state: Replicated) -> set[ResourceName]:
     """
     has_failed: dict[str, bool] = {}
     for each in state.history:
-        is_failure = each.kind == "failed" and each.text.startswith("start of ")
-        if is_failure or each.kind == "started":
-            has_failed[history_name(InstanceName(each.resource))] = is_failure
+        if each.kind not in ("started", "failed"):
+            continue
+        if (each.operation or old_operation(each.kind, each.text)) == "start":
+            name = history_name(InstanceName(each.resource))
+            has_failed[name] = each.kind == "failed"
     names = (ResourceName(name) for name, failed in has_failed.items() if failed)
     return {top.name for top in map(state.configuration.top_of, names) if top}
 
@@ -76,14 +80,10 @@ def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:
         count = max(counts, key=lambda each: each.last_wall)
         nodes = abbreviate(sorted(each.node for each in counts))
         paused = f"restarts wait {count.pause:g} s, because " if count.pause else ""
-        yield {
-            "severity": "warning",
-            "what": name,
-            "text": f"{name} is in a restart loop on {nodes}",
-            "cause": f"{paused}it failed {count.restarts} times soon after starting",
-            "since_wall": count.last_wall,
-            "next": f"clusterctl history {name}",
-        }
+        text = f"{name} is in a restart loop on {nodes}"
+        cause = f"{paused}it failed {count.restarts} times soon after starting"
+        hint, since = f"clusterctl history {name}", count.last_wall
+        yield problem("restart-loop", "warning", name, text, cause, hint, since)
 
 
 def _is_disabled(name: ResourceName, state: Replicated) -> bool:
@@ -96,8 +96,7 @@ def _is_disabled(name: ResourceName, state: Replicated) -> bool:
     return any(each.meta.target_role is Role.STOPPED for each in levels)
 
 
-def latest_first(found: Iterable[Failure]) -> tuple[Failure, ...]:
-    """Sort failures, newest first."""
+def _latest_first(found: Iterable[Failure]) -> tuple[Failure, ...]:
     return tuple(sorted(found, key=lambda each: -each.count.last_wall))
 
 
@@ -138,13 +137,26 @@ def _reason(result: OperationResult | None) -> str:
     return f"{exit_text}: {tail}" if tail else exit_text
 
 
-def describe_failure(failure: Failure) -> str:
-    """Describe a failure (operation, count, node, reason) without the resource name."""
+def describe_failures(found: Iterable[Failure]) -> str:
+    """Describe the three latest distinct failures, each with all of its nodes."""
+    alike: dict[str, list[Failure]] = {}
+    for each in _latest_first(found):
+        alike.setdefault(_describe(each, "", _reason(each.result)), []).append(each)
+    sentences, previous = [], ""
+    for group in [*alike.values()][:3]:
+        nodes = abbreviate(sorted({each.count.node for each in group}))
+        reason = _reason(group[0].result)
+        shown = "same reason" if reason == previous else reason
+        sentences.append(_describe(group[0], nodes, shown))
+        previous = reason
+    return "; ".join(sentences)
+
+
+def _describe(failure: Failure, nodes: str, reason: str) -> str:
     result = failure.result
     times = failure.count.count
     often = "" if times <= 1 or times >= INFINITY else f" {times} times"
     outlook = f" ({failure.outlook})" if failure.outlook else ""
     if result is None:  # The node has rejoined; only the count is left.
-        return f"it previously failed{often} on {failure.count.node}{outlook}"
-    where = f"on {failure.count.node}"
-    return f"{result.operation} failed{often} {where}: {_reason(result)}{outlook}"
+        return f"it previously failed{often} on {nodes}{outlook}"
+    return f"{result.operation} failed{often} on {nodes}: {reason}{outlook}"

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from clusterd.state.documents import HistoryDocument, IncidentDocument
+from clusterd.views.legacy_text import entry_subjects
 
 INCIDENT_GAP = 2.0
 """Seconds without an event after which the next one starts a new incident."""
@@ -87,9 +88,9 @@ def _is_cause(entry: HistoryDocument) -> bool:
     return entry["kind"] not in _CONSEQUENCES and not entry["transition"]
 
 
-def _cause_key(entry: HistoryDocument) -> tuple[str, str, str]:
+def _cause_key(entry: HistoryDocument) -> tuple[str, str, int]:
     """Return the key that the parts of one cause share; versions never share one."""
-    version = entry["text"] if entry["kind"] == "configured" else ""
+    version = entry["index"] if entry["kind"] == "configured" else 0
     return entry["kind"], entry["author"], version
 
 
@@ -116,12 +117,6 @@ def incident_concerns(incident: IncidentDocument, names: frozenset[str]) -> bool
 
 
 def entry_concerns(entry: HistoryDocument, names: frozenset[str]) -> bool:
-    """Tell whether an entry is about one of these nodes or resources.
-
-    A `decided` entry has no such fields, so the names are taken from its text.
-    """
-    named = {entry["node"], entry["resource"], entry["resource"].partition(":")[0]}
-    if entry["kind"] == "decided":
-        words = entry["text"].partition(": ")[0].split()
-        named = {*words, *(each.partition(":")[0] for each in words)}
-    return not names.isdisjoint(named)
+    """Tell whether an entry is about one of these nodes or resources."""
+    named = (entry["node"], entry["resource"], *entry_subjects(entry))
+    return any(each in names or each.partition(":")[0] in names for each in named)

@@ -11,7 +11,10 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.proxy import ServerMode
 from clusterd.model.status import Operation
-from clusterd.state.documents import HoldDocument, ProblemDocument, Severity
+from clusterd.state.documents import (
+    HoldDocument,
+    ProblemDocument,
+)
 from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers.followed import (
     address_holder,
@@ -27,6 +30,7 @@ from clusterd.state.load_balancers.servers import (
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.load_balancers.writers import failing_servers
 from clusterd.state.replicated import Replicated
+from clusterd.views.problem_document import problem
 
 _LISTED_MAX = 4
 """Servers that are named in the cause of one problem."""
@@ -50,9 +54,10 @@ def are_proxies_synced(state: Replicated) -> bool:
 def proxy_errors(state: Replicated) -> list[ProblemDocument]:
     """Return a problem for each running proxy that could not apply the state."""
     return [
-        _problem(
+        problem(
+            "proxy-outdated",
             "error",
-            balancer,
+            balancer.name,
             _outdated(known, node, report),
             report.error,
             f"correct the cause; {node} retries automatically",
@@ -82,20 +87,18 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
         failing = failing_servers(state, balancer, known)
         failures = _pool_failures(state, balancer, known)
         for pool in _used_pools(balancer):
-            subject = f"pool {balancer.name}/{pool.name}"
-            unserved = f"{subject} has no server that can take traffic"
             failure = failures.get(pool.name)
             if not has_usable_server(state, known, pool, failing):
                 cause = _why_unserved(state, known, pool)
-                found.append(_problem("error", balancer, unserved, cause))
+                found.append(_unserved(balancer, pool, cause))
             elif failure is not None and failure.is_total:
-                found.append(_problem("error", balancer, unserved, _describe(failure)))
+                found.append(_unserved(balancer, pool, _describe(failure)))
             elif failure is not None:
-                text = f"{subject} has failing members"
-                found.append(_problem("warning", balancer, text, _describe(failure)))
+                text = f"pool {balancer.name}/{pool.name} has failing members"
+                found.append(_degraded(balancer, text, _describe(failure)))
         for server in failing:
             text = f"server {balancer.name}/{server} fails its health check"
-            found.append(_problem("warning", balancer, text))
+            found.append(_degraded(balancer, text))
     return found
 
 
@@ -189,30 +192,25 @@ def _unusable_addresses(
             how = "is not set"
             if found is not None:
                 how = f"is {found.value!r}, which is not an IP address"
-            yield _problem(
+            yield problem(
+                "server-without-address",
                 "warning",
-                balancer,
+                balancer.name,
                 f"{resource} on {node} gets no traffic from {balancer.name}",
                 f"the node attribute {attribute} {how}",
                 f"clusterctl node attr set {node} {attribute} IP",
             )
 
 
-def _problem(
-    severity: Severity,
-    balancer: LoadBalancer,
-    text: str,
-    cause: str = "",
-    hint: str = "",
-) -> ProblemDocument:
-    return {
-        "severity": severity,
-        "what": balancer.name,
-        "text": text,
-        "cause": cause,
-        "since_wall": None,
-        "next": hint or f"clusterctl lb show {balancer.name}",
-    }
+def _unserved(balancer: LoadBalancer, pool: Pool, cause: str) -> ProblemDocument:
+    text = f"pool {balancer.name}/{pool.name} has no server that can take traffic"
+    hint = f"clusterctl lb show {balancer.name}"
+    return problem("pool-unavailable", "error", balancer.name, text, cause, hint)
+
+
+def _degraded(balancer: LoadBalancer, text: str, cause: str = "") -> ProblemDocument:
+    hint = f"clusterctl lb show {balancer.name}"
+    return problem("pool-degraded", "warning", balancer.name, text, cause, hint)
 
 
 def drain_documents(state: Replicated) -> list[HoldDocument]:

@@ -11,10 +11,11 @@ from clusterd.model.fencing import Fencing, FencingState
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName
 from clusterd.model.status import is_drained_for_reboot
-from clusterd.state.documents import ProblemDocument, Severity
+from clusterd.state.documents import ProblemDocument, ProblemKind, Severity
 from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.views.problem_document import problem
 
 LOSSY = 0.1
 """The fraction of lost heartbeats at which a link is reported."""
@@ -25,6 +26,7 @@ class _NodeProblem:
     """A problem of one member. `plural` is its text for `{}` remote members."""
 
     member: Member
+    kind: ProblemKind
     severity: Severity
     text: str
     plural: str
@@ -53,23 +55,19 @@ def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocume
     found += [_unheard(e, local) for e in online if not local.reaches(e.name)]
     alike: dict[object, list[_NodeProblem]] = {}
     for each in found:
-        key = (each.severity, each.plural) if each.member.is_remote else id(each)
-        alike.setdefault(key, []).append(each)
+        key = (each.kind, each.severity, each.plural)
+        alike.setdefault(key if each.member.is_remote else id(each), []).append(each)
     for group in alike.values():
         yield _document(group[0]) if len(group) == 1 else _merged(group)
     peers = {e.name for e in online if not e.is_remote and local.reaches(e.name)}
     yield from _bad_links(local, peers)
 
 
-def _document(problem: _NodeProblem) -> ProblemDocument:
-    return {
-        "severity": problem.severity,
-        "what": f"node {problem.member.name}",
-        "text": problem.text,
-        "cause": problem.cause,
-        "since_wall": problem.since_wall,
-        "next": problem.hint,
-    }
+def _document(found: _NodeProblem) -> ProblemDocument:
+    what, since = f"node {found.member.name}", found.since_wall
+    return problem(
+        found.kind, found.severity, what, found.text, found.cause, found.hint, since
+    )
 
 
 def _merged(group: list[_NodeProblem]) -> ProblemDocument:
@@ -82,11 +80,10 @@ def _merged(group: list[_NodeProblem]) -> ProblemDocument:
     elif latest.cause:
         cause += f" ({latest.member.name}: {latest.cause})"
     return {
-        "severity": latest.severity,
+        **_document(latest),
         "what": "remote members",
         "text": latest.plural.format(f"{len(group)} remote members"),
         "cause": cause,
-        "since_wall": latest.since_wall,
         "next": latest.plural_hint or latest.hint,
         "nodes": names,
     }
@@ -98,6 +95,7 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
     if member.state is MemberState.PENDING:
         return _NodeProblem(
             member=member,
+            kind="node-pending",
             severity="warning",
             text=f"node {name} was added to the cluster, but has not come online yet",
             plural="{} were added to the cluster, but have not come online yet",
@@ -112,6 +110,7 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
         planned = "it was put in standby for a reboot"
     return _NodeProblem(
         member=member,
+        kind="node-down",
         severity="warning" if planned else "error",
         text=f"node {name} is {word}",
         plural=f"{{}} are {word}",
@@ -128,6 +127,7 @@ def _stalled(member: Member) -> _NodeProblem:
     lacks = "no current view" if member.is_remote else "no Raft log"
     return _NodeProblem(
         member=member,
+        kind="node-stalled",
         severity="warning" if is_online else "error",
         text=f"node {name} is {word}",
         plural=f"{{}} are {word}",
@@ -147,6 +147,7 @@ def _failed_fencing(member: Member, fencing: Fencing) -> _NodeProblem:
     what = "fenced" if fencing.stops_resources else "unfenced"
     return _NodeProblem(
         member=member,
+        kind="fencing-failed",
         severity="error",
         text=f"{member.name} could not be {what}",
         plural=f"{{}} could not be {what}",
@@ -161,6 +162,7 @@ def _unheard(member: Member, local: LocalView) -> _NodeProblem:
     if member.is_remote:  # It dials the voters, so it has no entry in the link list.
         return _NodeProblem(
             member=member,
+            kind="node-unheard",
             severity="warning",
             text=f"{here} receives no heartbeats from remote member {name}",
             plural=f"{here} receives no heartbeats from {{}}",
@@ -168,6 +170,7 @@ def _unheard(member: Member, local: LocalView) -> _NodeProblem:
         )
     return _NodeProblem(
         member=member,
+        kind="node-unheard",
         severity="warning",
         text=f"{here} receives no heartbeats from {name}, but other nodes do",
         plural="",
@@ -181,11 +184,6 @@ def _bad_links(local: LocalView, peers: set[NodeName]) -> Iterator[ProblemDocume
         if link.peer not in peers or (link.state == "up" and link.loss < LOSSY):
             continue
         how = f"has {link.loss:.0%} loss" if link.state == "up" else f"is {link.state}"
-        yield {
-            "severity": "warning",
-            "what": f"link {link.address}",
-            "text": f"link {link.address} to {link.peer} {how}",
-            "cause": link.trouble,
-            "since_wall": None,
-            "next": "clusterctl node link list",
-        }
+        what, hint = f"link {link.address}", "clusterctl node link list"
+        text = f"link {link.address} to {link.peer} {how}"
+        yield problem("link-impaired", "warning", what, text, link.trouble, hint)

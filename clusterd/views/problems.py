@@ -9,6 +9,7 @@ from clusterd.model.resource import Clone, Group, Resource, primitives_of
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.state.documents import (
     ProblemDocument,
+    ProblemKind,
     ProtectionDocument,
     ResourceDocument,
     Severity,
@@ -23,19 +24,20 @@ from clusterd.views.bans import Bans
 from clusterd.views.failover import failover_condition, failover_obstacles
 from clusterd.views.failures import (
     Failure,
-    describe_failure,
+    describe_failures,
     failed_starts,
-    failure_document,
-    latest_first,
     restart_loops,
 )
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
+from clusterd.views.problem_document import problem
 from clusterd.views.removed import removed_problems
 from clusterd.views.resources import lacks_promoted, presence_by_node
 from clusterd.views.rollouts import rollout_problems
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
+_LIST_FAILURES = ("resource-failed", "resource-not-running", "resource-not-promoted")
+"""The kinds of problem whose cause includes the resource's recorded failures."""
 STALE_AFTER = 5.0
 """Seconds without contact with a leader after which the status is stale."""
 
@@ -58,7 +60,11 @@ def problems(
     """
     if local.removal:  # Everything else that this node knows is out of date.
         text = removed_text(local.node)
-        return [_problem("error", "membership", text, local.removal, REMOVED_HINT)]
+        return [
+            problem(
+                "node-removed", "error", "membership", text, local.removal, REMOVED_HINT
+            )
+        ]
     failed: dict[ResourceName, list[Failure]] = {}
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)
@@ -70,14 +76,13 @@ def problems(
         *removed_problems(state),
         *_refused_reloads(state),
     ]
-    found += _other_failures(state, failed, {e["what"]: e["cause"] for e in found})
+    found += _other_failures(state, failed, tuple(found))
     found += [*rollout_problems(state), *_degraded(state)]
-    found += [
-        _problem(
-            "warning", e.resource, f"{e.resource} cannot fail over", e.cause, e.hint
+    for each in failover_obstacles(state, resources, protection):
+        name, text = each.resource, f"{each.resource} cannot fail over"
+        found.append(
+            problem("no-failover", "warning", name, text, each.cause, each.hint)
         )
-        for e in failover_obstacles(state, resources, protection)
-    ]
     found += balancer_problems(state)
     if local.is_last_known:  # The suggested commands need quorum.
         found = [{**e, "text": f"last known: {e['text']}", "next": ""} for e in found]
@@ -85,30 +90,12 @@ def problems(
     return sorted(found, key=lambda each: each["severity"] != "error")
 
 
-def _problem(
-    severity: Severity,
-    what: str,
-    text: str,
-    cause: str = "",
-    hint: str = "",
-    since_wall: float | None = None,
-) -> ProblemDocument:
-    return {
-        "severity": severity,
-        "what": what,
-        "text": text,
-        "cause": cause,
-        "since_wall": since_wall,
-        "next": hint,
-    }
-
-
 def _unconfirmed_restore(state: Replicated) -> Iterator[ProblemDocument]:
     if state.awaits_confirmation:
         text = "restored from a backup: no resource is started and no node is fenced"
         cause = "the old cluster may still run the same resources"
         hint = "once it is permanently off: clusterctl cluster confirm-restore"
-        yield _problem("error", "restore", text, cause, hint)
+        yield problem("restore-unconfirmed", "error", "restore", text, cause, hint)
 
 
 def _unreleased(local: LocalView) -> Iterator[ProblemDocument]:
@@ -119,7 +106,7 @@ def _unreleased(local: LocalView) -> Iterator[ProblemDocument]:
             " resources) ended"
         )
         hint = f"on {local.node}: journalctl -u clusterd"
-        yield _problem("error", name, text, cause, hint)
+        yield problem("resource-unreleased", "error", name, text, cause, hint)
 
 
 def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocument]:
@@ -128,14 +115,14 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
         yield _stalled(local)
     elif local.is_catching_up:
         text = f"this status may be stale: {local.node} is catching up on the Raft log"
-        yield _problem("warning", "freshness", text)
+        yield problem("stale-status", "warning", "freshness", text)
         return
     elif not local.has_quorum:
         yield _no_quorum(state, local)
     else:
         if local.freshness is None or local.freshness > STALE_AFTER:
             text = "this status may be stale: no recent contact with the Raft leader"
-            yield _problem("warning", "freshness", text)
+            yield problem("stale-status", "warning", "freshness", text)
         return
     own = state.member(local.node)
     if local.lease_valid or (own is not None and own.is_witness):
@@ -145,16 +132,18 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
             f"{local.node} keeps its resources running (no-quorum-policy:"
             f" {policy.value}) but starts no others"
         )
-        yield _problem("warning", f"node {local.node}", text)
+        yield problem("lease-lost", "warning", f"node {local.node}", text)
     else:
-        yield _problem("error", f"node {local.node}", _lease_ended(state, local))
+        text = _lease_ended(state, local)
+        yield problem("lease-lost", "error", f"node {local.node}", text)
 
 
 def _stalled(local: LocalView) -> ProblemDocument:
     lacks = "no current view" if local.is_remote else "no Raft log"
     text = f"this node ({local.node}) gets {lacks}, so it cannot stay online"
     cause = "its heartbeats reach the other nodes, but replication has stalled"
-    return _problem("error", f"node {local.node}", text, cause, stall_hint(local.node))
+    hint = stall_hint(local.node)
+    return problem("node-stalled", "error", f"node {local.node}", text, cause, hint)
 
 
 def _lease_ended(state: Replicated, local: LocalView) -> str:
@@ -179,18 +168,19 @@ def _no_quorum(state: Replicated, local: LocalView) -> ProblemDocument:
     share = f"{len(seen)} of {len(local.voters)}"
     if local.has_majority and local.freshness is None:
         text = f"no coordinator (Raft leader) heard since {local.node} started"
-        return _problem("warning", "coordinator", text)
+        return problem("no-coordinator", "warning", "coordinator", text)
     if local.has_majority:
         text = (
             f"no coordinator (Raft leader): election in progress, {share} voters"
             " reachable"
         )
-        return _problem("warning", "coordinator", text)
+        return problem("no-coordinator", "warning", "coordinator", text)
     unseen = sorted(set(local.voters) - set(seen))
     names = f" ({', '.join(seen)})" if seen else ""
     text = f"no quorum: this node sees {share} votes{names}"
     cause = f"not reachable: {', '.join(unseen)}" if unseen else ""
-    return _problem("error", "quorum", text, cause, _quorum_hint(state, local, unseen))
+    hint = _quorum_hint(state, local, unseen)
+    return problem("no-quorum", "error", "quorum", text, cause, hint)
 
 
 def _quorum_hint(state: Replicated, local: LocalView, unseen: list[NodeName]) -> str:
@@ -211,7 +201,7 @@ def _resources(
     state: Replicated, documents: list[ResourceDocument], failed: Failed
 ) -> Iterator[ProblemDocument]:
     by_name = {each["name"]: each for each in documents}
-    short: dict[str, list[ProblemDocument]] = {}
+    short: dict[tuple[NodeName, ...], list[ProblemDocument]] = {}
     retried = failed_starts(state)
     for resource in state.configuration.resources:
         document = by_name[resource.name]
@@ -222,22 +212,23 @@ def _resources(
             if document["running"] < document["expected"]:
                 yield _down_in_maintenance(resource, document, state)
         elif document["running"] < document["expected"]:
-            problem = _not_running(resource, document, state, failed)
+            found = _not_running(resource, document, state, failed)
             if resource.name in retried:  # Also while it is starting or stopping.
-                problem["severity"] = "error"
-            is_short = isinstance(resource, Clone) and document["running"]
-            absent = _offline_hosts(resource, state) if is_short else ""
-            if absent and problem["cause"] == absent:
-                short.setdefault(absent, []).append(problem)
+                found["severity"] = "error"
+            if found["kind"] == "resource-hosts-offline" and document["running"]:
+                short.setdefault(_offline_hosts(resource, state), []).append(found)
             else:
-                yield problem
+                yield found
         elif document["state"] == "blocked":
             name, nodes = resource.name, abbreviate(document["nodes"])
             text = f"{name} is blocked on {nodes or 'a node'}"
-            cause = _cause(resource, state, failed)
-            yield _problem("error", name, text, cause, _failure_hint(resource, failed))
-    for absent, alike in short.items():
-        yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike, absent)
+            kind, cause = _cause(resource, state, failed)
+            if kind != "resource-on-lost-node":
+                kind = "resource-failed"
+            hint = _failure_hint(resource, failed)
+            yield problem(kind, "error", name, text, cause, hint)
+    for alike in short.values():
+        yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike)
 
 
 def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
@@ -252,7 +243,8 @@ def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
         text = f"the last reload of {name} failed on {nodes}; a restart may fail too"
         cause = last.reason or f"exit {last.code.value}"
         hint = f"correct the cause, then: clusterctl resource reload {name}"
-        yield _problem("warning", name, text, cause, hint, last.finished_wall)
+        since = last.finished_wall
+        yield problem("reload-failed", "warning", name, text, cause, hint, since)
 
 
 def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
@@ -268,16 +260,17 @@ def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
         last = max(results, key=lambda each: each.finished_wall)
         text, hint = f"{name} is degraded on {nodes}", f"clusterctl explain {name}"
         cause = last.reason or f"its {last.operation} returned {last.code.value}"
-        yield _problem("warning", name, text, cause, hint, last.finished_wall)
+        since = last.finished_wall
+        yield problem("resource-degraded", "warning", name, text, cause, hint, since)
 
 
 def _not_promoted(
     resource: Resource, document: ResourceDocument, failed: Failed
 ) -> ProblemDocument:
-    name, cause = resource.name, _recorded_failures(resource, failed)
+    name, cause = resource.name, describe_failures(_failures_of(resource, failed))
     severity: Severity = "warning" if document["state"] == "unmanaged" else "error"
-    text = f"{name} has no promoted instance"
-    return _problem(severity, name, text, cause, f"clusterctl explain {name}")
+    text, hint = f"{name} has no promoted instance", f"clusterctl explain {name}"
+    return problem("resource-not-promoted", severity, name, text, cause, hint)
 
 
 def _down_in_maintenance(
@@ -293,17 +286,17 @@ def _down_in_maintenance(
     if lost := next((e.node for e in seen if e.presence is Presence.UNKNOWN), None):
         how = f"last ran on {lost}, which is lost"
     text = f"{name} {how}, and the cluster will not start the resource elsewhere"
-    hint = f"clusterctl explain {name}"
-    return _problem("warning", name, text, document["note"], hint)
+    cause, hint = document["note"], f"clusterctl explain {name}"
+    return problem("resource-down-unmanaged", "warning", name, text, cause, hint)
 
 
-def _merge_clone_problems(alike: list[ProblemDocument], absent: str) -> ProblemDocument:
+def _merge_clone_problems(alike: list[ProblemDocument]) -> ProblemDocument:
     """Merge the problems of clones that lack instances because of the same nodes."""
     names = [each["what"] for each in alike]
     others = f" and {len(names) - 2} more" if len(names) > 2 else ""
     listed = f"{', '.join(names[:2])}{others}" if others else " and ".join(names)
     text = f"{listed} are missing instances"
-    return _problem("error", names[0], text, absent, alike[0]["next"])
+    return {**alike[0], "severity": "error", "text": text, "resources": names}
 
 
 def _not_running(
@@ -314,18 +307,18 @@ def _not_running(
     text = f"{resource.name} {word}"
     if isinstance(resource, Clone):
         text = f"{resource.name}: {share} running"
-    cause = _cause(resource, state, failed)
+    kind, cause = _cause(resource, state, failed)
     hint = f"clusterctl explain {resource.name}"
-    if cause and cause == _recorded_failures(resource, failed):  # No other cause.
+    if kind == "resource-failed":
         hint = _failure_hint(resource, failed)
     severity: Severity = "warning" if word in ("starting", "stopping") else "error"
-    return _problem(severity, resource.name, text, cause, hint)
+    return problem(kind, severity, resource.name, text, cause, hint)
 
 
 def _failure_hint(resource: Resource, failed: Failed) -> str:
     """Suggest a cleanup, unless the agent has rejected its configuration."""
     cleanup = f"clusterctl cleanup {resource.name}"
-    found = (f for part in primitives_of(resource) for f in failed.get(part.name, ()))
+    found = _failures_of(resource, failed)
     fatal = [f for f in found if f.result and f.result.code is ExitCode.NOT_CONFIGURED]
     if not fatal:
         return cleanup
@@ -351,10 +344,14 @@ def _multiply_active(
         if len(nodes) > 1:
             text = f"{part.name} is active on {len(nodes)} nodes: {abbreviate(nodes)}"
             hint = f"clusterctl explain {resource.name}"
-            yield _problem("error", part.name, text, hint=hint)
+            yield problem(
+                "resource-multiply-active", "error", part.name, text, hint=hint
+            )
 
 
-def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
+def _cause(
+    resource: Resource, state: Replicated, failed: Failed
+) -> tuple[ProblemKind, str]:
     """Return the first reason in the replicated state why `resource` is not running."""
     failed_on = ""
     for part in primitives_of(resource):
@@ -363,64 +360,50 @@ def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
             nodes = "node" if len(lost) == 1 else "nodes"
             text = f"it may still be running on lost {nodes} {abbreviate(lost)}"
             condition = failover_condition(state, part.name, lost[0])
-            return f"{text}; {condition}" if condition else text
+            return "resource-on-lost-node", "; ".join(filter(None, (text, condition)))
         for each in seen:
             if each.presence in (Presence.BLOCKED, Presence.FAILED):
                 failed_on = failed_on or f"it failed on {each.node}"
-    absent = _offline_hosts(resource, state) if isinstance(resource, Clone) else ""
-    recorded = _recorded_failures(resource, failed) or failed_on
-    known = [each for each in (absent, recorded) if each]
-    if known:
-        return "; ".join(known)
+    failures = describe_failures(_failures_of(resource, failed))
+    recorded = failures or failed_on
+    if hosts := _offline_hosts(resource, state):
+        absent = f"{abbreviate(hosts)} {'is' if len(hosts) == 1 else 'are'} offline"
+        if recorded:
+            return "resource-not-running", f"{absent}; {recorded}"
+        return "resource-hosts-offline", absent
+    if recorded:
+        return "resource-failed" if failures else "resource-not-running", recorded
     if not any(m.state is MemberState.ONLINE for m in state.members):
-        return "no node is online"
-    return "a group member is not running" if isinstance(resource, Group) else ""
+        return "resource-not-running", "no node is online"
+    text = "a group member is not running" if isinstance(resource, Group) else ""
+    return "resource-not-running", text
 
 
-def _recorded_failures(resource: Resource, failed: Failed) -> str:
-    found = [f for part in primitives_of(resource) for f in failed.get(part.name, ())]
-    return _describe_failures(found)
+def _failures_of(resource: Resource, failed: Failed) -> list[Failure]:
+    return [f for part in primitives_of(resource) for f in failed.get(part.name, ())]
 
 
-def _describe_failures(found: Sequence[Failure]) -> str:
-    """Describe the three latest distinct failures, each with all of its nodes."""
-    alike: dict[tuple[str, str], list[Failure]] = {}
-    for each in latest_first(found):
-        before, _, after = describe_failure(each).partition(f" on {each.count.node}")
-        alike.setdefault((before, after), []).append(each)
-    sentences, previous = [], ""
-    for (before, after), group in [*alike.items()][:3]:
-        nodes = abbreviate(sorted({each.count.node for each in group}))
-        reason = failure_document(group[0])["reason"]
-        is_repeated = reason and reason == previous
-        rest = after.replace(reason, "same reason", 1) if is_repeated else after
-        sentences.append(f"{before} on {nodes}{rest}")
-        previous = reason
-    return "; ".join(sentences)
-
-
-def _offline_hosts(clone: Resource, state: Replicated) -> str:
+def _offline_hosts(clone: Resource, state: Replicated) -> tuple[NodeName, ...]:
+    """Return the offline nodes that could run an instance, if it is a clone."""
+    if not isinstance(clone, Clone):
+        return ()
     away = [m for m in hosts_of(state, clone.name) if m.state is MemberState.OFFLINE]
     bans = Bans(clone, state)
-    names = [m.name for m in away if not bans.covers(m.name)]
-    return (
-        f"{abbreviate(names)} {'is' if len(names) == 1 else 'are'} offline"
-        if names
-        else ""
-    )
+    return tuple(m.name for m in away if not bans.covers(m.name))
 
 
 def _other_failures(
-    state: Replicated, failed: Failed, reported: Mapping[str, str]
+    state: Replicated, failed: Failed, reported: Sequence[ProblemDocument]
 ) -> Iterator[ProblemDocument]:
-    """Yield one warning for each primitive with failures not yet reported.
-
-    `reported` has the cause given for each top-level resource that has a problem.
-    """
+    """Yield one warning for each primitive whose failures are not in `reported`."""
+    named = {each["what"] for each in reported}
+    explained = {e["what"] for e in reported if e["kind"] in _LIST_FAILURES}
     for name, found in failed.items():
         top = state.configuration.top_of(name)
-        if name in reported if top is None else _is_reported(top, failed, reported):
+        if name in named if top is None else top.name in explained:
             continue
+        if top is not None and not _failures_of(top, failed):
+            continue  # The name no longer belongs to a primitive.
         counted = [each for each in found if not _is_unusable_node(each)]
         if not counted:
             continue
@@ -428,18 +411,15 @@ def _other_failures(
         seen = (each for part in parts for each in presence_by_node(part, state))
         nodes = abbreviate(e.node for e in seen if e.presence is Presence.ACTIVE)
         text = f"{name} is running on {nodes}, but" if nodes else name
-        yield _problem(
+        yield problem(
+            "earlier-failure",
             "warning",
             name,
             f"{text} failed earlier",
-            _describe_failures(counted),
+            describe_failures(counted),
             f"clusterctl cleanup {name}",
             counted[0].count.last_wall,
         )
-
-
-def _is_reported(top: Resource, failed: Failed, reported: Mapping[str, str]) -> bool:
-    return _recorded_failures(top, failed) in reported.get(top.name, "")
 
 
 def _is_unusable_node(failure: Failure) -> bool:

@@ -10,10 +10,15 @@ from dataclasses import replace
 from clusterd.model.activity import may_be_active
 from clusterd.model.names import history_name
 from clusterd.model.resource import names_within
-from clusterd.state.documents import Health, ProblemDocument, Severity, StatusDocument
+from clusterd.state.documents import (
+    Health,
+    ProblemDocument,
+    StatusDocument,
+)
 from clusterd.state.local_view import REJOIN_HINT, UNKNOWN_CA, LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.views import certificates
+from clusterd.views.problem_document import problem
 
 
 def own_part(view: Replicated, local: LocalView) -> Replicated:
@@ -66,11 +71,11 @@ def _connection_problems(local: LocalView) -> Iterator[ProblemDocument]:
     down = [each for each in local.links if each.state == "down"]
     if local.is_catching_up:
         text = f"this status may be stale: {local.node} is waiting for a current view"
-        yield _problem("warning", "freshness", text, "", "")
+        yield problem("stale-status", "warning", "freshness", text)
     if local.has_majority:
         for each in down:
-            text = f"no connection to the voter {each.peer}"
-            yield _problem("warning", f"link {each.peer}", text, each.trouble, "")
+            what, text = f"link {each.peer}", f"no connection to the voter {each.peer}"
+            yield problem("link-impaired", "warning", what, text, each.trouble)
         return
     text = "no quorum: this remote member reaches no voter that has quorum"
     cause = "; ".join(f"{e.peer}: {e.trouble or 'not connected yet'}" for e in down)
@@ -79,17 +84,4 @@ def _connection_problems(local: LocalView) -> Iterator[ProblemDocument]:
         hint = REJOIN_HINT
     elif not any(each.state == "up" for each in local.links):
         hint += "; if the voters have moved, here: clusterctl node address NAME=ADDRESS"
-    yield _problem("error", "quorum", text, cause, hint)
-
-
-def _problem(
-    severity: Severity, what: str, text: str, cause: str, hint: str
-) -> ProblemDocument:
-    return {
-        "severity": severity,
-        "what": what,
-        "text": text,
-        "cause": cause,
-        "since_wall": None,
-        "next": hint,
-    }
+    yield problem("no-quorum", "error", "quorum", text, cause, hint)

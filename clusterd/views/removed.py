@@ -10,6 +10,7 @@ from clusterd.state.documents import ProblemDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
+from clusterd.views.problem_document import problem
 
 
 def removed_problems(state: Replicated) -> Iterator[ProblemDocument]:
@@ -32,14 +33,9 @@ def removed_problems(state: Replicated) -> Iterator[ProblemDocument]:
         hint = f"correct the cause, then: clusterctl cleanup {name}"
         if all(_is_retried(state, each) for each in results):
             hint = "correct the cause; the stop is retried automatically"
-        yield {
-            "severity": "error",
-            "what": name,
-            "text": f"{name} was removed, but may still be running on {nodes}",
-            "cause": cause,
-            "since_wall": last.finished_wall,
-            "next": hint,
-        }
+        text = f"{name} was removed, but may still be running on {nodes}"
+        since = last.finished_wall
+        yield problem("removed-stop-failed", "error", name, text, cause, hint, since)
 
 
 def _is_retried(state: Replicated, failure: OperationResult) -> bool:

@@ -3,8 +3,9 @@
 from collections.abc import Iterator
 
 from clusterd.model.rollout import Rollout, describe_instances
-from clusterd.state.documents import ProblemDocument
+from clusterd.state.documents import ProblemDocument, ProblemKind, Severity
 from clusterd.state.replicated import Replicated
+from clusterd.views.problem_document import problem
 
 
 def rollout_problems(state: Replicated) -> Iterator[ProblemDocument]:
@@ -20,14 +21,10 @@ def rollout_problems(state: Replicated) -> Iterator[ProblemDocument]:
         outdated = describe_instances(each.outdated)
         if each.unlisted:
             outdated += f" and {each.unlisted} more on remote members"
-        yield {
-            "severity": "error" if each.is_halted else "warning",
-            "what": each.clone,
-            "text": f"rollout of {each.clone} {phase}; old parameters: {outdated}",
-            "cause": each.cause,
-            "since_wall": None,
-            "next": hint,
-        }
+        text = f"rollout of {each.clone} {phase}; old parameters: {outdated}"
+        kind: ProblemKind = "rollout-halted" if each.is_halted else "rollout-unfinished"
+        severity: Severity = "error" if each.is_halted else "warning"
+        yield problem(kind, severity, each.clone, text, each.cause, hint)
 
 
 def _undo_hint(rollout: Rollout, state: Replicated) -> str:

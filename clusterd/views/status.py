@@ -41,6 +41,7 @@ from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.certificates import certificate_problems
 from clusterd.views.disks import disk_problems
 from clusterd.views.failures import failed_starts, failure_document, failures
+from clusterd.views.legacy_text import entry_operation, entry_subjects
 from clusterd.views.load_balancers import (
     describe_wait,
     drain_documents,
@@ -351,7 +352,7 @@ def _undo(hold: Hold) -> str:
 
 def history_document(entry: HistoryEntry) -> HistoryDocument:
     """Return one history entry with all its keys."""
-    return {
+    document: HistoryDocument = {
         "index": entry.index,
         "at_wall": entry.at_wall,
         "kind": entry.kind,
@@ -362,7 +363,11 @@ def history_document(entry: HistoryEntry) -> HistoryDocument:
         "cause": entry.cause,
         "transition": entry.transition,
         "duration": entry.duration,
+        "operation": entry.operation,
+        "subjects": [*entry.subjects],
     }
+    operation, subjects = entry_operation(document), entry_subjects(document)
+    return {**document, "operation": operation, "subjects": subjects}
 
 
 def history_since(

@@ -42,7 +42,10 @@ def wait_documents(
 def _rejected_plan(state: Replicated) -> Iterator[WaitDocument]:
     """Yield a wait if the latest events are two rejections of the same operation."""
     latest = [each for each in state.history[-2:] if each.kind == REJECTED]
-    if len(latest) == 2 and latest[0].text == latest[1].text:
+    if (
+        len(latest) == 2
+        and len({(e.operation, e.resource, e.node) for e in latest}) == 1
+    ):
         text = f"a change that allows another plan ({latest[1].text})"
         yield {"kind": "plan", "node": latest[1].node, "text": text}
 

@@ -19,8 +19,10 @@ from clusterd.cli.layout import (
     table,
     wrap_text,
 )
+from clusterd.model.history import describe_change
 from clusterd.state.documents import HistoryDocument, IncidentDocument
 from clusterd.views.incidents import entry_concerns
+from clusterd.views.legacy_text import entry_operation, entry_subjects
 
 _LISTED_MAX = 4
 """Decisions and failures listed per incident; `history show` prints all."""
@@ -64,9 +66,13 @@ def _headline(incident: IncidentDocument) -> str:
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:
     """Return the incident's decisions and further failures, without their reasons."""
     entries = [e for e in incident["entries"] if not names or entry_concerns(e, names)]
-    decided = [e["text"].partition(": ")[0] for e in entries if e["kind"] == "decided"]
+    decided = [
+        describe_change(entry_operation(each), entry_subjects(each))
+        for each in entries
+        if each["kind"] == "decided"
+    ]
     failed = [
-        each["text"].partition(": ")[0]
+        f"{each['node']} is lost" if each["kind"] == "node-lost" else each["text"]
         for each in entries
         if each["kind"] in _FAILURE_KINDS and each["text"] != incident["what"]
     ]

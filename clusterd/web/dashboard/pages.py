@@ -19,6 +19,7 @@ from clusterd.state.documents import (
     StatusDocument,
 )
 from clusterd.views.incidents import incident_concerns, incidents
+from clusterd.views.legacy_text import problem_kind
 from clusterd.web.dashboard import matrix
 from clusterd.web.dashboard.graph import build_graph
 from clusterd.web.dashboard.listing import PAGE_SIZE
@@ -33,6 +34,8 @@ TRAFFIC_PERIOD = 2.0
 TRAFFIC_TIMEOUT = 3.0
 """Seconds; a proxy that does not respond delays the others' statistics."""
 RECENT_INCIDENTS = 5
+_CLEANED_UP = ("resource-failed", "removed-stop-failed", "rollout-halted")
+"""The kinds of problem that get a cleanup button, unless there is no next step."""
 
 
 @router.get("/")
@@ -323,12 +326,12 @@ def _with_links(
     failed = {each["resource"] for each in status["failures"]}
     found = []
     for each in problems:
-        what = each["what"]
+        what, kind = each["what"], problem_kind(each)
         link = url(*links[what]) if what in links else ""
         if "nodes" in each and what not in links:
             link = url("nodes")
-        elif each["next"].startswith("clusterctl lb show "):
-            link = url("load-balancers", each["next"].split()[3])
-        is_failed = what in failed or f"clusterctl cleanup {what}" in each["next"]
+        elif kind in ("pool-unavailable", "pool-degraded"):
+            link = url("load-balancers", what)
+        is_failed = what in failed or (kind in _CLEANED_UP and bool(each["next"]))
         found.append((each, link, what if is_failed else ""))
     return found

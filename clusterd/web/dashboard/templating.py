@@ -27,7 +27,7 @@ _TONES = {
     for word in words.split()
 }
 """Each tone has its own colour and its own icon. Other states are `idle`."""
-_COMMAND = re.compile(r"((?:clusterctl|journalctl|systemctl) .*?)(?=;|, or|, then|$)")
+_COMMAND = re.compile(r"((?:clusterctl|journalctl|systemctl) .*?)(?=[;`]|, |$)")
 
 
 def tone(state: str) -> str:
@@ -45,7 +45,7 @@ def url(*segments: object, **query: object) -> str:
 def split_commands(hint: str) -> Iterator[tuple[str, bool]]:
     """Yield the parts of a hint, and whether each is a command to copy."""
     for number, part in enumerate(_COMMAND.split(hint)):
-        if text := part.strip(" ;,"):
+        if text := part.strip(" ;,`"):
             yield text, bool(number % 2)
 
 

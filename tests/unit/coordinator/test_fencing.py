@@ -1,7 +1,7 @@
 """Fence actions in a transition: requesting, awaiting and reporting them."""
 
 from clusterd.coordinator.membership import check_admission, next_release_time
-from clusterd.coordinator.progress import summary_lines
+from clusterd.coordinator.progress import decisions_of
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.membership import Proof
 from clusterd.model.names import NodeName
@@ -118,4 +118,6 @@ def test_summary_lists_changes_but_not_probes() -> None:
     idle = Summary(verb=Verb.START, subject="elsewhere", target=N3)
     transition = Transition(index=1, actions=(a_start(),), summary=(start, idle))
 
-    assert list(summary_lines(transition)) == [f"start {VIP} n2: n1 is lost"]
+    (decision,) = decisions_of(transition)
+    assert decision.text == f"start {VIP} n2: n1 is lost"
+    assert (decision.operation, decision.subjects) == ("start", (VIP, "n2"))

@@ -23,7 +23,7 @@ from clusterd.state.apply import apply
 from clusterd.state.command import Proposal, Record, Restart
 from clusterd.state.formats import FORMAT_1, readable
 from clusterd.state.replicated import Replicated
-from clusterd.views.failures import describe_failure, failures, restart_loops
+from clusterd.views.failures import describe_failures, failures, restart_loops
 from tests.unit.node.harness import N1, N2, N3, WALL, World, three
 
 NODES = (N1, N2, N3)
@@ -93,7 +93,7 @@ def _gaps(times: list[float]) -> list[int]:
 
 def _reported(world: World) -> str:
     found = failures(world.state(N1), WALL + world.now)
-    return "; ".join(map(describe_failure, found))
+    return "; ".join(describe_failures([each]) for each in found)
 
 
 def _explained(state: Replicated) -> str:

@@ -9,7 +9,7 @@ from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import CleanUp, Record, SetHold
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.results import record
-from clusterd.views.failures import describe_failure, failures
+from clusterd.views.failures import describe_failures, failures
 from tests.unit.node.configured import apply, running
 from tests.unit.node.harness import N1, N2, N3, WALL, three
 from tests.unit.node.remote.site import R1, Site, compute_clone, placed
@@ -57,7 +57,7 @@ def _runs(world, node, action):
 
 def _reported(world):
     found = failures(world.state(N1), WALL + world.now)
-    return "; ".join(map(describe_failure, found))
+    return "; ".join(describe_failures([each]) for each in found)
 
 
 def _blocked(text):

@@ -127,7 +127,7 @@ def _stay_hint(move: Move, node: NodeName, placement: Placement) -> str:
     preferred = next((e for e in placement.scores if e.node == placement.node), None)
     if preferred is not None and preferred.parts:
         strongest = max(preferred.parts, key=lambda part: part.score)
-        if strongest.what == "location":
+        if strongest.rule == "PLC-16":
             commands.append(f"clusterctl constraint delete {strongest.source}")
     return ", or: ".join(commands)
 

@@ -6,7 +6,7 @@ stored without the file.
 
 import unicodedata
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 
 EXCERPT_COLUMNS = 100
@@ -143,6 +143,8 @@ class Diagnostic:
     severity: Severity = Severity.ERROR
     excerpt: str = ""
     hint: str | None = None
+    omitted: int = field(default=0, compare=False)
+    """For `Code.TOO_MANY`: the number of diagnostics that are not shown."""
 
     def render(self) -> str:
         """Format the diagnostic as text, without colour or a final newline."""

@@ -35,8 +35,7 @@ def limit_diagnostics(diagnostics: Sequence[Diagnostic]) -> tuple[Diagnostic, ..
     found = [each for each in diagnostics if each.code is not Code.TOO_MANY]
     if len(found) <= SHOWN_MAX:
         return tuple(diagnostics)
-    counts = (each for each in diagnostics if each.code is Code.TOO_MANY)
-    omitted = len(found) - SHOWN_MAX + sum(int(e.message.split()[0]) for e in counts)
+    omitted = len(found) - SHOWN_MAX + sum(each.omitted for each in diagnostics)
     ranked = sorted(
         range(len(found)), key=lambda n: found[n].severity is Severity.WARNING
     )
@@ -47,6 +46,7 @@ def limit_diagnostics(diagnostics: Sequence[Diagnostic]) -> tuple[Diagnostic, ..
         message=omitted_text(omitted),
         severity=found[ranked[0]].severity,
         hint=None,
+        omitted=omitted,
     )
     return (*shown, count)
 

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Collection
 from copy import copy
+from dataclasses import replace
 from difflib import get_close_matches
 from typing import TypeAlias
 
@@ -126,9 +127,8 @@ class Report:
         if self._dropped:
             more = omitted_text(len(self._dropped))
             severity = Severity.ERROR if self.has_errors else Severity.WARNING
-            ordered.append(
-                self._diagnostic(severity, Code.TOO_MANY, more, ordered[-1].span)
-            )
+            count = self._diagnostic(severity, Code.TOO_MANY, more, ordered[-1].span)
+            ordered.append(replace(count, omitted=len(self._dropped)))
         return tuple(ordered)
 
     def _add(
@@ -169,7 +169,7 @@ class Report:
 
 
 def omitted_text(count: int) -> str:
-    """Return the message of `Code.TOO_MANY`, which begins with the count."""
+    """Return the message of `Code.TOO_MANY`."""
     return f"{count} more diagnostics are not shown"
 
 

@@ -29,7 +29,7 @@ from clusterd.fencing.operation import Operation, OperationQueues, Phase
 from clusterd.fencing.registry import DeviceRegistry
 from clusterd.fencing.request import Request, confirmation
 from clusterd.fencing.target_cache import Query
-from clusterd.model.fencing import FenceAction, FencingState
+from clusterd.model.fencing import CONFIRMED_BY, FenceAction, FencingState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
@@ -141,7 +141,7 @@ class Fencer:
         if not waiting:
             waiting = [self._new(confirmation(target, by), now)]
         for operation in waiting:
-            self._finish(operation, FencingState.SUCCEEDED, f"a human: {by}", now)
+            self._finish(operation, FencingState.SUCCEEDED, CONFIRMED_BY + by, now)
         self._backoff.reset(target)
 
     # Time.

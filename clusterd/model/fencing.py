@@ -5,6 +5,9 @@ from enum import Enum
 
 from clusterd.model.names import NodeName
 
+CONFIRMED_BY = "a human: "
+"""In a stored `Fencing.delegate`, precedes the operator who confirmed it."""
+
 
 class FenceAction(Enum):
     """The actions of a fence agent."""

@@ -118,12 +118,20 @@ def placement_refusal(
     top = configuration.top_of(name)
     if top is None:
         return f"{name} is not configured", ""
-    if kind := _index(configuration).excluded.get(top.name):
-        return f"{node} is a remote member, and {kind} run only on full members", ""
+    what, hint = describe_exclusion(configuration, node, top.name)
+    return f"{node} is {what}", hint
+
+
+def describe_exclusion(
+    configuration: Configuration, node: NodeName, top: ResourceName
+) -> tuple[str, str]:
+    """Describe a remote member as a node where `top` may not run, and give a hint."""
+    if kind := _index(configuration).excluded.get(top):
+        return f"a remote member, and {kind} run only on full members", ""
     return (
-        f"{node} is a remote member, and no location constraint of {top.name} selects"
-        " it by name or label",
-        f"clusterctl constraint location {top.name} prefers {node}=0",
+        f"a remote member, and no location constraint of {top} selects it by name or"
+        " label",
+        f"clusterctl constraint location {top} prefers {node}=0",
     )
 
 

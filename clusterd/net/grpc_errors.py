@@ -7,7 +7,7 @@ from clusterd.net.authorization import REMOVED_PREFIX
 from clusterd.net.certificate_checks import check_credentials
 from clusterd.net.errors import CertificateError
 from clusterd.net.local_node import LocalNode
-from clusterd.state.local_view import UNKNOWN_CA
+from clusterd.state.local_view import NOT_LISTENING, REFUSED_BY_PEER, UNKNOWN_CA
 
 # Substrings of gRPC's error details, most specific first.
 _CAUSES = (
@@ -20,7 +20,7 @@ _CAUSES = (
     ("CERTIFICATE_VERIFY_FAILED", UNKNOWN_CA),
     ("Hostname Verification", "the peer's certificate belongs to a different node"),
     ("WRONG_VERSION_NUMBER", "the service on that port does not use TLS"),
-    ("Connection refused", "connection refused: nothing is listening"),
+    ("Connection refused", f"{NOT_LISTENING}: nothing is listening"),
     ("No route to host", "no route to host"),
     ("Network is unreachable", "network is unreachable"),
     ("DNS resolution failed", "cannot resolve the host name"),
@@ -56,7 +56,7 @@ def describe_rpc_error(
     """Return why a call to `address` failed, as a message for operators."""
     details = error.details() or ""
     if is_refusal(error):
-        return f"refused by the peer: {details}"
+        return f"{REFUSED_BY_PEER}: {details}"
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return f"{address}: request timed out"
     for fragment, message in _CAUSES:

@@ -25,7 +25,7 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import preview_target
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
-from clusterd.model.fencing import FenceAction, Fencing, FencingState
+from clusterd.model.fencing import CONFIRMED_BY, FenceAction, Fencing, FencingState
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -168,7 +168,7 @@ class FencingDriver:
             if number in self._ending:
                 self._ending.discard(number)
             elif fencing is not None:
-                by = fencing.delegate.removeprefix("a human: ")
+                by = fencing.delegate.removeprefix(CONFIRMED_BY)
                 yield from self._feed_fencer(
                     inputs.Confirm(target=fencing.target, by=by), context
                 )

@@ -32,6 +32,9 @@ UNKNOWN_CA = (
     " CA rotation"
 )
 """The `trouble` of a link to a peer whose certificate this node cannot verify."""
+NOT_LISTENING = "connection refused"
+REFUSED_BY_PEER = "refused by the peer"
+"""Like `UNKNOWN_CA`, these mark link errors that nodes exchange: do not reword them."""
 REJOIN_HINT = (
     "run `clusterctl cluster token --remote` on a voter, then `clusterctl cluster join"
     " TOKEN` on this node"

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clusterd.model.fencing import FencingState
+from clusterd.model.fencing import CONFIRMED_BY, FencingState
 from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
 from clusterd.model.status import NodeHistory
 from clusterd.state.activity import reset_for_probe
@@ -311,7 +311,7 @@ def _confirm_pending_fencings(state: Replicated, command: Release) -> Replicated
             each,
             state=FencingState.SUCCEEDED,
             ended_wall=command.wall,
-            delegate=f"a human: {command.author}",
+            delegate=CONFIRMED_BY + command.author,
         )
         if each.target == command.node and each.is_pending and each.stops_resources
         else each

@@ -9,6 +9,8 @@ from clusterd.model.resource import primitives_of
 from clusterd.state.documents import HealthCheckDocument, HealthDocument, Verdict
 from clusterd.state.formats import FORMAT
 from clusterd.state.local_view import (
+    NOT_LISTENING,
+    REFUSED_BY_PEER,
     REJOIN_HINT,
     REMOVED_HINT,
     UNKNOWN_CA,
@@ -182,10 +184,10 @@ def _links(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             if error:
                 text = f"{each.node} cannot reach {peer}: {error}"
                 ports = "open TCP ports 7447 and 7448 between all nodes"
-                is_down = "connection refused" in error.lower()  # So no firewall.
+                is_down = NOT_LISTENING in error.lower()  # So no firewall.
                 start = f"on {peer}: systemctl start clusterd"
                 hint = start if is_down else ports
-                if "refused by the peer" in error:  # The network is fine.
+                if REFUSED_BY_PEER in error:  # The network is fine.
                     hint = f"on {peer}: journalctl -u clusterd"
                 if UNKNOWN_CA in error and each.node in remotes:
                     hint = REJOIN_HINT

@@ -5,6 +5,11 @@ Scheduler rules: ACT-6.
 
 from clusterd.policy.world.action import Action
 
+EXPIRED = "it expired"
+REDEFINED = "resource definition change"
+NODE_AVAILABILITY = "node availability"
+"""A placeholder; `PlacementReasons` gives a better reason for a live cluster."""
+
 
 def set_reason(
     action: Action,
@@ -42,6 +47,6 @@ def set_cause(
     if other.resource is not None and other.resource is action.resource:
         return
     whose = other.resource.id if other.resource is not None else ""
-    words = [what, *([whose] if whose else []), other.task]
-    source = other.key
-    set_reason(action, " ".join(words), overwrite=overwrite, rule=rule, source=source)
+    text = " ".join([what, *([whose] if whose else []), other.task])
+    action.blamed[text] = (what, other)
+    set_reason(action, text, overwrite=overwrite, rule=rule, source=other.key)

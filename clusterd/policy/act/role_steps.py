@@ -15,7 +15,7 @@ from clusterd.policy.act.actions import (
 )
 from clusterd.policy.act.fence import fence_op, order_unfence
 from clusterd.policy.act.lookup import find_actions
-from clusterd.policy.act.reasons import set_reason
+from clusterd.policy.act.reasons import NODE_AVAILABILITY, set_reason
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.world.enums import Requires, Role
 from clusterd.policy.world.node import Node
@@ -112,7 +112,7 @@ def _stop_everywhere(w: World, resource: Resource, *, optional: bool) -> None:
             else ""
         )
         if resource.assigned_node is None:
-            why = "node availability"
+            why = NODE_AVAILABILITY
         if why:
             set_reason(action, why, overwrite=True, rule="ACT-26", source=resource.id)
         if not resource.managed:

@@ -15,6 +15,7 @@ from clusterd.policy.output.scores import print_scores
 from clusterd.policy.unpack.colocations import add_colocation
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Replica, Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import set_score
 from clusterd.policy.world.world import World
 
@@ -80,9 +81,11 @@ def _confine(w: World, instance: Resource, own: Node) -> None:
     scores = instance.table.scores
     for node in scores:
         if node is not own:
-            set_score(w, instance, node, -INFINITY, "not its container's node")
+            why = Label("not its container's node", "PLC-132")
+            set_score(w, instance, node, -INFINITY, why)
         elif not threshold_reached(w, instance, node):
-            set_score(w, instance, node, INFINITY, "its container's node")
+            why = Label("its container's node", "PLC-132")
+            set_score(w, instance, node, INFINITY, why)
 
 
 def _assign_bundled_clone(

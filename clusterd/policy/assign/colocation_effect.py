@@ -12,6 +12,7 @@ from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.world import World
 
 _ROLES = frozenset({Role.UNPROMOTED, Role.PROMOTED})
@@ -82,8 +83,8 @@ def note_colocation(
     """Record a colocation as a score component for `explain`."""
     if w.trail:
         other = c.primary if resource is not c.primary else c.dependent
-        text = f"colocation with {other.id}"
-        resource.score_parts.append((node, text, score, c.id))
+        why = Label(f"colocation with {other.id}", "PLC-48")
+        resource.score_parts.append((node, why, score, c.id))
 
 
 def add_priority(resource: Resource, delta: int) -> int:

@@ -21,6 +21,7 @@ from clusterd.policy.unpack.locations import apply_location
 from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.world import World
 
 _FLOAT = Struct("f")
@@ -84,11 +85,11 @@ def f32(value: float) -> float:
 
 
 def _note(resource: Resource, before: Scores, after: Scores, c: Colocation) -> None:
-    text = f"colocation of {c.dependent.id}"
+    why = Label(f"colocation of {c.dependent.id}", "PLC-56")
     for node, score in after.items():
         if score != before[node]:
             added = score if score <= -INFINITY else score - before[node]
-            resource.score_parts.append((node, text, added, c.id))
+            resource.score_parts.append((node, why, added, c.id))
 
 
 def scratch_scores(w: World, resource: Resource) -> Scores:

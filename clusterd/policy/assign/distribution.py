@@ -11,8 +11,9 @@ from clusterd.policy.assign.node_assignment import unassign
 from clusterd.policy.assign.nodes import avail_scored, current_of
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.score_table import ScoreTable
-from clusterd.policy.world.scores import add_score_everywhere
+from clusterd.policy.world.scores import UNAVAILABLE, add_score_everywhere
 from clusterd.policy.world.world import World
 
 
@@ -47,7 +48,8 @@ def distribute(
         if instance.assigned:
             continue
         if assigned >= limits.total:
-            add_score_everywhere(w, instance, -INFINITY, "instance limit reached")
+            why = Label("instance limit reached", "PLC-90")
+            add_score_everywhere(w, instance, -INFINITY, why)
         elif _assign_instance(w, collective, instance, None, limits) is not None:
             assigned += 1
 
@@ -88,16 +90,17 @@ def _ban_unusable(
     parent, scores = collective.table, instance.table.scores
     for node in scores:
         if instance.removed:
-            _ban(w, instance, node, "surplus instance")
+            _ban(w, instance, node, Label("surplus instance", "PLC-92"))
         elif not node.avail:
-            _ban(w, instance, node, "the node is not available")
+            _ban(w, instance, node, UNAVAILABLE)
         elif parent.scores.get(node, -INFINITY) < 0:
-            _ban(w, instance, node, f"{collective.id} is not allowed here")
+            why = Label(f"{collective.id} is not allowed here", "PLC-92")
+            _ban(w, instance, node, why)
         elif parent.count(node) >= limits.per_node:
-            _ban(w, instance, node, "per-node instance limit reached")
+            _ban(w, instance, node, Label("per-node instance limit reached", "PLC-92"))
 
 
-def _ban(w: World, instance: Resource, node: Node, why: str) -> None:
+def _ban(w: World, instance: Resource, node: Node, why: Label) -> None:
     """Ban it and its direct children from the node."""
     for each in (instance, *instance.children):
         old = each.table.scores.get(node, -INFINITY)

@@ -14,6 +14,7 @@ from clusterd.policy.unpack.values import parse_int
 from clusterd.policy.world.enums import ProbeMode
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import add_node_score
 from clusterd.policy.world.world import World
 
@@ -65,9 +66,10 @@ def _lock(w: World, leaf: Resource) -> None:
 
 def _ban_elsewhere(w: World, leaf: Resource, lock_node: Node) -> None:
     """Ban the other nodes and schedule a recheck for the lock's expiry (PLC-21)."""
+    why = Label(f"locked to {lock_node.name}", "PLC-21")
     for node in w.nodes:
         if node is not lock_node:
-            add_node_score(w, leaf, node, -INFINITY, f"locked to {lock_node.name}")
+            add_node_score(w, leaf, node, -INFINITY, why)
     limit = w.options.shutdown_lock_limit
     if limit > 0:
         w.note_recheck(leaf.lock_time + limit / 1000 + 1)
@@ -80,7 +82,9 @@ def _apply_stickiness(w: World, resource: Resource) -> None:
             continue
         node = leaf.active[0]
         if w.options.symmetric or node in leaf.table.scores:
-            add_node_score(w, leaf, node, leaf.stickiness, "stickiness")
+            add_node_score(
+                w, leaf, node, leaf.stickiness, Label("stickiness", "PLC-22")
+            )
 
 
 def _ban_undiscovered(w: World, resource: Resource, node: Node) -> None:
@@ -94,4 +98,4 @@ def _ban_undiscovered(w: World, resource: Resource, node: Node) -> None:
         table.scores[node] = -INFINITY
         if w.trail:
             text = "resource-discovery=exclusive limits it to other nodes"
-            resource.score_parts.append((node, text, -INFINITY, ""))
+            resource.score_parts.append((node, Label(text, "PLC-27"), -INFINITY, ""))

@@ -8,6 +8,7 @@ from clusterd.policy.act.lookup import find_first
 from clusterd.policy.history.failcount import fail_count
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import add_node_score
 from clusterd.policy.world.world import World
 
@@ -31,4 +32,5 @@ def ban_where_failed(w: World, resource: Resource, node: Node) -> None:
     for leaf in resource.leaves():
         if threshold_reached(w, leaf, node):
             banned = leaf if leaf.unique else leaf.top_below_bundle
-            add_node_score(w, banned, node, -INFINITY, f"{leaf.id} failed too often")
+            why = Label(f"{leaf.id} failed too often", "PLC-24")
+            add_node_score(w, banned, node, -INFINITY, why)

@@ -17,6 +17,7 @@ from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.enums import QuorumPolicy, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import add_score_everywhere
 from clusterd.policy.world.world import World
 
@@ -75,7 +76,7 @@ def _apply_next_role(w: World, resource: Resource) -> None:
     """Ban a resource that must stop; under quorum freeze, keep its role (PLC-31.8)."""
     freeze = w.options.no_quorum_policy is QuorumPolicy.FREEZE
     if resource.next_role is Role.STOPPED:
-        add_score_everywhere(w, resource, -INFINITY, "must be stopped")
+        add_score_everywhere(w, resource, -INFINITY, Label("must be stopped", "PLC-31"))
     elif resource.next_role > resource.role and not w.quorate and freeze:
         resource.next_role = resource.role
 

@@ -16,6 +16,7 @@ from clusterd.policy.output.scores import print_promotion
 from clusterd.policy.world.enums import QuorumPolicy, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import PROMOTED_ROLE, add_score_everywhere
 from clusterd.policy.world.world import World
 
@@ -120,8 +121,8 @@ def _add_promotion_preferences(w: World, clone: Resource) -> None:
     for constraint in clone.tickets:
         missing = not constraint.ticket.granted or constraint.ticket.standby
         if constraint.role is Role.PROMOTED and missing:
-            text = f"ticket {constraint.ticket.id} is not granted"
-            add_score_everywhere(w, clone, -INFINITY, text, constraint.id)
+            why = Label(f"ticket {constraint.ticket.id} is not granted", "PLC-151")
+            add_score_everywhere(w, clone, -INFINITY, why, constraint.id)
 
 
 def _final_priority(clone: Resource, instance: Resource) -> int:

@@ -10,6 +10,7 @@ from clusterd.policy.assign.node_attributes import attribute_of
 from clusterd.policy.unpack.values import parse_score
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.world import World
 
 
@@ -53,7 +54,8 @@ def add_promotion_scores(w: World, clone: Resource) -> None:
             scores[node] = add_scores(scores[node], score)
             instance.priority = max(instance.priority, score)
             if w.trail:
-                instance.score_parts.append((node, "promotion score", score, ""))
+                why = Label("promotion score", "PLC-112")
+                instance.score_parts.append((node, why, score, ""))
 
 
 def _attribute(w: World, leaf: Resource, node: Node) -> str | None:

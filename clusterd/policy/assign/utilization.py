@@ -12,6 +12,7 @@ from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.enums import Kind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import add_node_score
 from clusterd.policy.world.world import World
 
@@ -57,8 +58,9 @@ def need_of(resources: Related) -> Need:
 
 
 def _ban(w: World, resource: Resource, nodes: list[Node]) -> None:
+    why = Label("not enough free capacity", "PLC-145")
     for node in nodes:
-        add_node_score(w, resource, node, -INFINITY, "not enough free capacity")
+        add_node_score(w, resource, node, -INFINITY, why)
 
 
 def _has_room(node: Node, need: Need) -> bool:

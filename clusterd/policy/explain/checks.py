@@ -95,7 +95,7 @@ class Checks:
         why = self.describer.unavailable(self.node)
         name = self.node.name
         if why is not None:
-            is_hold = why.text.startswith(("standby", "maintenance"))
+            is_hold = why.rule != "PLC-10"  # Otherwise it is the state of the node.
             text = f"{name} is {'in ' if is_hold else ''}{why.text}"
             return _fails(Subject.NODE, text, why.rule, why.source)
         return self._banned(Subject.NODE, f"{name} is online and can run resources")

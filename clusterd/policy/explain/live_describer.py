@@ -101,10 +101,7 @@ class LiveDescriber:
 
     def _for_itself(self, action: Action, reason: Reason) -> Reason:
         """Reword the reason of an action that waits only for its own result."""
-        if action.resource is None or action.node is None:
-            return reason
-        own = f"{action.task} of {self.name(action.resource)} on {action.node.name}"
-        if reason.rule == "D10" and reason.text.endswith(own):
+        if reason.rule == "D10" and action in self._action_order.in_progress:
             return replace(reason, text="already in progress")
         return reason
 

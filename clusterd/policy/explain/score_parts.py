@@ -3,58 +3,43 @@
 Each component gets a category (`Subject`) and the id of its scheduler rule.
 """
 
-import re
 from collections.abc import Iterator
-from functools import lru_cache
 
 from clusterd.model.reason import ScorePart
 from clusterd.model.score import INFINITY
 from clusterd.policy.explain.findings import Subject
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.scores import NODE_SCORE, PROMOTED_ROLE
+from clusterd.policy.world.score_label import Label
+from clusterd.policy.world.scores import PROMOTED_ROLE, UNAVAILABLE
 
-_KINDS = (
-    (r"stickiness", Subject.SCORE, "PLC-22"),
-    (r"location|banned here", Subject.LOCATION, "PLC-16"),
-    (r"colocation with .*", Subject.COLOCATION, "PLC-48"),
-    (r"colocation of .*", Subject.COLOCATION, "PLC-56"),
-    (NODE_SCORE, Subject.NODE, "PLC-5"),
-    (PROMOTED_ROLE, Subject.SCORE, "PLC-119"),
-    (r"promotion score", Subject.SCORE, "PLC-112"),
-    (r".* failed too often", Subject.FAILURES, "PLC-24"),
-    (r"locked to .*", Subject.LOCATION, "PLC-21"),
-    (r"resource-discovery=exclusive .*", Subject.LOCATION, "PLC-27"),
-    (r"not enough free capacity", Subject.CAPACITY, "PLC-145"),
-    (r"must be stopped", Subject.ENABLED, "PLC-31"),
-    (r"no longer configured", Subject.ENABLED, "HIS-14"),
-    (r"instance limit reached", Subject.COPIES, "PLC-90"),
-    (r"per-node instance limit reached", Subject.COPIES, "PLC-92"),
-    (r"surplus instance|.* is not allowed here", Subject.COPIES, "PLC-92"),
-    (r"the node is not available", Subject.NODE, "PLC-92"),
-    (r"ticket .* is .*", Subject.TICKET, "PLC-151"),
-    (r"(not )?its container's node", Subject.LOCATION, "PLC-132"),
-    (r"bundle node is reserved for its replica", Subject.LOCATION, "INP-73"),
-    (r"must run on node .*", Subject.LOCATION, "PLC-165"),
-    (r"cannot run on remote or guest nodes", Subject.LOCATION, "PLC-164"),
-)
-"""A pattern for the scheduler's text, with its check and rule."""
-_OF_HISTORY = re.compile(r"(?P<text>.*) \((?P<rule>HIS-\d+)\)")
-_NOT_OF_FAILURES = ("HIS-76", "HIS-77")
+_RULES = {
+    Subject.ENABLED: ("PLC-31", "HIS-14"),
+    Subject.MANAGED: ("HIS-76", "HIS-77"),
+    Subject.NODE: ("PLC-5",),
+    Subject.FAILURES: ("PLC-24", "HIS-53", "HIS-55", "HIS-56", "HIS-68"),
+    Subject.LOCATION: (
+        "PLC-16",
+        "PLC-21",
+        "PLC-27",
+        "PLC-132",
+        "PLC-164",
+        "PLC-165",
+        "INP-73",
+    ),
+    Subject.COLOCATION: ("PLC-48", "PLC-56"),
+    Subject.CAPACITY: ("PLC-145",),
+    Subject.COPIES: ("PLC-90", "PLC-92"),
+    Subject.TICKET: ("PLC-151",),
+}
+_SUBJECTS = {rule: subject for subject, rules in _RULES.items() for rule in rules}
 
 
-@lru_cache(maxsize=4096)
-def classify(what: str) -> tuple[str, Subject, str]:
-    """Return a component's text, check and rule; the rule is empty if unknown."""
-    found = _OF_HISTORY.fullmatch(what)
-    if found is not None:
-        managed = found["rule"] in _NOT_OF_FAILURES
-        subject = Subject.MANAGED if managed else Subject.FAILURES
-        return found["text"], subject, found["rule"]
-    for pattern, subject, rule in _KINDS:
-        if re.fullmatch(pattern, what):
-            return what, subject, rule
-    return what, Subject.SCORE, ""
+def subject_of(label: Label) -> Subject:
+    """Return the check that a component belongs to."""
+    if label == UNAVAILABLE:
+        return Subject.NODE
+    return _SUBJECTS.get(label.rule, Subject.SCORE)
 
 
 def parts_of(resource: Resource, node: Node) -> Iterator[ScorePart]:
@@ -76,11 +61,10 @@ def ban_of(resource: Resource, node: Node, subject: Subject) -> ScorePart | None
     for where, what, score, source in resource.score_parts:
         if where not in (None, node) or score > -INFINITY or what == PROMOTED_ROLE:
             continue
-        if classify(what)[1] is subject:
+        if subject_of(what) is subject:
             return _part(what, score, source)
     return None
 
 
-def _part(what: str, score: int, source: str) -> ScorePart:
-    text, _, rule = classify(what)
-    return ScorePart(what=text, score=score, source=source, rule=rule)
+def _part(what: Label, score: int, source: str) -> ScorePart:
+    return ScorePart(what=what.text, score=score, source=source, rule=what.rule)

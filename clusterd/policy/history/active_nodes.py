@@ -8,6 +8,7 @@ from clusterd.policy.history.bans import reset_to_banned
 from clusterd.policy.world.enums import MultipleActive, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import add_node_score
 from clusterd.policy.world.world import World
 
@@ -58,7 +59,7 @@ def _keep_unmanaged(w: World, resource: Resource, node: Node) -> None:
         resource,
         node,
         INFINITY,
-        "unmanaged and already active on this node (HIS-76)",
+        Label("unmanaged and already active on this node", "HIS-76"),
     )
     ancestor = resource.parent
     while ancestor is not None:
@@ -81,7 +82,9 @@ def _handle_multiply_active(w: World, resource: Resource) -> None:
             reset_to_banned(
                 w,
                 resource,
-                "active on several nodes, with multiple-active=stop_only (HIS-77)",
+                Label(
+                    "active on several nodes, with multiple-active=stop_only", "HIS-77"
+                ),
             )
         case MultipleActive.BLOCK:
             _block(resource)

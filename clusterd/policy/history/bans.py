@@ -4,6 +4,7 @@ from clusterd.model.score import INFINITY
 from clusterd.policy.world.enums import ProbeMode
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.score_table import ScoreTable
 from clusterd.policy.world.scores import add_node_score, add_score_everywhere
 from clusterd.policy.world.world import World
@@ -14,17 +15,17 @@ def ban_target(resource: Resource) -> Resource:
     return resource if resource.unique else resource.top_below_bundle
 
 
-def ban(w: World, resource: Resource, node: Node, why: str) -> None:
-    """Ban the resource from the node; `why` ends with the rule id."""
+def ban(w: World, resource: Resource, node: Node, why: Label) -> None:
+    """Ban the resource from the node."""
     add_node_score(w, resource, node, -INFINITY, why, resource.id)
 
 
-def ban_all(w: World, resource: Resource, why: str) -> None:
+def ban_all(w: World, resource: Resource, why: Label) -> None:
     """Add a ban on every node to the scores of the resource and its descendants."""
     add_score_everywhere(w, resource, -INFINITY, why, resource.id)
 
 
-def reset_to_banned(w: World, resource: Resource, why: str) -> None:
+def reset_to_banned(w: World, resource: Resource, why: Label) -> None:
     """Replace the resource's own score table with one that bans every node."""
     table = ScoreTable()
     for node in w.nodes:

@@ -13,7 +13,7 @@ from clusterd.policy.act.actions import (
     stop_key,
 )
 from clusterd.policy.act.fence import unfence_required
-from clusterd.policy.act.reasons import set_reason
+from clusterd.policy.act.reasons import REDEFINED, set_reason
 from clusterd.policy.act.recurring import cancel_recorded
 from clusterd.policy.history.digest import (
     DeferredCheck,
@@ -35,7 +35,6 @@ from clusterd.policy.world.order_flags import CANCELS_FIRST, ORDERED
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
-_CHANGED = "resource definition change"
 _STARTS = frozenset({"monitor", "promote", "migrate_from"})
 """Non-recurring tasks for which a change repeats the start instead."""
 _COMPARED = frozenset({"monitor", "start", "promote", "migrate_from"})
@@ -183,7 +182,7 @@ def _restart(
         task = "start"
     key = op_key(resource.id, task, interval)
     action = ensure_action(w, resource, key, task, None, optional=False)
-    set_reason(action, _CHANGED, overwrite=True, rule="HIS-103", source=resource.id)
+    set_reason(action, REDEFINED, overwrite=True, rule="HIS-103", source=resource.id)
     unfence_required(w, node, "Device parameters changed", resource)
 
 
@@ -207,7 +206,7 @@ def _reload(w: World, resource: Resource, node: Node) -> None:
     resource.reload = True
     key = op_key(resource.id, "reload-agent")
     action = ensure_action(w, resource, key, "reload-agent", node, optional=False)
-    set_reason(action, _CHANGED, rule="HIS-106", source=resource.id)
+    set_reason(action, REDEFINED, rule="HIS-106", source=resource.id)
     for undone_by in (stop_key(resource), demote_key(resource)):
         flags = ORDERED | CANCELS_FIRST
         order(w, None, action, "", resource, None, undone_by, flags, "HIS-106")

@@ -5,6 +5,7 @@ Scheduler rules: HIS-44..47.
 
 from clusterd.policy.act.actions import clear_failcount
 from clusterd.policy.act.fence import fence_op
+from clusterd.policy.act.reasons import EXPIRED
 from clusterd.policy.history.digest import (
     DeferredCheck,
     DeferredCheckKind,
@@ -50,7 +51,7 @@ def _by_time(replay: Replay, record: Record) -> tuple[bool, str]:
     if not old:
         return False, ""
     if fail_count(w, resource, node, effective=False, entry=record.entry) > 0:
-        return effective == 0, "it expired" if effective == 0 else ""
+        return effective == 0, EXPIRED if effective == 0 else ""
     reconnects = record.is_last_failure and resource.reconnect_interval > 0
     return True, "reconnect interval is set" if reconnects else ""
 

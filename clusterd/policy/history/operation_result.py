@@ -13,6 +13,7 @@ from clusterd.policy.history.remap import Outcome, is_ignored_as_expired, remap
 from clusterd.policy.history.replay import Replay
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 
 _PERMANENT_POLICIES = frozenset({OnFail.STOP, OnFail.BAN, OnFail.STANDBY, OnFail.FENCE})
 """On-fail policies that a later success does not cancel."""
@@ -40,7 +41,7 @@ def _apply_masked_probe(replay: Replay, record: Record) -> None:
         replay.w,
         banned,
         replay.node,
-        "probe reported missing software or an invalid parameter (HIS-53)",
+        Label("probe reported missing software or an invalid parameter", "HIS-53"),
     )
 
 
@@ -146,7 +147,7 @@ def _apply_not_installed(replay: Replay, outcome: Outcome) -> None:
     if on_fail is OnFail.IGNORE:
         replay.on_fail = OnFail.BAN
     banned = ban_target(replay.resource)
-    ban(replay.w, banned, replay.node, "agent not installed (HIS-55)")
+    ban(replay.w, banned, replay.node, Label("agent not installed", "HIS-55"))
     _record_failure(replay, outcome, on_fail)
 
 
@@ -169,7 +170,7 @@ def _apply_failed_task(replay: Replay, outcome: Outcome, on_fail: OnFail) -> Non
     """Apply the effects that depend on the failed task (HIS-56.3)."""
     match outcome.record.task:
         case "stop":
-            ban(replay.w, replay.resource, replay.node, "stop failed (HIS-56)")
+            ban(replay.w, replay.resource, replay.node, Label("stop failed", "HIS-56"))
         case "migrate_to" | "migrate_from":
             apply_failed_migration(replay, outcome.record)
         case "promote":
@@ -200,7 +201,7 @@ def _limit_next_role(replay: Replay, record: Record, on_fail: OnFail) -> None:
     if role == Role.STOPPED:
         top = resource.top_below_bundle
         stopped = top if top.is_clone and not top.unique else resource
-        reset_to_banned(replay.w, stopped, "on-fail keeps it stopped (HIS-56)")
+        reset_to_banned(replay.w, stopped, Label("on-fail keeps it stopped", "HIS-56"))
 
 
 def _fail_connection(replay: Replay) -> None:
@@ -222,9 +223,9 @@ def _apply_failure(replay: Replay, outcome: Outcome) -> None:
     _record_failure(replay, outcome, on_fail)
     if outcome.status == Status.HARD_ERROR:
         banned = ban_target(replay.resource)
-        ban(replay.w, banned, replay.node, "hard error (HIS-56)")
+        ban(replay.w, banned, replay.node, Label("hard error", "HIS-56"))
     elif outcome.status == Status.FATAL_ERROR:
-        ban_all(replay.w, ban_target(replay.resource), "fatal error (HIS-56)")
+        ban_all(replay.w, ban_target(replay.resource), Label("fatal error", "HIS-56"))
 
 
 def _ignore_failure(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:

@@ -13,6 +13,7 @@ from clusterd.policy.history.replay import Replay
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.world import World
 
 
@@ -83,7 +84,7 @@ def _apply_on_fail(replay: Replay, on_fail: OnFail, *, known_active: bool) -> No
             resource.managed = False
             resource.blocked = True
         case OnFail.BAN:
-            ban(w, resource, node, "on-fail=ban (HIS-68)")
+            ban(w, resource, node, Label("on-fail=ban", "HIS-68"))
         case OnFail.STOP:
             resource.next_role = Role.STOPPED
         case OnFail.RESTART | OnFail.RESTART_CONTAINER | OnFail.RESET_REMOTE:

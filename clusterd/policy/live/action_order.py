@@ -38,6 +38,8 @@ class ActionOrder:
     """Why a needed action cannot be carried out."""
     waiting: dict[Action, Reason] = field(default_factory=dict)
     """The pending operation that a required action is waiting for."""
+    in_progress: set[Action] = field(default_factory=set)
+    """The waiting actions whose pending operation is the same change."""
     replacing: dict[Action, Reason] = field(default_factory=dict)
     """Starts that take over another resource's address (`address_conflicts`)."""
 
@@ -239,6 +241,8 @@ class _RunnableFilter:
         if in_flight and not is_placeholder(action):
             text = f"waiting for the pending {in_flight[0].text}"
             self.action_order.waiting[action] = Reason(text=text, rule="D10")
+            if in_flight[0].is_same_change(action, self.context):
+                self.action_order.in_progress.add(action)
             return False
         return True
 

@@ -1,9 +1,8 @@
 """Explain why an action is scheduled, or why it cannot run."""
 
-import re
-
 from clusterd.model.reason import Reason
 from clusterd.model.status import RESTART_ASKED
+from clusterd.policy.act.reasons import NODE_AVAILABILITY, REDEFINED
 from clusterd.policy.live import notation
 from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.failure_reasons import open_failures
@@ -13,17 +12,13 @@ from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 
-_BLAME = re.compile(r"(required|unrunnable|unmigrateable) (?:(\S+) )?(\S+)")
 _BLAMED = {
     "required": "is required",
     "unrunnable": "is not possible",
     "unmigrateable": "cannot be a migration",
 }
-_REDEFINED = "resource definition change"
 RESTARTS = Reason(text="it must restart", rule="ACT-22")
 """The fallback when no more specific reason is known."""
-_EMPTY = "node availability"
-"""The scheduler's placeholder reason; `PlacementReasons` gives a better one."""
 
 
 class ActionReasons:
@@ -38,16 +33,14 @@ class ActionReasons:
         noted = [
             reason
             for text, rule, source in action.reasons
-            if text != _EMPTY
-            for reason in self._from_scheduler(
-                self._reword_definition_change(text, action), rule, source
-            )
+            if text != NODE_AVAILABILITY
+            for reason in self._from_scheduler(action, text, rule, source)
         ]
         return noted or self._by_task(action)
 
     def _reword_definition_change(self, text: str, action: Action) -> str:
         """Distinguish a changed definition from a requested restart or reload."""
-        if text != _REDEFINED:
+        if text != REDEFINED:
             return text
         resource, node = action.resource, action.node
         if resource is not None and node is not None and not resource.is_collective:
@@ -58,16 +51,17 @@ class ActionReasons:
                 return f"a {'reload' if is_reload else 'restart'} was requested"
         return "its definition changed"
 
-    def _from_scheduler(self, text: str, rule: str, source: str) -> list[Reason]:
+    def _from_scheduler(
+        self, action: Action, text: str, rule: str, source: str
+    ) -> list[Reason]:
         """Reword a scheduler reason, adding the failures of the resource it names."""
-        found = _BLAME.fullmatch(text)
-        if found is None:
+        if text not in action.blamed:
+            text = self._reword_definition_change(text, action)
             return [Reason(text=text, rule=rule, source=source)]
-        what, name, task = found.groups()
-        blamed = self.context.world.by_id.get(name) if name else None
-        subject = task
+        what, other = action.blamed[text]
+        blamed, subject = other.resource, other.task
         if blamed is not None:
-            subject = f"{task} of {self.context.name(blamed)}"
+            subject = f"{other.task} of {self.context.name(blamed)}"
         reason = Reason(text=f"{subject} {_BLAMED[what]}", rule=rule, source=source)
         return [reason, *self._failures_within(blamed)]
 

@@ -11,10 +11,10 @@ from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
 from clusterd.model.result import FailCount
+from clusterd.policy.act.reasons import EXPIRED
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.unpack.values import seconds
 
-_EXPIRED = "it expired"
 """The scheduler's reason for clearing an expired failure; it must match exactly."""
 
 
@@ -80,7 +80,7 @@ def _decided(context: DecisionContext) -> Iterator[ExpiredFailCount]:
             if action.task != "clear_failcount" or action.node is None:
                 continue
             node, name = NodeName(action.node.name), base_name(leaf)
-            if action.reason == _EXPIRED and not leaf.failure_timeout:
+            if action.reason == EXPIRED and not leaf.failure_timeout:
                 continue  # A blocking failure needs a manual cleanup (HIS-87).
             if (node, name) in counted:
                 reason = Reason(text=action.reason, rule="HIS-45")

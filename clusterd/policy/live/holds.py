@@ -12,7 +12,7 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.reason import Reason
-from clusterd.model.remote_placement import placement_refusal
+from clusterd.model.remote_placement import describe_exclusion
 from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
@@ -64,16 +64,13 @@ def _remote_bans(state: ClusterState) -> Iterator[HoldLocation]:
         for top in state.configuration.resources:
             if top.name in selected or not _is_scheduled(top):
                 continue
-            refusal = placement_refusal(
-                state.configuration, state.status, node, top.name
-            )
-            assert refusal is not None, "it is not selected"
+            what, hint = describe_exclusion(state.configuration, node, top.name)
             # A location of a colocated group reaches only its first member (PLC-18).
             for each in (top, *(top.members if isinstance(top, Group) else ())):
                 yield HoldLocation(
                     id=f"remote-{node}-{each.name}",
-                    what=refusal[0].removeprefix(f"{node} is "),
-                    author=refusal[1] and f"to allow it: {refusal[1]}",
+                    what=what,
+                    author=hint and f"to allow it: {hint}",
                     resource=each.name,
                     node=node,
                     score=-INFINITY,

@@ -43,6 +43,16 @@ class PendingOperation:
         """The change that the operation makes."""
         return Change(self.leaf, self.node, self.operation.operation)
 
+    def is_same_change(self, action: Action, context: DecisionContext) -> bool:
+        """Tell whether `action` would repeat this operation; a monitor never does."""
+        own = self.operation
+        return (
+            action.task == own.operation != "monitor"
+            and action.node is self.node
+            and action.resource is not None
+            and context.name(action.resource) == own.instance
+        )
+
     @property
     def text(self) -> str:
         """Return `start of db on n1`."""

@@ -1,6 +1,5 @@
 """Explain why a resource can or cannot run on a node, and why it moves."""
 
-import re
 from collections.abc import Iterator
 
 from clusterd.model.constraint import Colocation
@@ -21,12 +20,10 @@ from clusterd.policy.live.holds import (
 from clusterd.policy.unpack.values import is_true
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 
-_RULE = re.compile(r" \(([A-Z]{3}-\d+)\)$")
 _OF_FAILURES = ("HIS-53", "HIS-55", "HIS-56")
 """The rules by which a failure bans nodes."""
-_TOO_OFTEN = " failed too often"
-_AS_DEPENDENT = "colocation with"
 
 
 class PlacementReasons:
@@ -85,27 +82,23 @@ class PlacementReasons:
                 seen.add(part)
                 yield part
 
-    def _part(self, node: Node, what: str, score: int, source: str) -> ScorePart:
+    def _part(self, node: Node, what: Label, score: int, source: str) -> ScorePart:
         location = self._hold_locations.get(source)
         if location is not None:
             return ScorePart(what=location.what, score=score, source=location.author)
-        if what.endswith(_TOO_OFTEN):
-            return ScorePart(what=_TOO_OFTEN.strip(), score=score, source=source)
-        if source in self._colocations:
-            text = self._describe_colocation(self._colocations[source], what, score)
-            return ScorePart(what=text, score=score, source=source)
-        if found := _RULE.search(what):
-            what = what[: found.start()]
-            if found[1] in _OF_FAILURES:
-                what = ban_text(self.context, source, node) or what
-        return ScorePart(what=what, score=score, source=source)
+        text, rule = what
+        if rule == "PLC-24":
+            text = "failed too often"
+        elif rule == "PLC-56" and source in self._colocations:
+            text = f"preferences of {self._colocations[source].resource}"
+        elif rule == "PLC-48" and source in self._colocations:
+            text = self._describe_colocation(self._colocations[source], score)
+        elif rule in _OF_FAILURES:
+            text = ban_text(self.context, source, node) or text
+        return ScorePart(what=text, score=score, source=source, rule=rule)
 
-    def _describe_colocation(
-        self, constraint: Colocation, what: str, score: int
-    ) -> str:
-        """Describe a colocation's effect on a node, for either of its resources."""
-        if not what.startswith(_AS_DEPENDENT):
-            return what.replace("colocation of", "preferences of")
+    def _describe_colocation(self, constraint: Colocation, score: int) -> str:
+        """Describe a colocation's effect on its dependent resource on a node."""
         other = constraint.with_resource
         if constraint.score < 0:
             return f"anti-colocated with {other}"

@@ -17,6 +17,7 @@ from clusterd.policy.world.order_flags import (
     THEN_FORCES_FIRST,
 )
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import set_score
 from clusterd.policy.world.world import World
 
@@ -75,7 +76,7 @@ def _bind_to_node_of(w: World, resource: Resource, connection: Resource) -> None
     scores = resource.table.scores
     for node in scores:
         if node.connection is not connection:
-            what = f"must run on node {connection.id}"
+            what = Label(f"must run on node {connection.id}", "PLC-165")
             set_score(w, resource, node, -INFINITY, what)
 
 
@@ -84,5 +85,5 @@ def _ban_remote(w: World, resource: Resource) -> None:
     scores = resource.table.scores
     for node in scores:
         if node.connection is not None:
-            what = "cannot run on remote or guest nodes"
+            what = Label("cannot run on remote or guest nodes", "PLC-164")
             set_score(w, resource, node, -INFINITY, what)

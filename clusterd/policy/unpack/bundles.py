@@ -25,6 +25,7 @@ from clusterd.policy.unpack.nodes import remote_node
 from clusterd.policy.world.enums import Kind, ProbeMode
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Replica, Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import set_score
 from clusterd.policy.world.world import World
 
@@ -107,7 +108,7 @@ def _connect(
     connection = _part(bundle, build_primitive(w, element, bundle))
     for other in connection.table.scores:
         if other.is_remote:
-            what = "cannot run on remote or guest nodes"
+            what = Label("cannot run on remote or guest nodes", "PLC-164")
             set_score(w, connection, other, -INFINITY, what)
     connection.replica = replica
     connection.launcher = replica.container
@@ -120,7 +121,7 @@ def _connect(
     replica.child.replica = replica
     _confine(replica.child, node)
     if w.trail:
-        what = "its container's node"
+        what = Label("its container's node", "PLC-132")
         replica.child.score_parts = [(node, what, _OWN_NODE_SCORE, bundle.id)]
     clone.table.scores[node] = -INFINITY
 
@@ -136,7 +137,7 @@ def _bundle_node(w: World, name: str) -> Node:
     node.attributes["#kind"] = "container"
     for known in w.by_id.values():
         if node in known.table.scores:
-            what = "bundle node is reserved for its replica"
+            what = Label("bundle node is reserved for its replica", "INP-73")
             set_score(w, known, node, -INFINITY, what)
             known.table.modes[node] = ProbeMode.NEVER
     return node

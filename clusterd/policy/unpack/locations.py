@@ -16,6 +16,7 @@ from clusterd.policy.world.constraint import Location
 from clusterd.policy.world.enums import ProbeMode, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.world import World
 
 _PROBE_MODES = {each.name.lower(): each for each in ProbeMode}
@@ -177,7 +178,7 @@ def _apply_to_table(w: World, resource: Resource, location: Location) -> None:
             if location.probe_mode is ProbeMode.EXCLUSIVE:
                 resource.exclusive_probes = True
         if w.trail and score != 0:
-            what = "banned here" if score <= -INFINITY else "location"
+            what = Label("banned here" if score <= -INFINITY else "location", "PLC-16")
             resource.score_parts.append((node, what, score, location.id))
 
 

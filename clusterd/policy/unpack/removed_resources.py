@@ -8,6 +8,7 @@ from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.builders import build_primitive, register
 from clusterd.policy.unpack.nodes import remote_node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import add_score_everywhere
 from clusterd.policy.world.world import World
 
@@ -34,7 +35,8 @@ def new_removed(w: World, history: HistoryResource) -> Resource:
     w.resources.append(resource)
     register(w, resource)
     if w.options.stop_removed_resources:
-        add_score_everywhere(w, resource, -INFINITY, "no longer configured")
+        why = Label("no longer configured", "HIS-14")
+        add_score_everywhere(w, resource, -INFINITY, why)
     else:
         resource.managed = False
     return resource

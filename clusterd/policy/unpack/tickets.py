@@ -11,6 +11,7 @@ from clusterd.policy.unpack.values import is_true, parse_role
 from clusterd.policy.world.constraint import Ticket, TicketConstraint
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import add_score_everywhere
 from clusterd.policy.world.world import World
 
@@ -106,6 +107,5 @@ def _apply_loss_policy(w: World, needed: TicketConstraint, leaf: Resource) -> No
 def _ban(w: World, needed: TicketConstraint, leaf: Resource) -> None:
     ticket = needed.ticket
     state = "in standby" if ticket.granted else "not granted"
-    add_score_everywhere(
-        w, leaf, -INFINITY, f"ticket {ticket.id} is {state}", needed.id
-    )
+    why = Label(f"ticket {ticket.id} is {state}", "PLC-151")
+    add_score_everywhere(w, leaf, -INFINITY, why, needed.id)

@@ -48,6 +48,8 @@ class Action:
     reason: str = ""
     reasons: list[tuple[str, str, str]] = field(default_factory=list)
     """All reasons as (text, rule id, source), the decisive one first."""
+    blamed: "dict[str, tuple[str, Action]]" = field(default_factory=dict)
+    """For each reason that `set_cause` has added: its `what` and the other action."""
     priority: int = 0
     before: list[Edge] = field(default_factory=list)
     after: list[Edge] = field(default_factory=list)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from clusterd.model.cib import Block, CibResource, Op
 from clusterd.model.score import INFINITY
 from clusterd.policy.world.enums import Kind, MultipleActive, Requires, Role
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.score_table import ScoreTable
 
 if TYPE_CHECKING:
@@ -156,7 +157,9 @@ class Resource:
     """Oldest first; use `reversed()` where a rule needs the newest first."""
     actions_by_key: "dict[str, list[Action]]" = field(default_factory=dict)
     """The same by lower-case key."""
-    score_parts: "list[tuple[Node | None, str, int, str]]" = field(default_factory=list)
+    score_parts: "list[tuple[Node | None, Label, int, str]]" = field(
+        default_factory=list
+    )
     """Score components for `explain`: (node or None for all, text, score, source)."""
     notes: list[tuple[str, str, str]] = field(default_factory=list)
     """Remarks about the whole resource for `explain`: (text, rule id, source)."""

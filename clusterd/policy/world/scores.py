@@ -10,15 +10,17 @@ Scheduler rules: PLC-2, PLC-8.
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.world import World
 
-NODE_SCORE = "score of the node"
-PROMOTED_ROLE = "location of the promoted role"
+NODE_SCORE = Label("score of the node", "PLC-5")
+UNAVAILABLE = Label("the node is not available", "PLC-92")
+PROMOTED_ROLE = Label("location of the promoted role", "PLC-119")
 """Labels components that affect promotion but not placement."""
 
 
 def set_score(
-    w: World, resource: Resource, node: Node, score: int, what: str, source: str = ""
+    w: World, resource: Resource, node: Node, score: int, what: Label, source: str = ""
 ) -> None:
     """Replace the score on `node`, discarding its recorded components."""
     resource.table.scores[node] = score
@@ -39,7 +41,7 @@ def add_node_score(
     resource: Resource,
     node: Node,
     score: int,
-    what: str,
+    what: Label,
     source: str = "",
 ) -> None:
     """Add `score` on `node` to the resource and its descendants (PLC-8).
@@ -60,7 +62,7 @@ def add_node_score(
 
 
 def add_score_everywhere(
-    world: World, resource: Resource, score: int, what: str, source: str = ""
+    world: World, resource: Resource, score: int, what: Label, source: str = ""
 ) -> None:
     """Add `score` on every node (PLC-8).
 

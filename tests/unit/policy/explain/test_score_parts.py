@@ -6,8 +6,9 @@ from clusterd.model.membership import MemberState
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.policy.decide import Decision
 from clusterd.policy.explain.findings import Subject
-from clusterd.policy.explain.score_parts import ban_of, classify, parts_of
-from clusterd.policy.world.scores import PROMOTED_ROLE
+from clusterd.policy.explain.score_parts import ban_of, parts_of, subject_of
+from clusterd.policy.world.score_label import Label
+from clusterd.policy.world.scores import PROMOTED_ROLE, UNAVAILABLE
 from tests.unit.policy.cluster import (
     clone,
     cluster,
@@ -78,20 +79,20 @@ def test_ban_is_found_by_its_subject() -> None:
 
 
 @pytest.mark.parametrize(
-    ("what", "text", "subject", "rule"),
+    ("label", "subject"),
     [
-        ("hard error (HIS-56)", "hard error", Subject.FAILURES, "HIS-56"),
-        ("active here (HIS-76)", "active here", Subject.MANAGED, "HIS-76"),
-        ("db failed too often", "db failed too often", Subject.FAILURES, "PLC-24"),
-        ("ticket t is lost", "ticket t is lost", Subject.TICKET, "PLC-151"),
-        ("the moon is full", "the moon is full", Subject.SCORE, ""),
+        (Label("any text", "HIS-56"), Subject.FAILURES),
+        (Label("any text", "HIS-76"), Subject.MANAGED),
+        (Label("any text", "PLC-24"), Subject.FAILURES),
+        (Label("any text", "PLC-151"), Subject.TICKET),
+        (Label("any text", "PLC-92"), Subject.COPIES),
+        (UNAVAILABLE, Subject.NODE),
+        (Label("db failed too often", "PLC-22"), Subject.SCORE),
     ],
 )
-def test_score_part_is_classified_by_its_text(
-    what: str, text: str, subject: Subject, rule: str
-) -> None:
-    assert classify(what) == (text, subject, rule)
+def test_score_part_is_classified_by_its_rule(label: Label, subject: Subject) -> None:
+    assert subject_of(label) is subject
 
 
 def test_promoted_role_location_score_cites_the_promotion_priority_rule() -> None:
-    assert classify(PROMOTED_ROLE) == (PROMOTED_ROLE, Subject.SCORE, "PLC-119")
+    assert (subject_of(PROMOTED_ROLE), PROMOTED_ROLE.rule) == (Subject.SCORE, "PLC-119")

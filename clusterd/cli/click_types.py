@@ -11,6 +11,8 @@ import click
 EXAMPLES = "Examples:\n"
 SUMMARY_LIMIT = 200
 """A length that no summary reaches, so that click never truncates one."""
+_SYNONYMS = {"delete": "remove", "remove": "delete"}
+"""A group that has only one of these commands accepts the other name too."""
 
 
 class OptionalValueOption(click.Option):
@@ -87,7 +89,36 @@ def subcommands(group: click.Group) -> Iterator[tuple[str, click.Command]]:
         yield name, command
 
 
-def equivalent_command(typed: str) -> str:
+def walk_commands(
+    group: click.Group, *path: str
+) -> Iterator[tuple[tuple[str, ...], click.Command]]:
+    """Yield every command below a group, with the words that follow `path`."""
+    for name, command in subcommands(group):
+        yield (*path, name), command
+        if isinstance(command, click.Group):
+            yield from walk_commands(command, *path, name)
+
+
+def command_hint(ctx: click.Context, word: str) -> str:
+    """Return what to type instead of `word`, an unknown subcommand of `ctx`.
+
+    That is the equivalent of another tool's command, or else the commands of that name
+    in the nearest group that has any, or else the help.
+    """
+    typed = ctx.command_path.split()[1:]
+    if equivalent := _equivalent_command(" ".join([*typed, word])):
+        return f"clusterctl {equivalent}"
+    scope: click.Context | None = ctx
+    while scope is not None:
+        if isinstance(scope.command, click.Group):
+            paths = walk_commands(scope.command, scope.command_path)
+            if found := [" ".join(path) for path, _ in paths if path[-1] == word]:
+                return ", or ".join(found)
+        scope = scope.parent
+    return f"{ctx.command_path} --help"
+
+
+def _equivalent_command(typed: str) -> str:
     """Return the equivalent of another tool's command, or "" if none is known."""
     from clusterd.cli.command_hints import EQUIVALENTS  # noqa: PLC0415  # Only on errors.
 
@@ -125,16 +156,18 @@ class Group(_ExamplesHelp, click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Return the subcommand, importing it if necessary, or None."""
-        location = self._lazy_commands.get(cmd_name)
-        return (
-            load_command(location) if location else super().get_command(ctx, cmd_name)
-        )
+        for name in (cmd_name, _SYNONYMS.get(cmd_name)):
+            if name in self._lazy_commands:
+                return load_command(self._lazy_commands[name])
+            if name in self.commands:
+                return self.commands[name]
+        return None
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the subcommand; for an unknown one, raise an error with a suggestion."""
-        if args[0] not in self.list_commands(ctx) and not args[0].startswith("-"):
+        if not args[0].startswith("-") and self.get_command(ctx, args[0]) is None:
             raise self.unknown_command(ctx, args[0])
         return super().resolve_command(ctx, args)
 
@@ -143,13 +176,11 @@ class Group(_ExamplesHelp, click.Group):
         from clusterd.api.close_match import closest_match  # noqa: PLC0415  # Only on errors.
 
         typed = f"{ctx.command_path.partition(' ')[2]} {word}".strip()
-        text = f'unknown command "{typed}"'
-        equivalent = equivalent_command(typed)
-        if equivalent:
-            return UnknownCommandError(text, ctx, f"clusterctl {equivalent}")
+        text, hint = f'unknown command "{typed}"', command_hint(ctx, word)
         near = closest_match(word, self.list_commands(ctx))
-        tail = f". Did you mean {near}?" if near else ""
-        return UnknownCommandError(f"{text}{tail}", ctx, f"{ctx.command_path} --help")
+        if near and hint.endswith("--help"):
+            text += f". Did you mean {near}?"
+        return UnknownCommandError(text, ctx, hint)
 
     def format_commands(
         self, ctx: click.Context, formatter: click.HelpFormatter
@@ -174,11 +205,10 @@ class DefaultGroup(Group):
         """Insert the default subcommand unless one is given."""
         default = next(iter(self.commands.values()))
         takes_names = any(isinstance(each, click.Argument) for each in default.params)
-        is_word = bool(args) and args[0] not in self.commands and args[0][:1] != "-"
-        if is_word and (
-            not takes_names or equivalent_command(f"{self.name} {args[0]}")
-        ):
-            raise self.unknown_command(ctx, args[0])
-        if not args or args[0] not in (*self.commands, *ctx.help_option_names):
-            args = [next(iter(self.commands)), *args]
-        return super().parse_args(ctx, args)
+        first = args[0] if args else "-"
+        if first in ctx.help_option_names or self.get_command(ctx, first):
+            return super().parse_args(ctx, args)
+        is_foreign = _equivalent_command(f"{self.name} {first}")
+        if not first.startswith("-") and (is_foreign or not takes_names):
+            raise self.unknown_command(ctx, first)
+        return super().parse_args(ctx, [next(iter(self.commands)), *args])

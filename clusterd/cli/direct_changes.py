@@ -12,8 +12,14 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
-from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import Decorator, Function, combine, wait_option, yes_option
+from clusterd.cli.options import (
+    Decorator,
+    Function,
+    combine,
+    refused_option,
+    wait_option,
+    yes_option,
+)
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import wait_settled
 
@@ -31,10 +37,7 @@ _OPTIONS = combine(
         help="Print what would be requested, without checking it, and exit with 10.",
     ),
     yes_option,
-    click.option(
-        "--request-id", metavar="ID",
-        help="Refused: this command cannot recognize a retry.",
-    ),
+    refused_option("--request-id", "this command cannot recognize a retry"),
     wait_option("Also wait until no operation is pending in the cluster."),
     click.option(
         "--no-wait", is_flag=True, help="Return when the change is made (default)."
@@ -43,7 +46,7 @@ _OPTIONS = combine(
 
 
 def direct_change(effect: str) -> Decorator:
-    """Add `--dry-run`, `--yes`, `--request-id`, `--wait` and `--no-wait`.
+    """Add `--dry-run`, `--yes`, `--wait` and `--no-wait`, and refuse `--request-id`.
 
     Put it below `session_options`. `effect` completes "Would ..." and may name the
     command's parameters in braces. The command gets `yes` if it has that parameter.
@@ -58,16 +61,10 @@ def direct_change(effect: str) -> Decorator:
             *,
             dry_run: bool,
             yes: bool,
-            request_id: str | None,
             wait_for: float | None,
             no_wait: bool,
             **rest: object,
         ) -> object:
-            if request_id is not None:
-                raise CommandLineError(
-                    "--request-id is not supported: this command cannot recognize a"
-                    " retry; nothing was changed"
-                )
             if dry_run:
                 return _print_dry_run(session, effect, rest)
             code = function(session, **rest, **({"yes": yes} if confirms else {}))

@@ -9,6 +9,7 @@ from typing import Any, TypedDict
 
 import click
 
+from clusterd import __version__
 from clusterd.api.client import LOCAL_DAEMON_HINT, ApiError
 from clusterd.api.protocol import (
     SOCKET_PATH,
@@ -17,7 +18,7 @@ from clusterd.api.protocol import (
     FaultDocument,
     error_document,
 )
-from clusterd.cli.catalog import ALL_COMMANDS, COMMON_COMMANDS, OTHER_COMMANDS
+from clusterd.cli.catalog import ALL_COMMANDS, SECTIONS
 from clusterd.cli.click_types import Group, load_command
 from clusterd.cli.errors import format_error
 from clusterd.cli.options import (
@@ -52,10 +53,7 @@ class LazyGroup(Group):
         self, ctx: click.Context, formatter: click.HelpFormatter
     ) -> None:
         """List the commands without importing them."""
-        for title, entries in (
-            ("Common commands", COMMON_COMMANDS),
-            ("Other commands", OTHER_COMMANDS),
-        ):
+        for title, entries in SECTIONS.items():
             with formatter.section(title):
                 formatter.write_dl([(n, text) for n, (_, text) in entries.items()])
 
@@ -73,6 +71,10 @@ class LazyGroup(Group):
 @timeout_option
 @output_option(FORMATS)
 @no_color_option
+@click.version_option(
+    __version__, message="%(prog)s %(version)s",
+    help="Print the version of clusterctl; `version` also asks the daemon.",
+)  # fmt: skip
 @click.pass_context
 def clusterctl(ctx: click.Context, /, **options: Any) -> None:
     """Inspect and manage a clusterd cluster.

@@ -1,14 +1,14 @@
 """Generate the man pages of `clusterctl`, one per top-level command."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from inspect import cleandoc
 from textwrap import dedent
 
 import click
 
-from clusterd.cli.catalog import ALL_COMMANDS
-from clusterd.cli.click_types import EXAMPLES, SUMMARY_LIMIT, subcommands
+from clusterd.cli.catalog import SECTIONS
+from clusterd.cli.click_types import EXAMPLES, SUMMARY_LIMIT, subcommands, walk_commands
 from clusterd.cli.errors import EXIT_MEANINGS
 from clusterd.cli.main import clusterctl
 
@@ -47,8 +47,10 @@ def _page(path: list[str], command: click.Command, rest: Iterator[str]) -> str:
 
 def _overview() -> Iterator[str]:
     yield ".SH COMMANDS"
-    for name, (_, summary) in ALL_COMMANDS.items():
-        yield from (".TP", f".BR clusterctl-{name} (1)", _escape_roff(summary))
+    for title, entries in SECTIONS.items():
+        yield f'.SS "{title}"'
+        for name, (_, summary) in entries.items():
+            yield from (".TP", f".BR clusterctl-{name} (1)", _escape_roff(summary))
     yield ".SH EXIT STATUS"
     for code, meaning in EXIT_MEANINGS.items():
         yield from (".TP", f".B {int(code)}", _escape_roff(meaning.replace("`", "")))
@@ -58,17 +60,15 @@ def _subcommand_sections(path: list[str], command: click.Command) -> Iterator[st
     """Yield a section for each subcommand, recursively."""
     if not isinstance(command, click.Group):
         return
-    for name, subcommand in subcommands(command):
-        subpath = [*path, name]
+    for subpath, subcommand in walk_commands(command, *path):
         yield f'.SH "{" ".join(subpath[1:]).upper()}"'
         yield from _synopsis(subpath, subcommand)
         yield ".PP"
         yield from _description(subcommand)
         yield from _options(subcommand, "")
-        yield from _subcommand_sections(subpath, subcommand)
 
 
-def _synopsis(path: list[str], command: click.Command) -> Iterator[str]:
+def _synopsis(path: Iterable[str], command: click.Command) -> Iterator[str]:
     context = click.Context(command, info_name=" ".join(path))
     pieces = " ".join(command.collect_usage_pieces(context))
     yield f".B {_escape_roff(' '.join(path))}"

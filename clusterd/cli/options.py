@@ -148,17 +148,32 @@ def wait_option(purpose: str) -> Decorator:
     )  # fmt: skip
 
 
+def refused_option(name: str, reason: str, *, is_flag: bool = False) -> Decorator:
+    """Return a hidden option for a common flag that this command cannot honour."""
+
+    def refuse(_: click.Context, __: click.Parameter, value: object) -> None:
+        if value not in (None, False):
+            text = f"{name} is not supported: {reason}; nothing was changed"
+            raise CommandLineError(text)
+
+    return click.option(
+        name, is_flag=is_flag, hidden=True, expose_value=False, callback=refuse
+    )
+
+
+dry_run_option = click.option(
+    "--dry-run", is_flag=True,
+    help="Check the change and show its effect without applying it; exit 10 if there"
+    " would be changes, else 0.",
+)  # fmt: skip
+request_id_option = click.option(
+    "--request-id", metavar="ID",
+    help="Idempotency key: a retry with the same ID is applied only once.",
+)  # fmt: skip
 change_options = combine(
-    click.option(
-        "--dry-run", is_flag=True,
-        help="Show the effect without applying anything; exit 10 if there would be"
-        " changes, else 0.",
-    ),
+    dry_run_option,
     yes_option,
-    click.option(
-        "--request-id", metavar="ID",
-        help="Idempotency key: a retry with the same ID is applied only once.",
-    ),
+    request_id_option,
     wait_option(
         "Wait until the resulting operations have finished (default on a terminal)."
     ),

@@ -9,7 +9,7 @@ import click
 
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit
-from clusterd.cli.click_types import subcommands
+from clusterd.cli.click_types import walk_commands
 from clusterd.cli.command_hints import EQUIVALENTS
 from clusterd.cli.errors import EXIT_MEANINGS
 from clusterd.cli.main import clusterctl
@@ -24,10 +24,12 @@ def reference_page() -> str:
         "# clusterctl",
         "Generated from the commands by `scripts/docs`.",
         _block(_help(["clusterctl"], clusterctl)),
-        *_commands(["clusterctl"], clusterctl),
+        *_commands(),
         "## Equivalents of other tools' commands",
         "If you type one of these commands from another tool, `clusterctl` suggests"
-        " its equivalent. Deliberate differences are listed under"
+        " its equivalent. It also finds a command that is in another group, and accepts"
+        " `delete` for `remove` and the reverse, except in `group` and `tag`, which"
+        " have both. Deliberate differences are listed under"
         " [capabilities](capabilities.md).",
         _table(("command", "equivalent"), equivalents),
         "## JSON and YAML output",
@@ -47,16 +49,13 @@ def reference_page() -> str:
     return "\n\n".join(parts) + "\n"
 
 
-def _commands(parent: list[str], group: click.Group) -> Iterator[str]:
-    for name, command in subcommands(group):
-        path = [*parent, name]
+def _commands() -> Iterator[str]:
+    for path, command in walk_commands(clusterctl, "clusterctl"):
         yield f"{'#' * len(path)} {' '.join(path)}"
         yield _block(_help(path, command))
-        if isinstance(command, click.Group):
-            yield from _commands(path, command)
 
 
-def _help(path: list[str], command: click.Command) -> str:
+def _help(path: Iterable[str], command: click.Command) -> str:
     context = click.Context(
         command,
         info_name=" ".join(path),

@@ -110,6 +110,10 @@ def run(session: Session, **options: Unpack[RunOptions]) -> int:
     success, 2 for "not running", 124 if the agent was killed at its timeout, and 1
     otherwise.
 
+    Use it to develop an agent or to try parameters. For a configured resource, use
+    `resource check` or `resource debug`, which supply its parameters and refuse to
+    start a second instance.
+
     Examples:
       clusterctl agent run ocf:clusterd:Dummy start
       clusterctl agent run ./MyAgent monitor port=8080 --interval 10s --level 10

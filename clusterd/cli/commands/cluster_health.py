@@ -41,6 +41,9 @@ def health(session: Session) -> int:
     certificates, the disk and timing settings. Also works before the cluster is
     created. Exits with 2 if there are errors.
 
+    Use it after setup and before maintenance. For resources and their failures, use
+    `status`; for the cluster's name and size, `cluster info`.
+
     Examples:
       clusterctl cluster health
       clusterctl cluster health -o json
@@ -60,6 +63,9 @@ def health(session: Session) -> int:
 @session_options(*DOCUMENT_FORMATS)
 def info(session: Session) -> None:
     """Show the cluster's name, nodes, votes and configuration version.
+
+    It checks nothing. For resources and their failures, use `status`; for risks to
+    availability, `cluster health`.
 
     Examples:
       clusterctl cluster info

@@ -11,14 +11,19 @@ from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.changes import ChangeOptions, wants_wait
 from clusterd.cli.click_types import DefaultGroup
 from clusterd.cli.commands.cluster_health import HEALTH_TIMEOUT
-from clusterd.cli.errors import CommandLineError, api_error, format_error
+from clusterd.cli.errors import api_error, format_error
 from clusterd.cli.layout import BLANK_LINE, line, table
 from clusterd.cli.options import (
     DOCUMENT_FORMATS,
     Duration,
     change_command,
     complete_nodes,
+    dry_run_option,
+    refused_option,
+    request_id_option,
     session_options,
+    wait_option,
+    yes_option,
 )
 from clusterd.cli.reloading import builds_table, fetch_builds, reload_processes
 from clusterd.cli.rolling_upgrade import (
@@ -78,9 +83,13 @@ class RollingUpgradeDocument(TypedDict):
     builds: list[BuildsDocument]
 
 
-class ApplyOptions(ChangeOptions):
+class ApplyOptions(TypedDict):
     """The options of `apply`."""
 
+    dry_run: bool
+    yes: bool
+    request_id: str | None
+    wait_for: float | None
     batch: int
     pause: float
     override: tuple[str, ...]
@@ -167,7 +176,12 @@ def _advice(state: UpgradeDocument) -> str:
     help="Skip a safety check. health: begin although a full member is down or the"
     " cluster's status is FAILED.",
 )  # fmt: skip
-@change_command
+@dry_run_option
+@yes_option
+@request_id_option
+@wait_option("Time that the cluster has to recover after each step, instead of 1min.")
+@refused_option("--no-wait", "each step must be awaited", is_flag=True)
+@session_options()
 def apply(
     session: Session, nodes: tuple[str, ...], **options: Unpack[ApplyOptions]
 ) -> int:
@@ -184,8 +198,6 @@ def apply(
       clusterctl cluster upgrade apply node3
       clusterctl cluster upgrade apply --yes --batch 50 --pause 30s
     """
-    if options["no_wait"]:
-        raise CommandLineError("--no-wait is not supported: each step must be awaited")
     before, builds = session.status(), _builds_if_supported(session, nodes)
     if builds is None:
         raise manual_reload_error(before["node"])

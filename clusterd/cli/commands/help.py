@@ -4,7 +4,7 @@ import click
 
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit
-from clusterd.cli.click_types import Command, equivalent_command
+from clusterd.cli.click_types import Command, command_hint
 from clusterd.cli.errors import EXIT_MEANINGS, api_error
 
 
@@ -40,9 +40,6 @@ def _command_help(context: click.Context, words: tuple[str, ...]) -> str:
         )
         if subcommand is None:
             text = f'unknown help topic "{word}"'
-            equivalent = equivalent_command(" ".join(words))
-            hint = equivalent and f"clusterctl {equivalent}"
-            hint = hint or f"{context.command_path} --help"
-            raise api_error("E-USAGE", text, hint, Exit.USAGE)
+            raise api_error("E-USAGE", text, command_hint(context, word), Exit.USAGE)
         context = click.Context(subcommand, info_name=word, parent=context)
     return context.get_help()

@@ -1,5 +1,6 @@
 """`clusterctl history` and `events`: show past incidents and follow cluster events."""
 
+import re
 import time
 from typing import TypedDict, cast
 
@@ -43,6 +44,9 @@ class EventDocument(TypedDict):
 @click.group(cls=DefaultGroup)
 def history() -> None:
     """Show past incidents, such as failures and moves, with their effects.
+
+    Start here to learn what happened and why. `events` prints the same entries one by
+    one and can follow them; `log` shows the messages of this node's daemon.
 
     `history NAME` is short for `history list NAME`.
 
@@ -106,6 +110,14 @@ def _expand_names(session: Session, names: tuple[str, ...]) -> frozenset[str]:
     if not names:
         return frozenset()
     document = session.status()
+    known = all_names(document)
+    for each in names:
+        if re.fullmatch(r"\d+(-\d+)?", each) and each not in known:
+            text, hint = (
+                f'no node or resource "{each}"',
+                f"clusterctl history show {each}",
+            )
+            raise api_error("E-UNKNOWN", text, hint, Exit.NOT_FOUND)
     inner = all_names(filter_status(document, names))
     return frozenset((*inner, *(each.partition(":")[0] for each in inner)))
 
@@ -204,6 +216,9 @@ def events(
     follow: bool,
 ) -> None:
     """Print past cluster events, or stream new ones; -o json prints one per line.
+
+    Use it to watch the cluster or to feed a program. `history` groups the same events
+    into incidents; `log` shows the messages of this node's daemon.
 
     Examples:
       clusterctl events --since 1h

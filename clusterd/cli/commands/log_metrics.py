@@ -60,6 +60,9 @@ def metrics(session: Session) -> None:
 def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> int:
     """Show the local daemon's log from the systemd journal.
 
+    Use it for details from this node, or when the daemon does not run. For what
+    happened in the whole cluster, use `history`, or `events` to follow it.
+
     Examples:
       clusterctl log -f
       clusterctl log --grep vip --since "1 hour ago"

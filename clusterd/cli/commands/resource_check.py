@@ -35,6 +35,9 @@ def check(ctx: click.Context, session: Session, name: str) -> int:
 
     Exits with 0 if it is running, 2 if it is not, and 1 if it has failed.
 
+    This runs `monitor` with the configured parameters. For another action, use
+    `resource debug`; for an agent without a resource or a cluster, `agent run`.
+
     Examples:
       clusterctl resource check db
     """
@@ -52,6 +55,9 @@ def debug(ctx: click.Context, session: Session, name: str, action: str) -> int:
 
     Actions that change the resource's state, such as start and stop, are allowed only
     in maintenance mode.
+
+    The agent gets the configured parameters. To see only whether the resource runs, use
+    `resource check`; to try other parameters, or without a cluster, `agent run`.
 
     Examples:
       clusterctl maintenance on --resource db

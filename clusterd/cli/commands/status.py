@@ -59,6 +59,9 @@ def status(
 ) -> int:
     """Show the status of the cluster, or of the named nodes and resources.
 
+    Use it to see what runs where and what has failed. `cluster health` looks for risks
+    that have caused no failure yet; `cluster info` shows the cluster's name and size.
+
     Remote members are counted by state; name them, or use -o wide, to see each one.
 
     Examples:

@@ -7,10 +7,11 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from clusterd import __version__
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit
-from clusterd.cli.catalog import ALL_COMMANDS
-from clusterd.cli.click_types import Command, OptionalValueOption, subcommands
+from clusterd.cli.catalog import ALL_COMMANDS, SECTIONS
+from clusterd.cli.click_types import Command, OptionalValueOption, walk_commands
 from clusterd.cli.command_hints import EQUIVALENTS
 from clusterd.cli.errors import EXIT_MEANINGS
 from clusterd.cli.main import clusterctl
@@ -21,15 +22,7 @@ PACKAGE = Path(__file__).parents[3] / "clusterd"
 
 
 def _commands() -> list[tuple[str, click.Command]]:
-    found: list[tuple[str, click.Command]] = []
-    context = click.Context(clusterctl, info_name="clusterctl")
-    for name in ALL_COMMANDS:
-        command = clusterctl.get_command(context, name)
-        assert command is not None
-        found.append((name, command))
-        if isinstance(command, click.Group):
-            found += [(f"{name} {n}", each) for n, each in subcommands(command)]
-    return found
+    return [(" ".join(path), each) for path, each in walk_commands(clusterctl)]
 
 
 @pytest.mark.parametrize(("name", "command"), _commands(), ids=str)
@@ -124,3 +117,64 @@ def test_bash_completion_does_not_split_at_colons(tmp_path: Path) -> None:
     (script,) = console(str(tmp_path / "none"), tmp_path, "completion bash")
 
     assert script.stdout.startswith("COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n")
+
+
+def test_help_lists_every_command_once_under_a_heading(tmp_path: Path) -> None:
+    (shown,) = console(str(tmp_path / "none"), tmp_path, "--help")
+    listed = shown.stdout[shown.stdout.index("Common commands:") :]
+
+    assert re.findall(r"^(\w.*):$", listed, re.M) == list(SECTIONS)
+    assert re.findall(r"^  (\w+)  ", listed, re.M) == list(ALL_COMMANDS)
+
+
+def test_version_option_needs_no_daemon(tmp_path: Path) -> None:
+    (shown,) = console(str(tmp_path / "none"), tmp_path, "--version")
+
+    assert (shown.code, shown.stdout) == (0, f"clusterctl {__version__}\n")
+
+
+@pytest.mark.parametrize(
+    ("typed", "hint"),
+    [
+        ("backup", "clusterctl cluster backup"),
+        ("upgrade", "clusterctl cluster upgrade"),
+        ("finalize", "clusterctl cluster upgrade finalize"),
+        ("ban vip n1", "clusterctl resource ban"),
+        ("node join", "clusterctl cluster join"),
+        ("fencing add", "clusterctl fencing level add"),
+        ("token", "clusterctl cluster token, or clusterctl user token"),
+        ("help backup", "clusterctl cluster backup"),
+        ("node frobnicate", "clusterctl node --help"),
+    ],
+)
+def test_command_of_another_group_is_named(tmp_path, typed, hint):
+    (done,) = console(str(tmp_path / "none"), tmp_path, typed)
+
+    assert (done.code, done.stderr.splitlines()[-1]) == (64, f"  hint: {hint}")
+
+
+def test_delete_and_remove_are_synonyms_unless_a_group_has_both():
+    words, with_both = {"delete", "remove"}, set()
+    for name, group in _commands():
+        context = click.Context(group)
+        if isinstance(group, click.Group) and words & {*group.list_commands(context)}:
+            found = {group.resolve_command(context, [each])[1] for each in words}
+            assert len(found) == len(words & {*group.list_commands(context)}), name
+            with_both |= {name} if len(found) == 2 else set()
+
+    assert with_both == {"group", "tag"}
+
+
+def test_delete_runs_the_remove_command(server, tmp_path):
+    results = console(server.path, tmp_path, "user create eve", "user delete eve")
+
+    assert [each.code for each in results] == [0, 0]
+    assert server.backend.replicated.users == ()
+
+
+@pytest.mark.parametrize("incident", ["107", "2-17"])
+def test_history_with_an_id_suggests_history_show(server, tmp_path, incident):
+    (done,) = console(server.path, tmp_path, f"history {incident}")
+
+    assert done.code == 5
+    assert f"hint: clusterctl history show {incident}\n" in done.stderr

@@ -94,7 +94,9 @@ async def _commit(
     context: RequestContext, state: Replicated, change: Change, plan: list[str] | None
 ) -> ChangeAnswer:
     index = state.index
-    if not context.is_dry_run:
+    if context.is_dry_run:
+        context.require_quorum()
+    else:
         for done, command in enumerate(change.commands):
             left = len(change.commands) - done
             index = (await context.commit(command, left)).index

@@ -1,13 +1,14 @@
 """The per-request context that API handlers receive."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeVar, TypeVarTuple
 
 from clusterd.api.arguments import DRY_RUN, REQUEST_ID
 from clusterd.api.authorization import Caller
 from clusterd.api.backend import Backend
+from clusterd.api.dry_run import is_dry_run, stop_if_dry_run
 from clusterd.api.errors import (
     no_cluster,
     no_quorum,
@@ -17,6 +18,7 @@ from clusterd.api.errors import (
     timed_out,
     waiting_error,
 )
+from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Request
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
@@ -119,12 +121,24 @@ class RequestContext:
         this one. Raises RequestRefusedError.
         """
         self.require_quorum()
+        if is_dry_run():
+            simulate_commands(self.state(), [command])
         request = idempotency_id(self.request_id, left) if self.request_id else ""
         reply = await self.await_change(self.backend.propose(command, request))
         return require_accepted(reply)
 
-    async def await_change(self, change: Awaitable[T]) -> T:
-        """Await a change until the deadline; on timeout its outcome is unknown."""
+    async def await_change(
+        self, change: Awaitable[T], *, has_checks: bool = False
+    ) -> T:
+        """Await a change until the deadline; on timeout its outcome is unknown.
+
+        A dry run ends here, unless the change `has_checks` of its own and calls
+        `stop_if_dry_run` after them.
+        """
+        if is_dry_run() and not has_checks:
+            assert isinstance(change, Coroutine), "a future would be running already"
+            change.close()
+            stop_if_dry_run()
         try:
             async with asyncio.timeout_at(self.deadline):
                 return await change
@@ -172,6 +186,7 @@ class RequestContext:
             left = self.deadline - asyncio.get_running_loop().time()
             if left <= 0:
                 raise timed_out(failed, self.request.timeout)
+            stop_if_dry_run()
             await attempt()
             try:
                 async with asyncio.timeout(min(left, RETRY_INTERVAL)):

@@ -13,6 +13,7 @@ from typing import (
     is_typeddict,
 )
 
+from clusterd.api.dry_run import DRY_RUN_METHODS, DRY_RUN_PREFIX
 from clusterd.api.handlers import GROUPS
 from clusterd.api.protocol import (
     REQUEST_BYTES,
@@ -78,7 +79,18 @@ timestamps, and durations are in seconds.
 | `preview` | Also return the resulting actions as `plan`. |
 | `request_id` | Idempotency key: a retry with the same ID is applied only once. |
 | `message` | Reason for the change, shown in the status and the history. |
-| `until_wall` | Time at which a standby, maintenance, ban or pin expires. |"""
+| `until_wall` | Time at which a standby, maintenance, ban or pin expires. |
+
+## Dry runs
+
+Send `dry_run` only to a method that lists it; others ignore it. These methods have a
+dry run under the name `{DRY_RUN_PREFIX}METHOD`, which daemons before 0.3.0 refuse:
+{", ".join(f"`{each}`" for each in DRY_RUN_METHODS)}.
+
+It takes the same arguments, needs the same role and fails with the same errors, but
+ends before the first change. It does not contact other nodes to ask whether they would
+take part, nor the cluster that issued a join token. The result is `would_change` and,
+if that is false, the method's own `result`."""
 
 _WEB = {
     Web.CLUSTER: "with a user token",

@@ -21,6 +21,7 @@ from typing import Any, NoReturn, TypeVar
 from clusterd.api.authorization import Caller, audit_note, require_role
 from clusterd.api.backend import Backend
 from clusterd.api.context import RequestContext
+from clusterd.api.dry_run import DRY_RUN_METHODS, DRY_RUN_PREFIX, dry_run_scope
 from clusterd.api.errors import (
     RequestRefusedError,
     forbidden,
@@ -181,8 +182,13 @@ class ApiServer(ABC):
     ) -> Done | Fault:
         try:
             request = self._admit(caller, request)
-            require_role(caller, request.verb, _required_role(request))
-            return await self._dispatch(caller, request, reader, writer)
+            verb = request.verb.removeprefix(DRY_RUN_PREFIX)
+            if verb == request.verb or verb not in DRY_RUN_METHODS:
+                return await self._dispatch(caller, request, reader, writer)
+            real, result = replace(request, verb=verb), None
+            with dry_run_scope() as outcome:
+                result = (await self._dispatch(caller, real, reader, writer)).data
+            return Done(data={"would_change": outcome.would_change, "result": result})
         except RequestRefusedError as refusal:
             return refusal.fault
         except (ConnectionError, asyncio.CancelledError):
@@ -210,6 +216,7 @@ class ApiServer(ABC):
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
     ) -> Done:
+        require_role(caller, request.verb, _required_role(request))
         method = METHODS.get(request.verb)
         if method is None:
             raise unknown_method(request.verb, METHODS)

@@ -156,7 +156,7 @@ class Group(_ExamplesHelp, click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Return the subcommand, importing it if necessary, or None."""
-        for name in (cmd_name, _SYNONYMS.get(cmd_name)):
+        for name in (cmd_name, _SYNONYMS.get(cmd_name, cmd_name)):
             if name in self._lazy_commands:
                 return load_command(self._lazy_commands[name])
             if name in self.commands:

@@ -3,6 +3,7 @@
 import os
 from pathlib import Path
 
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.cli import current_context
 from clusterd.cli.current_context import CURRENT_FILE, current_name
 
@@ -26,6 +27,7 @@ def access_file(name: str) -> Path:
 
 def select(name: str) -> None:
     """Make this the current context; "" selects the local daemon."""
+    stop_if_dry_run()
     file = directory() / CURRENT_FILE
     if name:
         file.write_text(f"{name}\n")
@@ -35,6 +37,7 @@ def select(name: str) -> None:
 
 def save(name: str, text: str) -> None:
     """Write an access file that only this user can read."""
+    stop_if_dry_run()
     directory().mkdir(mode=0o700, parents=True, exist_ok=True)
     file = access_file(name)
     file.unlink(missing_ok=True)
@@ -45,6 +48,7 @@ def save(name: str, text: str) -> None:
 
 def remove(name: str) -> None:
     """Delete a context, and deselect it if it was the current one."""
+    stop_if_dry_run()
     access_file(name).unlink()
     if current_name() == name:
         select("")

@@ -1,41 +1,93 @@
 """Give the common change flags to commands that the scheduler cannot preview.
 
-Such a command, for example `secret set`, is complete when it returns.
+Such a command, for example `secret set`, is complete when it returns. Its dry run
+runs the command itself, up to the first change; see `api.dry_run`.
 """
 
 import functools
 import inspect
 from collections import ChainMap
-from typing import Any, TypedDict
+from collections.abc import Callable, Mapping
+from dataclasses import asdict
+from typing import Any, TypedDict, cast
 
 import click
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit
+from clusterd.api.dry_run import (
+    DRY_RUN_PREFIX,
+    PROBE_METHOD,
+    dry_run_scope,
+    stop_if_dry_run,
+)
+from clusterd.api.protocol import Exit, Json
+from clusterd.cli.layout import Lines
 from clusterd.cli.options import (
     Decorator,
     Function,
     combine,
+    dry_run_option,
     refused_option,
     wait_option,
     yes_option,
 )
-from clusterd.cli.session import Session
+from clusterd.cli.session import CHANGE_TIMEOUT, Session
 from clusterd.cli.waiting import wait_settled
 
 
 class DryRunDocument(TypedDict):
-    """The change that a command would request. Its preconditions were not checked."""
+    """The change that a command would make; `summary` is empty if there is none."""
 
     would_change: bool
     summary: list[str]
 
 
+class _DryRunSession(Session):
+    """Has the daemon check changes without making them, and prints no results."""
+
+    def change(
+        self, method: str, args: Mapping[str, Json], timeout: float = CHANGE_TIMEOUT
+    ) -> Json:
+        try:
+            response = self.query(DRY_RUN_PREFIX + method, args, timeout)
+        except ApiError as error:
+            if not _may_be_unknown_method(error) or self._has_dry_runs():
+                raise
+            self.inform("warning: the daemon is too old to check this request")
+            response = {"would_change": True}
+        answer = cast("dict[str, Json]", response)
+        if answer["would_change"]:
+            stop_if_dry_run()
+        return answer["result"]
+
+    def _has_dry_runs(self) -> bool:
+        try:
+            self.query(DRY_RUN_PREFIX + PROBE_METHOD)
+        except ApiError as error:
+            return not _may_be_unknown_method(error)
+        return True
+
+    def write(self, text: str) -> None:
+        pass
+
+    def print_lines(self, lines: Lines) -> None:
+        pass
+
+
+def _may_be_unknown_method(error: ApiError) -> bool:
+    """Only role `admin` is told that a method does not exist."""
+    return error.fault.code in ("E-VERB", "E-FORBIDDEN")
+
+
+def check_change(session: Session, change: Callable[[Session], object]) -> bool:
+    """Dry-run `change`; return whether it would change anything. Raises ApiError."""
+    with dry_run_scope() as outcome:
+        change(_DryRunSession(**asdict(session)))
+    return outcome.would_change
+
+
 _OPTIONS = combine(
-    click.option(
-        "--dry-run", is_flag=True,
-        help="Print what would be requested, without checking it, and exit with 10.",
-    ),
+    dry_run_option,
     yes_option,
     refused_option("--request-id", "this command cannot recognize a retry"),
     wait_option("Also wait until no operation is pending in the cluster."),
@@ -65,9 +117,11 @@ def direct_change(effect: str) -> Decorator:
             no_wait: bool,
             **rest: object,
         ) -> object:
+            confirmed = {"yes": yes or dry_run} if confirms else {}
+            command = functools.partial(function, **rest, **confirmed)
             if dry_run:
-                return _print_dry_run(session, effect, rest)
-            code = function(session, **rest, **({"yes": yes} if confirms else {}))
+                return _dry_run(session, command, _describe(effect, rest))
+            code = command(session)
             if code or wait_for is None or no_wait:
                 return code
             return _wait(session, wait_for)
@@ -77,11 +131,18 @@ def direct_change(effect: str) -> Decorator:
     return decorate
 
 
-def _print_dry_run(session: Session, effect: str, values: dict[str, object]) -> int:
+def _describe(effect: str, values: dict[str, object]) -> str:
     lists = {k: ", ".join(v) for k, v in values.items() if isinstance(v, tuple)}
-    text = effect.format_map(ChainMap[str, Any](lists, values))
-    document = DryRunDocument(would_change=True, summary=[text])
-    session.print_result(DryRunDocument, document, f"Would {text}.")
+    return effect.format_map(ChainMap[str, Any](lists, values))
+
+
+def _dry_run(session: Session, command: Function[Any], effect: str) -> int:
+    differs = check_change(session, command)
+    document = DryRunDocument(would_change=differs, summary=[effect] if differs else [])
+    text = f"Would {effect}." if differs else "Nothing would change."
+    session.print_result(DryRunDocument, document, text)
+    if not differs:
+        return Exit.DONE
     session.inform("Nothing was changed.")
     return Exit.DIFFERS
 

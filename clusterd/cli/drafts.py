@@ -10,6 +10,7 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.protocol import Exit
 from clusterd.cli.errors import CommandLineError, api_error
 
@@ -38,6 +39,7 @@ def save_draft(draft: Draft) -> None:
 
 def write_private(path: Path, text: str) -> None:
     """Atomically write a file that only this user can read."""
+    stop_if_dry_run()
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     new = path.with_name(f"{path.name}.new")
     new.unlink(missing_ok=True)
@@ -67,6 +69,7 @@ def activate(name: str | None) -> None:
     """Make this the active draft; with None, commands edit the cluster again."""
     marker = state_directory() / "in-use"
     if name is None:
+        stop_if_dry_run()
         marker.unlink(missing_ok=True)
     else:
         write_private(marker, load_draft(name).name)
@@ -82,7 +85,9 @@ def active_draft() -> str | None:
 
 def delete_draft(name: str) -> None:
     """Delete a draft, and deactivate it if it was active."""
-    _path(load_draft(name).name).unlink()
+    path = _path(load_draft(name).name)
+    stop_if_dry_run()
+    path.unlink()
     if active_draft() == name:
         activate(None)
 

@@ -28,10 +28,10 @@ EXTENSION = datetime.timedelta(days=90)
 """Long enough to bring all members back and rotate the CA."""
 
 
-def extend_stored_ca(directory: Path, now_wall: float) -> float:
+def extend_stored_ca(directory: Path, now_wall: float, *, saves: bool = True) -> float:
     """Make the CA in `directory` valid now, for `EXTENSION` or more; return its end.
 
-    Raises CertificateError or OSError.
+    Without `saves`, only check that it can be done. Raises CertificateError or OSError.
     """
     trusted = load_credentials(directory).trusted_cas
     if not has_ca_key(directory):
@@ -51,7 +51,8 @@ def extend_stored_ca(directory: Path, now_wall: float) -> float:
         )
     else:
         extended = extend_ca(authority, now_wall, EXTENSION)
-    save_trusted_cas(directory, with_extended_ca(trusted, extended))
+    if saves:
+        save_trusted_cas(directory, with_extended_ca(trusted, extended))
     return expiry_wall(extended)
 
 

@@ -5,12 +5,24 @@ import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from typing import TypeVar
 
+from clusterd.api.authorization import Caller
 from clusterd.api.server import LocalServer
+from clusterd.model.user import Role
 from tests.fakes.backend import FakeBackend
 
 T = TypeVar("T")
+
+
+class _ServerWithRole(LocalServer):
+    """Gives its callers the role that `role` returns."""
+
+    role: Callable[[], Role]
+
+    def _caller(self, writer: asyncio.StreamWriter) -> Caller:
+        return replace(super()._caller(writer), role=self.role())
 
 
 class ApiServerThread:
@@ -19,6 +31,7 @@ class ApiServerThread:
     def __init__(self, backend: FakeBackend, path: str) -> None:
         self.backend = backend
         self.path = path
+        self.role = Role.ADMIN
         self.faults: list[str] = []
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever)
@@ -35,9 +48,10 @@ class ApiServerThread:
     def serving(self) -> Iterator["ApiServerThread"]:
         """Serve until the block ends."""
         self._thread.start()
-        service = LocalServer(
+        service = _ServerWithRole(
             self.backend, uids=[os.geteuid()], on_error=self._on_fault
         )
+        service.role = lambda: self.role
         starting = asyncio.run_coroutine_threadsafe(
             service.start(self.path), self._loop
         )

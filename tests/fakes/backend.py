@@ -26,6 +26,7 @@ from clusterd.api.backend import (
     WorkerProcess,
 )
 from clusterd.api.config_loading import cluster_nodes
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.config.live_bundles import expand_bundles
@@ -468,6 +469,7 @@ class FakeBackend:
         )
 
     async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
+        stop_if_dry_run()
         for command in _bootstrap_commands(
             options.node or self.node, name=options.cluster
         ):
@@ -479,6 +481,7 @@ class FakeBackend:
         if options.token != "good-token":  # noqa: S105  # Not a secret.
             fault = Fault(code="E-TOKEN", text="unknown token", exit=Exit.REFUSED)
             raise RequestRefusedError(fault)
+        stop_if_dry_run()
         for command in _bootstrap_commands("n9", options.node or self.node):
             self.commit(command)
         return self._membership()
@@ -525,6 +528,7 @@ class FakeBackend:
         self, wanted: Mapping[NodeName, str], author: str
     ) -> None:
         """Commit the addresses at once, as their members would."""
+        stop_if_dry_run()
         for node, address in wanted.items():
             await self.propose(SetAddress(node=node, address=address, author=author))
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.state.builds import PROCESSES, BuildsDocument
 from clusterd.wire.peer_calls import BuildReport, Cause, Failure
 
@@ -49,6 +50,7 @@ class FakeInstallations:
         """Replace the processes, unless one of them is broken."""
         if self.refusals.get(node) and (refusal := self.refusals[node].pop(0)):
             return Failure(refusal)
+        stop_if_dry_run()
         self.reloads.append(f"{node} {' '.join(processes)}")
         report = self.report(node)
         is_broken = any((node, each) in self.broken for each in processes)

@@ -54,7 +54,9 @@ async def change_addresses(
         context.require_quorum()
     author = context.request.author
     if others := {k: v for k, v in wanted.items() if k not in remotes}:
-        await context.await_change(backend.override_addresses(others, author))
+        await context.await_change(
+            backend.override_addresses(others, author), has_checks=True
+        )
     for name, address in remotes.items():
         if not _is_committed(context, name, address):
             wall = backend.now_wall()

@@ -157,6 +157,8 @@ async def restore(
         index, commits = state.index, not (is_repeated or dry_run)
         if commits:
             index = await _commit(context, command, backup.secrets, secrets)
+        elif not is_repeated:
+            context.require_quorum()
     return {
         "index": index,
         "changed": commits,

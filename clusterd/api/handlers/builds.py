@@ -47,8 +47,11 @@ async def reload_processes(
     processes = tuple(sorted(processes))
     if processes not in _STEPS:
         raise usage_error("`processes` must be daemon, or guard and/or runner")
-    requests = dict.fromkeys(nodes or (context.backend.live().node,), processes)
-    found = await context.await_change(context.backend.gather(RELOAD, requests))
+    own = context.backend.live().node
+    requests = dict.fromkeys(nodes or (own,), processes)
+    is_local = [*requests] == [own]  # A peer knows of no dry run.
+    reloading = context.backend.gather(RELOAD, requests)
+    found = await context.await_change(reloading, has_checks=is_local)
     refused: dict[str, str] = {
         node: TOO_OLD_TO_RELOAD if each.cause is Cause.UNSUPPORTED else each.text
         for node, each in found.by_node.items()

@@ -44,6 +44,7 @@ from clusterd.net.errors import CertificateError
 from clusterd.state.command import Audit, Finalize
 from clusterd.state.destroy import destroy_refusal
 from clusterd.state.formats import FORMAT, FORMAT_2
+from clusterd.state.membership import check_remaining_voters
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
 from clusterd.wire.peer_calls import CAMPAIGN
@@ -72,8 +73,8 @@ async def bootstrap(
         timing=timing,
         author=context.request.author,
     )
-    membership = await context.await_change(context.backend.cluster_init(options))
-    return _membership_response(membership)
+    creating = context.backend.cluster_init(options)
+    return _membership_response(await context.await_change(creating, has_checks=True))
 
 
 @methods.add("cluster-join", Role.ADMIN, remote=Remote.SERVED)
@@ -100,8 +101,8 @@ async def join(
         author=context.request.author,
         is_witness=witness,
     )
-    membership = await context.await_change(context.backend.cluster_join(options))
-    return _membership_response(membership)
+    joining = context.backend.cluster_join(options)
+    return _membership_response(await context.await_change(joining, has_checks=True))
 
 
 @methods.add("cluster-leave", Role.ADMIN, remote=Remote.SERVED)
@@ -126,6 +127,12 @@ async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocume
     is_alone = not live.has_majority
     if "last-home" not in override and not is_alone:
         require_other_eligible_node(frozenset({live.node}), state)
+    left = [each for each in state.full_members if each.name != live.node]
+    if left and not (is_alone or live.is_remote):
+        # The removal would be refused only after the resources have stopped.
+        refusal = check_remaining_voters(f"without {live.node}", left)
+        if refusal is not None:
+            raise from_refusal(refusal)
     leaving = context.backend.cluster_leave(context.request.author, is_alone=is_alone)
     reply = require_accepted(await context.await_change(leaving))
     return {
@@ -175,12 +182,13 @@ async def destroy(context: RequestContext) -> DestructionDocument:
     """
     await _wait_for_election(context)
     state = _state_to_abandon(context)
-    if context.backend.live().waiting is None:
+    is_waiting = context.backend.live().waiting is not None
+    if not is_waiting:
         context.require_quorum()
         if (refusal := destroy_refusal(state)) is not None:
             raise from_refusal(refusal)
     missed = await context.await_change(
-        context.backend.cluster_destroy(context.request.author)
+        context.backend.cluster_destroy(context.request.author), has_checks=is_waiting
     )
     return {"cluster": state.cluster, "missed": [str(each) for each in missed]}
 

@@ -247,6 +247,7 @@ async def apply_config(
         context, state, loaded, new, adopt, with_configuration=with_configuration
     )
     if dry_run:
+        context.require_quorum()
         return _unchanged(response, state)
     return _applied(response, await context.commit(command), changed=True)
 

@@ -242,6 +242,7 @@ async def _change(
         return _answer(context, name, before, [], would_change=False)
     simulated = simulate_commands(before, (command,))
     if context.is_dry_run:
+        context.require_quorum()
         simulated = replace(simulated, index=before.index)
         return _answer(context, name, simulated, [], would_change=True)
     await context.commit(command)

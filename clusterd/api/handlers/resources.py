@@ -18,6 +18,7 @@ from clusterd.api.arguments import (
 from clusterd.api.authorization import PARAMETER_ROLE, require_role
 from clusterd.api.change import Author, Change
 from clusterd.api.context import RequestContext
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.errors import (
     RequestRefusedError,
     not_finalized,
@@ -539,6 +540,7 @@ async def cancel_operations(
         if _failure_may_fence(context.state().configuration, each):
             when = f"the failure of {name} may get the node fenced"
             require_role(context.caller, context.request.verb, Role.ADMIN, when=when)
+    stop_if_dry_run()
     await _record_cancellation(context, wanted)
     ids = {each.operation_id for each in wanted}
 

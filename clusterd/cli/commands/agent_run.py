@@ -10,6 +10,7 @@ import click
 from clusterd.agents.fence import TARGET
 from clusterd.agents.ocf import CHECK_LEVEL
 from clusterd.api.client import ApiError
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.protocol import Exit
 from clusterd.cli.agent_options import local_options, parameter_options
 from clusterd.cli.agent_tracing import trace_agent
@@ -206,7 +207,9 @@ def _advertised_timeout(agent: LocalAgent, action: str) -> float:
 
 def _run_action(agent: LocalAgent, options: RunOptions) -> StandaloneResult:
     settings = RunnerSettings(agent_directories=agent.directories)
-    return run_standalone(_build_operation(agent, options), settings)
+    operation = _build_operation(agent, options)
+    stop_if_dry_run()
+    return run_standalone(operation, settings)
 
 
 def _print_result(

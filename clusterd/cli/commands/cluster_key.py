@@ -8,6 +8,7 @@ import click
 from click.core import ParameterSource
 
 from clusterd.api.client import ApiError
+from clusterd.api.dry_run import is_dry_run, stop_if_dry_run
 from clusterd.api.protocol import SOCKET_PATH, Fault, Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
@@ -124,12 +125,13 @@ def extend(session: Session, data: Path, *, yes: bool) -> None:
             f"{clock}; if that is correct, pass --yes to confirm",
         )
     try:
-        end = extend_stored_ca(data / "tls", now_wall())
+        end = extend_stored_ca(data / "tls", now_wall(), saves=not is_dry_run())
     except CertificateError as error:
         raise ApiError(Fault(code="E-KEYS", text=error.text, hint=error.hint)) from None
     except OSError as error:
         text = f"cannot write {error.filename or data}: {error.strerror}"
         raise ApiError(Fault(code="E-KEYS", text=text)) from None
+    stop_if_dry_run()
     text = f"the cluster CA is now valid until {_date(end)}"
     session.print_result(ExtensionDocument, {"expires_wall": end}, text)
     hint = "start clusterd wherever it is not running"

@@ -11,7 +11,8 @@ from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.changes import ChangeOptions, wants_wait
 from clusterd.cli.click_types import DefaultGroup
 from clusterd.cli.commands.cluster_health import HEALTH_TIMEOUT
-from clusterd.cli.errors import api_error, format_error
+from clusterd.cli.direct_changes import check_change
+from clusterd.cli.errors import format_error
 from clusterd.cli.layout import BLANK_LINE, line, table
 from clusterd.cli.options import (
     DOCUMENT_FORMATS,
@@ -205,6 +206,10 @@ def apply(
     steps = plan_steps(builds, before, options["batch"])
     plan = "\n".join(f"reload {each}" for each in steps)
     if options["dry_run"] and steps:
+        first = steps[0]
+        check_change(
+            session, lambda s: reload_processes(s, first.nodes, first.processes)
+        )
         result = _result(builds, before, [], "")
         session.print_result(RollingUpgradeDocument, result, plan)
         session.inform("Nothing was changed.")
@@ -314,12 +319,8 @@ def finalize(session: Session, **options: Unpack[ChangeOptions]) -> int:
 
 
 def _preview_finalize(session: Session) -> int:
+    check_change(session, lambda checking: checking.change("upgrade-finalize", {}))
     state = cast("UpgradeDocument", session.query("upgrade", {}, HEALTH_TIMEOUT))
-    remotes = {e["name"] for e in session.status()["nodes"] if e.get("remote")}
-    silent = {e["name"] for e in state["nodes"] if not e["version"]}
-    if behind := [e for e in state["behind"] if e not in remotes & silent]:
-        text = f"not every member runs clusterd {state['version']}: {', '.join(behind)}"
-        raise api_error("E-VERSIONS", text, "clusterctl cluster upgrade", Exit.NOT_SAFE)
     is_due = not state["finalized"]
     text = f"the upgrade to {state['version']} {'would be' if is_due else 'is already'}"
     result = FinalizedDocument(changed=False, version=state["version"])

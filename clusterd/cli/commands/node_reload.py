@@ -7,6 +7,7 @@ import time
 import click
 
 from clusterd.api.client import ApiError
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.direct_changes import direct_change
@@ -68,6 +69,7 @@ def _reload_old_daemon(session: Session, *, is_wanted: bool) -> BuildsDocument:
     if not is_wanted or not pid.isdecimal() or session.context:
         text = "the daemon is too old to be reloaded by this command"
         raise api_error("E-RELOAD", text, "on its node: systemctl reload clusterd")
+    stop_if_dry_run()
     os.kill(int(pid), signal.SIGHUP)
     deadline = time.monotonic() + _SIGNAL_TIMEOUT
     while time.monotonic() < deadline:

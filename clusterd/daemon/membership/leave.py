@@ -11,7 +11,6 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import RemoveMember, SetHold
-from clusterd.state.membership import check_remaining_voters
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused, Reply
 from clusterd.wire.peer_calls import CAMPAIGN
@@ -24,14 +23,9 @@ TRANSFER_TIMEOUT = 0.3
 async def leave_cluster(engine: Engine, author: str) -> Reply:
     """Enter standby, wait until drained, release the lease, then remove this member.
 
-    A removal that would be refused is detected before any resource stops. If the wait
-    is cancelled, the node stays in standby, as `status` shows.
+    If the wait is cancelled, the node stays in standby, as `status` shows.
     """
     name = engine.identity.name
-    left = engine.peers()
-    refused = check_remaining_voters(f"without {name}", left) if left else None
-    if refused is not None:
-        return refused
     if (refused := await drain(engine, author)) is not None:
         return refused
     reply = await engine.propose(

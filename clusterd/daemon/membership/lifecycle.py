@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.errors import (
     from_refusal,
     no_cluster,
@@ -156,6 +157,7 @@ class Lifecycle:
                 raise no_cluster()
             own, current = holder.identity.name, holder.overrides.resolve(logged)
             await check_addresses(wanted, current, own, engine)
+            stop_if_dry_run()
             holder.overrides.update(wanted, logged, author)
             if engine is not None:
                 engine.apply_addresses()
@@ -195,6 +197,7 @@ class Lifecycle:
                 timing=self._timing_profile(options.timing),
                 address=await _address(options.address, None),
             )
+            stop_if_dry_run()
             enrolment.create_cluster(self._paths, identity)
             await self._start_membership(identity)
             # Only an online member can admit others.
@@ -203,9 +206,15 @@ class Lifecycle:
 
     async def join(self, options: JoinOptions) -> ClusterMembership:
         """Join an existing cluster with a token and start the engine."""
-        if (identity := self.identity) is not None and identity.is_witness:
-            return await self._recertify_witness(identity, options.token)
-        if self.any_engine is not None:
+        identity = self.identity
+        if identity is not None and (identity.is_witness or self.any_engine):
+            try:
+                parse_token(options.token)
+            except NetworkError as error:
+                raise _already_member(identity, error) from error
+            stop_if_dry_run()
+            if identity.is_witness:
+                return await self._recertify_witness(identity, options.token)
             return await asyncio.shield(self._start_joining_again(options.token))
         async with self.busy:
             self._require_no_cluster()
@@ -218,6 +227,7 @@ class Lifecycle:
         token = parse_token(options.token)
         name = options.node or _host_name()
         address = await _address(options.address, token.addresses[0])
+        stop_if_dry_run()
         identity = await enrolment.enrol(
             self._paths, token, name, address, is_witness=options.is_witness
         )
@@ -233,8 +243,7 @@ class Lifecycle:
                 self._paths, parse_token(token), identity
             )
         except NetworkError as error:
-            text = f"this node is already a member of {identity.cluster}: {error}"
-            raise request_error("E-IN-CLUSTER", text, "", Exit.CONFLICT) from error
+            raise _already_member(identity, error) from error
         save_credentials(self._paths.keys, joined.credentials)
         if self.membership is not None:
             self.membership.certificates.reload()
@@ -265,8 +274,7 @@ class Lifecycle:
                 joined = await enrolment.enrol_again(paths, parse_token(token), old)
             except NetworkError as error:
                 engine.is_leaving = False
-                text = f"this node is already a member of {old.cluster}: {error}"
-                raise request_error("E-IN-CLUSTER", text, "", Exit.CONFLICT) from error
+                raise _already_member(old, error) from error
             await self._stop_membership()
             try:
                 identity = enrolment.save_remote_membership(paths, joined, old.address)
@@ -316,9 +324,11 @@ class Lifecycle:
             async with self.busy:
                 if (startup := self.startup) is not None:
                     _require_only_member(startup)
+                    stop_if_dry_run()
                     await self._abandon(startup)
                     self._delete(_all_files(self._paths.secrets))
                     return ()
+        stop_if_dry_run()
         destroyed = self._destroyed
         assert destroyed is not None, "created with the membership"
         refusal = await self.full.destruction.request(author)
@@ -438,6 +448,11 @@ class Lifecycle:
             members=members,
             is_remote=identity.is_remote,
         )
+
+
+def _already_member(identity: NodeIdentity, error: NetworkError) -> Exception:
+    text = f"this node is already a member of {identity.cluster}: {error}"
+    return request_error("E-IN-CLUSTER", text, "", Exit.CONFLICT)
 
 
 def _require_only_member(startup: Startup) -> None:

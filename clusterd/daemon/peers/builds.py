@@ -4,6 +4,7 @@ import asyncio
 import signal
 from collections.abc import Callable, Collection
 
+from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.reload.daemon import ReloadRecord
@@ -31,6 +32,7 @@ async def begin_reload(
         return Failure(text)
     if missing := [each for each in processes if each not in report.running]:
         return Failure(f"it has no {missing[0]}")
+    stop_if_dry_run()
     record = ReloadRecord(paths.run)
     record.clear()
     if engine is not None:

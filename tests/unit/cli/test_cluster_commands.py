@@ -1,5 +1,6 @@
 """Commands that act on the cluster, run against a fake cluster behind a socket."""
 
+from dataclasses import replace
 from pathlib import Path
 
 from tests.fakes.api_server import ApiServerThread
@@ -295,3 +296,17 @@ def test_rolling_restart_with_a_node_restarts_only_there(server, tmp_path):
     assert "was restarted on n2." in done.stdout
     later = [e for e in server.backend.replicated.history if e.index > before]
     assert {each.node for each in later if each.kind == "started"} == {"n2"}
+
+
+def test_leave_that_would_leave_only_witnesses_is_refused_before_draining(
+    server, tmp_path
+):
+    state = server.backend.replicated
+    members = tuple(replace(e, is_witness=e.name != "n1") for e in state.members)
+    server.backend.replicated = before = replace(state, members=members)
+    leave = "cluster leave --yes --override last-home"
+
+    dry, real = console(server.path, tmp_path, f"{leave} --dry-run", leave)
+
+    assert (dry, real.code, server.backend.replicated) == (real, 7, before)
+    assert "clusterctl cluster destroy" in real.stderr

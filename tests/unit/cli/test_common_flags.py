@@ -1,13 +1,13 @@
 """Every command that changes something takes the same flags."""
 
-import json
 from dataclasses import replace
 
 import click
-import pytest
 
-from clusterd.cli.click_types import subcommands
+from clusterd.cli.click_types import walk_commands
 from clusterd.cli.main import clusterctl
+from clusterd.cli.man_pages import man_pages
+from clusterd.cli.reference import reference_page
 from tests.fakes.console import console
 
 FLAGS = {
@@ -25,19 +25,22 @@ READ_ONLY = {
 }
 AGENT_TOOLS = {"agent lint", "agent new", "agent run", "agent trace", "agent validate"}
 """For the author of an agent; they do not use a cluster."""
-
-
-def commands(group=clusterctl, prefix=""):
-    for name, each in subcommands(group):
-        if isinstance(each, click.Group):
-            yield from commands(each, f"{prefix}{name} ")
-        else:
-            yield f"{prefix}{name}", each
+COMMANDS = {
+    " ".join(path): each
+    for path, each in walk_commands(clusterctl)
+    if not isinstance(each, click.Group)
+}
+HIDDEN = [
+    (name, each)
+    for name, command in COMMANDS.items()
+    for each in command.params
+    if isinstance(each, click.Option) and each.hidden
+]
 
 
 def test_every_changing_command_takes_the_common_flags():
     """Use `change_command` or `direct_change`, or list the command as read-only."""
-    tree, exempt = dict(commands()), READ_ONLY | AGENT_TOOLS
+    tree, exempt = COMMANDS, READ_ONLY | AGENT_TOOLS
     missing = {
         name: sorted(FLAGS - {flag for each in command.params for flag in each.opts})
         for name, command in tree.items()
@@ -48,18 +51,30 @@ def test_every_changing_command_takes_the_common_flags():
     assert exempt <= tree.keys()
 
 
-@pytest.mark.parametrize(
-    ("command", "effect"),
-    [
-        ("cluster destroy", "delete the cluster on all nodes"),
-        ("node convert n2 n3", "convert n2, n3 to remote members and rotate the CA"),
-        ("secret delete db", "delete secret db from all nodes"),
-    ],
-)
-def test_dry_run_of_a_direct_change_sends_no_request(tmp_path, command, effect):
-    (done,) = console(f"{tmp_path}/none", tmp_path, f"{command} --dry-run -o json")
+def test_hidden_options_are_refused_and_shown_nowhere(tmp_path):
+    """`test_dry_run` has the reverse: each flag in the help is accepted."""
+    assert {("cluster join", "request_id"), ("cluster upgrade apply", "no_wait")} <= {
+        (name, each.name) for name, each in HIDDEN
+    }
+    reference, pages = reference_page(), man_pages()
+    for name, option in HIDDEN:
+        (flag,) = option.opts
+        given = flag if option.is_flag else f"{flag}=1"
+        refused, shown = console(
+            f"{tmp_path}/none", tmp_path, f"{name} {given}", f"{name} --help"
+        )
+        command, first = COMMANDS[name], name.split()[0]
+        completions = command.shell_complete(click.Context(command), "--")
+        entry = reference.partition(f"# clusterctl {name}\n")[2].partition("\n#")[0]
+        page = pages[f"clusterctl-{first}.1"].replace("\\-", "-")
+        section = page.rpartition(f'.SH "{name.upper()}"')[2].partition('.SH "')[0]
 
-    assert (done.code, json.loads(done.stdout)["summary"]) == (10, [effect])
+        assert (refused.code, f"{flag} is not supported" in refused.stderr) == (
+            64,
+            True,
+        )
+        for text in (shown.stdout, entry, section, [e.value for e in completions]):
+            assert ("--dry-run" in text, flag in text) == (True, False), name
 
 
 def test_request_id_is_refused_where_a_retry_is_not_recognized(server, tmp_path):

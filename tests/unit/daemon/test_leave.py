@@ -1,12 +1,11 @@
 """The order of steps when a node leaves the cluster."""
 
 import asyncio
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import cast
 
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.membership.leave import leave_cluster, release_lease
-from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.result import OperationResult
 from clusterd.model.status import HoldKind, NodeHistory, Status, history_key
@@ -58,7 +57,6 @@ class FakeEngine:
     """The lease validity returned by successive calls of `facts`."""
     identity: Name = Name()
     settings = NodeSettings(name=N1, raft_id=1, instance="", timing=DEFAULT)
-    peers = Engine.peers
     wait_until = Engine.wait_until
 
     @property
@@ -108,26 +106,6 @@ def test_leave_drains_then_releases_then_removes() -> None:
     assert (waited, released) == ("waited", "released")
     assert isinstance(removal, RemoveMember)
     assert (removal.node, removal.author) == (N1, "alice")
-
-
-def test_leave_that_would_leave_only_a_witness_is_refused_before_draining() -> None:
-    members = tuple(
-        Member(
-            name=name,
-            raft_id=number,
-            address="",
-            session=1,
-            state=MemberState.ONLINE,
-            is_witness=name == N2,
-        )
-        for number, name in enumerate((N1, N2), start=1)
-    )
-    engine = FakeEngine([replace(_running(N1, 5), members=members)])
-
-    reply = _depart(engine)
-
-    assert isinstance(reply, Refused)
-    assert engine.done == []
 
 
 def test_leave_does_not_wait_for_resources_on_other_nodes() -> None:

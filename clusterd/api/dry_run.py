@@ -1,0 +1,59 @@
+"""Dry runs for changes that have no preview: run the real code up to its first change.
+
+Code calls `stop_if_dry_run` between its checks and its first side effect. Handlers do
+so through `RequestContext`. `clusterctl` uses the same scope for its local files.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+
+DRY_RUN_PREFIX = "dry-run/"
+"""Part of the method name, because an older daemon would ignore a new argument."""
+PROBE_METHOD = "version"
+"""Every caller may dry-run it, to learn whether the daemon knows the prefix."""
+DRY_RUN_METHODS = (
+    *("cluster-init", "cluster-join", "cluster-leave", "cluster-recover"),
+    *("cluster-destroy", "cluster-token", "cluster-token-revoke", "rotate-keys"),
+    *("hand-over", "upgrade-finalize", "node-address", "node-convert", "node-reload"),
+    *("operation-cancel", "secret-set", "user-create", "user-remove", "user-token"),
+    *("user-token-revoke", "login-code", PROBE_METHOD),
+)
+"""The methods in which `stop_if_dry_run` precedes every side effect."""
+
+_is_dry_run = ContextVar("is_dry_run", default=False)
+
+
+class _DryRunStopError(Exception):
+    """A dry run has passed its checks and reached a side effect."""
+
+
+@dataclass(slots=True)
+class DryRun:
+    """The outcome of a dry run."""
+
+    would_change: bool = False
+
+
+@contextmanager
+def dry_run_scope() -> Iterator[DryRun]:
+    """Run the block, and the tasks that it starts, until `stop_if_dry_run`."""
+    outcome, token = DryRun(), _is_dry_run.set(True)
+    try:
+        yield outcome
+    except _DryRunStopError:
+        outcome.would_change = True
+    finally:
+        _is_dry_run.reset(token)
+
+
+def is_dry_run() -> bool:
+    """Return whether the caller runs in a `dry_run_scope`."""
+    return _is_dry_run.get()
+
+
+def stop_if_dry_run() -> None:
+    """Leave the enclosing `dry_run_scope`, if there is one."""
+    if is_dry_run():
+        raise _DryRunStopError

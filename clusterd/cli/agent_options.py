@@ -6,8 +6,12 @@ from typing import TypeVar
 
 import click
 
-from clusterd.cli.options import GlobalOptions, combine, no_color_option, output_option
-from clusterd.cli.session import Session, use_color
+from clusterd.cli.options import (
+    combine,
+    no_color_option,
+    output_option,
+    resolve_session,
+)
 
 T = TypeVar("T")
 
@@ -25,14 +29,7 @@ def local_options(*formats: str) -> Callable[[Callable[..., T]], Callable[..., T
     def decorate(function: Callable[..., T]) -> Callable[..., T]:
         @functools.wraps(function)
         def wrapper(*, output: str | None, no_color: bool, **rest: object) -> T:
-            global_options = (
-                click.get_current_context().find_root().obj or GlobalOptions()
-            )
-            if output is None and global_options.output in allowed:
-                output = global_options.output
-            is_colored = use_color(refused=no_color or global_options.no_color)
-            session = Session(output=output or allowed[0], is_colored=is_colored)
-            return function(session, **rest)
+            return function(resolve_session(allowed, output, no_color=no_color), **rest)
 
         return combine(output_option(allowed), no_color_option, _folder_option)(wrapper)
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 from pathlib import Path
 
-from clusterd.cli.errors import CommandLineError, os_error_text
+from clusterd.cli.errors import CommandLineError, file_errors
 
 VALUE_MAX = 64 << 10
 """Maximum bytes per value; Linux limits one environment entry to 128 KiB."""
@@ -50,11 +50,11 @@ def read_limited(path: Path | None, limit: int) -> bytes:
     Raises CommandLineError.
     """
     name = path or "<stdin>"
-    try:
-        with path.open("rb") if path else nullcontext(sys.stdin.buffer) as stream:
-            data = stream.read(limit + 1)
-    except OSError as error:
-        raise CommandLineError(f"{name}: {os_error_text(error)}") from None
+    with (
+        file_errors(name),
+        path.open("rb") if path else nullcontext(sys.stdin.buffer) as stream,
+    ):
+        data = stream.read(limit + 1)
     if len(data) > limit:
         raise CommandLineError(f"{name}: file is larger than {limit} bytes")
     return data

@@ -7,8 +7,8 @@ SECTIONS = {
         "move": ("move:move", "Move a resource to another node."),
         "standby": ("standby:standby", "Put nodes in standby and move resources off."),
         "online": ("standby:online", "Take nodes out of standby or maintenance."),
-        "maintenance": ("maintenance:maintenance", "Turn maintenance mode on or off."),
-        "cleanup": ("cleanup:cleanup", "Clear failures and probe resources again."),
+        "maintenance": ("standby:maintenance", "Turn maintenance mode on or off."),
+        "cleanup": ("resource:cleanup", "Clear failures and probe resources again."),
         "simulate": (
             "simulate:simulate",
             "Show what the cluster would do after an event.",
@@ -65,14 +65,14 @@ SECTIONS = {
         "ui": ("user_token:ui", "Print a login link for the dashboard."),
     },
     "Diagnostics": {
-        "log": ("log_metrics:log", "Show the journal of the local daemon."),
-        "metrics": ("log_metrics:metrics", "Print this node's Prometheus metrics."),
+        "log": ("history:log", "Show the journal of the local daemon."),
+        "metrics": ("history:metrics", "Print this node's Prometheus metrics."),
         "report": ("report:report", "Collect a diagnostic archive."),
     },
     "About clusterctl": {
         "help": ("help:help_", "Explain a command, error code or exit code."),
-        "version": ("version:version", "Print the client and daemon versions."),
-        "completion": ("completion:completion", "Print a shell completion script."),
+        "version": ("help:version", "Print the client and daemon versions."),
+        "completion": ("help:completion", "Print a shell completion script."),
     },
 }
 """By heading in the help: each command's `MODULE:FUNCTION` and its summary."""

@@ -76,10 +76,8 @@ def run_change(
     """
     args = {**args, "request_id": options["request_id"]}
     if options["dry_run"]:
-        return _dry_run(session, method, args)
-    must_confirm = (
-        method in _DISRUPTIVE_METHODS and session.is_interactive and not options["yes"]
-    )
+        return dry_run_steps(session, method, {"": args})
+    must_confirm = method in _DISRUPTIVE_METHODS and session.may_ask
     if must_confirm:
         preview = _request_preview(session, method, args)
         _print_plan(session, preview)
@@ -134,10 +132,6 @@ def _request_preview(
 
         preview["foreseen"] = preview_state(session, preview.pop("state"))
     return preview
-
-
-def _dry_run(session: Session, method: str, args: Mapping[str, Json]) -> int:
-    return dry_run_steps(session, method, {"": args})
 
 
 def dry_run_steps(

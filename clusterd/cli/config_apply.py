@@ -101,7 +101,7 @@ def apply_text(
     request = _ApplyRequest(
         session, {**args, "request_id": options["request_id"]}, file
     )
-    must_confirm = session.is_interactive and not options["yes"]
+    must_confirm = session.may_ask
     if options["dry_run"] or must_confirm or check is not None:
         preview = request.submit(dry_run=True)
         if not preview["ok"]:

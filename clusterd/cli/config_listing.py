@@ -3,11 +3,15 @@
 import re
 from typing import TypedDict
 
+import click
+
 from clusterd.api.protocol import Json
+from clusterd.cli.click_types import Command
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import active_draft, load_draft
+from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.session import Session
-from clusterd.config.editing.document import Form, Node, Path, YamlDocument
+from clusterd.config.editing.document import Form, Node, YamlDocument
 from clusterd.config.editing.merging import tree_of
 from clusterd.config.emitter import inline
 
@@ -52,15 +56,24 @@ def _format_inline(document: YamlDocument, node: Node) -> str:
     return text[1:-1] if text[:1] in ("{", "[") else text
 
 
-def list_section(session: Session, path: Path, noun: str) -> None:
-    """Print the name and settings of each entry in a section."""
-    document = YamlDocument.of(working_text(session))
-    node = document.find(path)
-    entries = node.entries if node is not None else ()
-    found = [
-        EntryDocument(name=each.key, settings=node_to_json(document, each.value))
-        for each in entries
-    ]
-    rows = ((each.key, _format_inline(document, each.value)) for each in entries)
-    header = (noun.upper(), "SETTINGS")
-    session.print_rows(EntryDocument, found, header, rows, f"no {noun}s are configured")
+def list_command(noun: str) -> click.Command:
+    """Return the command `NOUN list`, which prints each entry of a section."""
+    help_text = f"List the {noun}s.\n\nExamples:\n  clusterctl {noun} list"
+
+    @click.command("list", cls=Command, help=help_text)
+    @session_options(*FORMATS)
+    def command(session: Session) -> None:
+        document = YamlDocument.of(working_text(session))
+        node = document.find((f"{noun}s",))
+        entries = node.entries if node is not None else ()
+        found = [
+            EntryDocument(name=each.key, settings=node_to_json(document, each.value))
+            for each in entries
+        ]
+        rows = ((each.key, _format_inline(document, each.value)) for each in entries)
+        header = (noun.upper(), "SETTINGS")
+        session.print_rows(
+            EntryDocument, found, header, rows, f"no {noun}s are configured"
+        )
+
+    return command

@@ -1,11 +1,14 @@
-"""Store the credentials of remote clusters (contexts), and which one is the default."""
+"""Store the credentials of remote clusters (contexts), select one, and connect."""
 
 import os
 from pathlib import Path
 
+from clusterd.api.access_file import Access, AccessFileError, parse_access_file
 from clusterd.api.dry_run import stop_if_dry_run
+from clusterd.api.tls_client import TlsClient
 from clusterd.cli import current_context
 from clusterd.cli.current_context import CURRENT_FILE, current_name
+from clusterd.cli.errors import CommandLineError, file_errors
 
 _SUFFIX = ".access"
 
@@ -52,3 +55,25 @@ def remove(name: str) -> None:
     access_file(name).unlink()
     if current_name() == name:
         select("")
+
+
+def require(name: str) -> None:
+    """Raise CommandLineError unless the context exists."""
+    if name not in list_names():
+        known = ", ".join(list_names()) or "none"
+        raise CommandLineError(f'no context "{name}"; available: {known}')
+
+
+def read(name: str) -> Access:
+    """Return a context's credentials. Raises CommandLineError."""
+    require(name)
+    try:
+        return parse_access_file(access_file(name).read_text())
+    except (OSError, AccessFileError) as error:
+        raise CommandLineError(f"{access_file(name)}: {error}") from None
+
+
+def connect_context(name: str, grace: float) -> TlsClient:
+    """Return a client. Raises CommandLineError if the context is missing or invalid."""
+    with file_errors(access_file(name)):
+        return TlsClient(read(name), access_file(name), grace)

@@ -5,7 +5,6 @@ runs the command itself, up to the first change; see `api.dry_run`.
 """
 
 import functools
-import inspect
 from collections import ChainMap
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
@@ -101,24 +100,21 @@ def direct_change(effect: str) -> Decorator:
     """Add `--dry-run`, `--yes`, `--wait` and `--no-wait`, and refuse `--request-id`.
 
     Put it below `session_options`. `effect` completes "Would ..." and may name the
-    command's parameters in braces. The command gets `yes` if it has that parameter.
+    command's parameters in braces.
     """
 
     def decorate(function: Function[Any]) -> Function[Any]:
-        confirms = "yes" in inspect.signature(function).parameters
-
         @functools.wraps(function)
         def wrapper(
             session: Session,
             *,
             dry_run: bool,
-            yes: bool,
+            yes: bool,  # The session has it.
             wait_for: float | None,
             no_wait: bool,
             **rest: object,
         ) -> object:
-            confirmed = {"yes": yes or dry_run} if confirms else {}
-            command = functools.partial(function, **rest, **confirmed)
+            command = functools.partial(function, **rest)
             if dry_run:
                 return _dry_run(session, command, _describe(effect, rest))
             code = command(session)

@@ -27,11 +27,11 @@ from typing import (
 
 import clusterd.cli
 from clusterd.api.client import LocalClient
-from clusterd.cli.document_kinds import API_VERSION, kind_of
+from clusterd.cli.session import API_VERSION, kind_of
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
 _PRINT_CALL = re.compile(
-    r"\.print_(document|result|list|rows|json_line)\(\s*([A-Z]\w+),"
+    r"\.print_(document|result|list|rows|items|json_line)\(\s*([A-Z]\w+),"
 )
 """Matches the Session calls that print a document, and captures its type."""
 _JSON = get_type_hints(LocalClient.request)["return"]
@@ -84,7 +84,7 @@ def _printed_kinds() -> Iterator[tuple[str, Any]]:
         module = import_module(each.name)
         for method, name in _PRINT_CALL.findall(inspect.getsource(module)):
             shape = getattr(module, name)
-            if method in ("list", "rows"):
+            if method in ("list", "rows", "items"):
                 yield f"{kind_of(shape)}List", _ListOf(shape)
             else:
                 yield kind_of(shape), shape

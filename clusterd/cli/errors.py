@@ -1,5 +1,8 @@
 """Create and format `clusterctl` error messages, and describe its exit codes."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 import click
 
 from clusterd.api.client import ApiError
@@ -46,3 +49,12 @@ def format_error(error: Fault) -> str:
 def os_error_text(error: OSError) -> str:
     """Return the system's message in lower case, such as `permission denied`."""
     return (error.strerror or str(error)).lower()
+
+
+@contextmanager
+def file_errors(name: object) -> Iterator[None]:
+    """Report an OSError as a CommandLineError about the file `name`."""
+    try:
+        yield
+    except OSError as error:
+        raise CommandLineError(f"{name}: {os_error_text(error)}") from None

@@ -4,7 +4,7 @@ Text that is too wide wraps within its column. Words are never split or truncate
 """
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from itertools import zip_longest
@@ -212,3 +212,36 @@ def for_encoding(text: str, encoding: str | None) -> str:
     if (encoding or "").lower().replace("-", "").startswith("utf"):
         return text
     return text.translate(_ASCII)
+
+
+def format_tsv(documents: Sequence[Mapping[str, object]]) -> str:
+    """Return a header line and one line per document.
+
+    Lists of scalars are joined with commas. Keys with nested values are omitted; `-o
+    json` has them.
+    """
+    keys = dict.fromkeys(key for each in documents for key in each)
+    plain = [key for key in keys if all(_is_flat(e.get(key)) for e in documents)]
+    rows = [
+        plain,
+        *([_format_cell(each.get(key)) for key in plain] for each in documents),
+    ]
+    return "\n".join("\t".join(row) for row in rows)
+
+
+def _is_flat(value: object) -> bool:
+    if isinstance(value, list):
+        return not any(isinstance(each, dict | list) for each in value)
+    return not isinstance(value, dict)
+
+
+def _format_cell(value: object) -> str:
+    match value:
+        case None:
+            return ""
+        case bool():
+            return str(value).lower()
+        case list():
+            return ",".join(map(_format_cell, value))
+        case _:
+            return sanitize(" ".join(str(value).split()))

@@ -20,6 +20,7 @@ from clusterd.cli.session import Session, now_wall, use_color
 T = TypeVar("T")
 Function: TypeAlias = Callable[..., T]
 Decorator: TypeAlias = Callable[[Function[Any]], Function[Any]]
+_SESSION_OPTIONS = ("socket_path", "timeout", "output", "no_color")
 COMPLETION_TIMEOUT = 0.1
 FORMATS = ("table", "wide", "json", "yaml", "tsv", "name")
 DOCUMENT_FORMATS = ("table", "wide", "json", "yaml")
@@ -87,32 +88,39 @@ _socket_option = click.option(
 )  # fmt: skip
 
 
+def resolve_session(
+    formats: Sequence[str],
+    output: str | None,
+    *,
+    no_color: bool,
+    socket_path: str | None = None,
+    timeout: float | None = None,
+) -> Session:
+    """Combine a command's shared options with those given before its name."""
+    ctx = click.get_current_context()
+    root = ctx.find_root().obj or GlobalOptions()
+    if output is None and root.output in formats:
+        output = root.output
+    path = socket_path or root.socket_path
+    return Session(
+        socket_path=path or default_socket(),
+        context="" if path else root.context or default_context(),
+        timeout=timeout or root.timeout,
+        output=output or formats[0],
+        is_colored=use_color(refused=no_color or root.no_color),
+        is_confirmed=any(map(ctx.params.get, ("yes", "dry_run"))),
+    )
+
+
 def session_options(*formats: str) -> Callable[[Function[T]], Function[T]]:
     """Add `-o`, `--timeout`, `--socket` and `--no-color`; pass a Session first."""
     allowed = formats or ("table", "json", "yaml")
 
     def decorate(function: Function[T]) -> Function[T]:
         @functools.wraps(function)
-        def wrapper(
-            *,
-            socket_path: str | None,
-            timeout: float | None,
-            output: str | None,
-            no_color: bool,
-            **rest: object,
-        ) -> T:
-            root = click.get_current_context().find_root().obj or GlobalOptions()
-            if output is None and root.output in allowed:
-                output = root.output
-            path = socket_path or root.socket_path
-            session = Session(
-                socket_path=path or default_socket(),
-                context="" if path else root.context or default_context(),
-                timeout=timeout or root.timeout,
-                output=output or allowed[0],
-                is_colored=use_color(refused=no_color or root.no_color),
-            )
-            return function(session, **rest)
+        def wrapper(**given: Any) -> T:
+            shared = {name: given.pop(name) for name in _SESSION_OPTIONS}
+            return function(resolve_session(allowed, **shared), **given)
 
         options = (timeout_option, _socket_option, no_color_option)
         return combine(output_option(allowed), *options)(wrapper)
@@ -188,6 +196,14 @@ message_option = click.option(
     "-m", "--message", metavar="TEXT", default="",
     help="Reason for the change; shown in `status` or `config log`.",
 )  # fmt: skip
+saved_option = click.option(
+    "--saved", metavar="DIR",
+    help="Directory of saved scheduler inputs, one per transition.",
+)  # fmt: skip
+at_option = click.option(
+    "--at", metavar="TIME",
+    help="Evaluate time-based rules at the given time, such as 2026-02-28T12:30Z.",
+)  # fmt: skip
 expiry_options = combine(
     click.option(
         "--for",
@@ -229,6 +245,11 @@ complete_nodes = completer(lambda ctx: _cluster_names(ctx, "nodes"))
 complete_resources = completer(lambda ctx: _cluster_names(ctx, "resources"))
 complete_balancers = completer(lambda ctx: _cluster_names(ctx, "load_balancers"))
 complete_names = completer(lambda ctx: _cluster_names(ctx, "nodes", "resources"))
+
+
+def node_option(purpose: str) -> Decorator:
+    """Return the option `--node`, with `purpose` as its help."""
+    return click.option("--node", help=purpose, shell_complete=complete_nodes)
 
 
 @completer

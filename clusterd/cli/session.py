@@ -6,21 +6,22 @@ import pwd
 import shutil
 import sys
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, TextIO, TypeVar, cast
 
 import click
 
 from clusterd.api.client import Client, LocalClient, Stream
 from clusterd.api.protocol import SOCKET_PATH, TIMEOUT, Json
-from clusterd.cli.document_kinds import wrap_document, wrap_list
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import (
     Cell,
     Lines,
     ansi_text,
     for_encoding,
+    format_tsv,
     line,
     plain_text,
     table,
@@ -37,8 +38,12 @@ _NAME_KEYS = ("name", "names", "id", "resource", "node", "version", "target", "o
 """`-o name` prints the first of these keys that a document has."""
 CHANGE_TIMEOUT = 5.0
 """Seconds to wait for a commit; long enough for a leader election."""
+HEALTH_TIMEOUT = 5.0
+"""Seconds; includes waiting for nodes that do not respond."""
 PROXY_CHECK_TIMEOUT = 30.0
 """Seconds to wait for a configuration that HAProxy may have to check on all nodes."""
+API_VERSION = "clusterd/v1"
+"""Keys may be added within a version; any other change needs a new one."""
 
 
 class OutputClosedError(Exception):
@@ -58,6 +63,8 @@ class Session:
     timeout: float | None = None
     output: str = "table"
     is_colored: bool = False
+    is_confirmed: bool = False
+    """The command has `--yes` or `--dry-run`, so it needs no confirmation."""
 
     @property
     def is_data_output(self) -> bool:
@@ -68,6 +75,11 @@ class Session:
     def is_interactive(self) -> bool:
         """Whether a user is at a terminal and can be prompted."""
         return sys.stdin.isatty() and sys.stdout.isatty() and not self.is_data_output
+
+    @property
+    def may_ask(self) -> bool:
+        """Whether to ask for a confirmation that a script need not give."""
+        return self.is_interactive and not self.is_confirmed
 
     @property
     def width(self) -> int:
@@ -82,7 +94,7 @@ class Session:
     def client(self, grace: float = 1.0) -> Client:
         """Return a client for the local daemon or the selected context."""
         if self.context:
-            from clusterd.cli.context_client import connect_context  # noqa: PLC0415  # Loads TLS.
+            from clusterd.cli.contexts import connect_context  # noqa: PLC0415  # Loads TLS.
 
             return connect_context(self.context, grace)
         return LocalClient(self.socket_path, author(), grace)
@@ -128,6 +140,8 @@ class Session:
 
         Without a terminal, raises CommandLineError with the text `refusal`.
         """
+        if self.is_confirmed:
+            return
         if not self.is_interactive:
             raise CommandLineError(refusal)
         if expected is None:
@@ -146,12 +160,6 @@ class Session:
         text = ansi_text(lines) if self.is_colored else plain_text(lines)
         _print_output(text)
 
-    def print_table(
-        self, header: Sequence[str], rows: Iterable[Sequence[Cell]]
-    ) -> None:
-        """Print a table on stdout."""
-        self.print_lines(table(header, rows, self.table_width))
-
     def write(self, text: str) -> None:
         """Print text on stdout, without control characters."""
         _print_output(without_controls(text))
@@ -161,14 +169,19 @@ class Session:
         if not self._print_flat([document]):
             self._print_structured(wrap_document(shape, document))
 
-    def print_result(self, shape: type[T], document: T, text: str | Lines) -> None:
-        """Print the document in a data format, or else `text`."""
+    def print_result(
+        self, shape: type[T], document: T, text: str | Lines, *hints: str
+    ) -> None:
+        """Print the document in a data format, or else `text` and then `hints`."""
         if self.is_data_output:
             self.print_document(shape, document)
-        elif isinstance(text, str):
+            return
+        if isinstance(text, str):
             self.write(text)
         else:
             self.print_lines(text)
+        for each in hints:
+            self.inform(each)
 
     def print_rows(
         self,
@@ -179,10 +192,21 @@ class Session:
         empty: str,
     ) -> None:
         """Print the documents in a data format, or else their rows or `empty`."""
+        lines = partial(table, header, rows, self.table_width)
+        self.print_items(shape, documents, lines, empty)
+
+    def print_items(
+        self,
+        shape: type[T],
+        documents: Sequence[T],
+        render: Callable[[], Lines],
+        empty: str,
+    ) -> None:
+        """Print the documents in a data format, or else `render()` or `empty`."""
         if self.is_data_output:
             self.print_list(shape, documents)
         elif documents:
-            self.print_table(header, rows)
+            self.print_lines(render())
         else:
             self.inform(empty)
 
@@ -216,8 +240,6 @@ class Session:
 
     def print_tsv(self, documents: Sequence[Mapping[str, object]]) -> None:
         """Print documents as tab-separated values with a header line."""
-        from clusterd.cli.tsv import format_tsv  # noqa: PLC0415  # Only for tsv.
-
         if documents:
             self.write(format_tsv(documents))
 
@@ -278,3 +300,19 @@ def use_color(*, refused: bool) -> bool:
     if refused or os.environ.get("NO_COLOR") or os.environ.get("TERM") == "dumb":
         return False
     return sys.stdout.isatty()
+
+
+def kind_of(shape: type) -> str:
+    """Return the `kind` of a document type: `NodeDocument` has kind `Node`."""
+    return shape.__name__.removesuffix("Document").removesuffix("Answer")
+
+
+def wrap_document(shape: type, document: Mapping[str, object]) -> dict[str, object]:
+    """Return the document with `apiVersion` and `kind`."""
+    return {"apiVersion": API_VERSION, "kind": kind_of(shape), **document}
+
+
+def wrap_list(shape: type, items: Sequence[Mapping[str, object]]) -> dict[str, object]:
+    """Return the documents as the `items` of one list document."""
+    kind = f"{kind_of(shape)}List"
+    return {"apiVersion": API_VERSION, "kind": kind, "items": list(items)}

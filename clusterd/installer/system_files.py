@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path
 
-from clusterd.cli.commands.completion import completion_script
+from clusterd.cli.commands.help import completion_script
 from clusterd.host.package_data import PackageData
 from clusterd.installer.errors import InstallerError
 

@@ -33,15 +33,17 @@ def dry_run_changes(node):
     assert run(node, "wait").code == 0
     text = CHANGES.replace("ADDRESS", node.address.replace(":176", ":177"))
     text = text.replace("FILE", str(node.directory / "cluster.yaml"))
-    before = node.status()["index"], stored_files(node), node.processes()
+    before = snapshot(node)
 
     lines = text.strip().replace("\n", "; ").split("; ")
     results = {each: run(node, f"{each} --dry-run") for each in lines}
 
-    assert node.status()["index"] == before[0]
-    assert stored_files(node) == before[1]
-    assert set(before[2]) <= set(node.processes())
+    assert snapshot(node) == before
     return results
+
+
+def snapshot(node):
+    return node.status()["index"], stored_files(node), node.processes("--data")
 
 
 def stored_files(node):

@@ -1,8 +1,12 @@
 """`clusterctl agent run` and `agent trace`: run one agent action by hand."""
 
+import shlex
 import socket
-from collections.abc import Mapping
-from dataclasses import replace
+import tempfile
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import NotRequired, TypedDict, Unpack
 
 import click
@@ -13,9 +17,9 @@ from clusterd.api.client import ApiError
 from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.protocol import Exit
 from clusterd.cli.agent_options import local_options, parameter_options
-from clusterd.cli.agent_tracing import trace_agent
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
+from clusterd.cli.errors import api_error
 from clusterd.cli.layout import BLANK_LINE, Line, Lines, Span, Style, line
 from clusterd.cli.local_agents import (
     LocalAgent,
@@ -25,6 +29,8 @@ from clusterd.cli.local_agents import (
 )
 from clusterd.cli.options import Duration, combine, complete_agents
 from clusterd.cli.session import Session
+from clusterd.host.agent_files import command_line
+from clusterd.host.process import SDK_INTERPRETER
 from clusterd.host.runner_client import RunnerSettings
 from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
@@ -39,6 +45,15 @@ HIDDEN = "(hidden: --show-secrets)"
 _SECRET_NAME_PARTS = ("passw", "secret", "token", "credential")
 _MIN_MASKED_LENGTH = 4
 """Shorter values are not masked in free text: they would match too often."""
+_SHELLS = frozenset({"sh", "bash", "dash", "ksh", "mksh", "zsh", "busybox"})
+_TRACE_MAX_BYTES = 8 << 20
+"""Only the end of a longer trace is shown."""
+_PYTHON_TRACER = (
+    "import sys, sysconfig, trace;"
+    " sys.argv[1:1] = '--trace', '--ignore-dir', sysconfig.get_path('stdlib');"
+    " trace.main()"
+)
+"""Trace all but the standard library, which only the agent's interpreter can locate."""
 
 
 class AgentRunDocument(TypedDict):
@@ -100,6 +115,19 @@ _run_options = combine(
                  help="Meta attribute, such as clone_max=2."),
     local_options(),
 )  # fmt: skip
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TracedAgent:
+    """The wrapped agent and the file that receives its trace."""
+
+    agent: LocalAgent
+    _file: Path
+
+    def read_trace(self) -> str:
+        """Return the trace so far, truncated at the start if it is too long."""
+        data = self._file.read_bytes() if self._file.exists() else b""
+        return data[-_TRACE_MAX_BYTES:].decode(errors="replace").rstrip("\n")
 
 
 @click.command(cls=Command)
@@ -313,3 +341,54 @@ def _mask_values(text: str, values: list[str]) -> str:
     for each in values:
         text = text.replace(each, HIDDEN)
     return text
+
+
+@contextmanager
+def trace_agent(agent: LocalAgent) -> Iterator[TracedAgent]:
+    """Wrap the agent in a temporary script that traces it. Raises ApiError."""
+    command_args = _trace_command(agent)
+    with tempfile.TemporaryDirectory(prefix="clusterd-trace-") as directory:
+        trace = Path(directory, "trace")
+        provider = Path(directory, agent.name.provider)
+        provider.mkdir()
+        script = provider / agent.name.type
+        script.write_text(_wrapper_script(command_args, trace), encoding="utf-8")
+        script.chmod(0o755)
+        yield TracedAgent(
+            agent=replace(agent, directories=(Path(directory),)), _file=trace
+        )
+
+
+def _trace_command(agent: LocalAgent) -> tuple[str, ...]:
+    if agent.name.standard != "ocf":
+        raise _cannot_trace(f"`{agent.name}` is not an OCF agent")
+    with agent.file.open("rb") as stream:
+        first = stream.readline(256).decode(errors="replace")
+    command_args = first.removeprefix("#!").split() if first.startswith("#!") else []
+    if command_args and Path(command_args[0]).name == "env":
+        command_args = command_args[1:]
+    program = Path(command_args[0]).name if command_args else ""
+    if program in _SHELLS:
+        return (*command_args, "-x", str(agent.file))
+    if program.startswith("python") or program == SDK_INTERPRETER:
+        python = command_line(agent.file, "")[0]
+        python = command_args[0] if python == str(agent.file) else python
+        return (python, "-c", _PYTHON_TRACER, str(agent.file))
+    raise _cannot_trace(f"{agent.file} is neither a shell nor a Python program")
+
+
+def _wrapper_script(command_args: tuple[str, ...], trace: Path) -> str:
+    """Return a script that writes the trace to a file and the exit reason to stderr."""
+    command, file = shlex.join(command_args), shlex.quote(str(trace))
+    stdout = f">{file} 2>&1" if _PYTHON_TRACER in command_args else f"2>{file}"
+    return (
+        "#!/bin/sh\n"
+        f'{command} "$@" {stdout}\n'
+        "status=$?\n"
+        f"grep -a '^ocf-exit-reason:' {file} >&2\n"
+        "exit $status\n"
+    )
+
+
+def _cannot_trace(reason: str) -> ApiError:
+    return api_error("E-AGENT", f"cannot trace: {reason}", exit_code=Exit.USAGE)

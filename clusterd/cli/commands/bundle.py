@@ -15,9 +15,9 @@ from clusterd.cli.config_changes import (
     edit_config,
     update_object,
 )
-from clusterd.cli.config_listing import list_section
+from clusterd.cli.config_listing import list_command
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import FORMATS, complete_resources, session_options
+from clusterd.cli.options import complete_resources
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Edit, Put, table
 from clusterd.config.editing.edits import plain_of
@@ -48,17 +48,7 @@ def bundle() -> None:
 
 
 bundle.add_command(show)
-
-
-@bundle.command("list")
-@session_options(*FORMATS)
-def list_bundles(session: Session) -> None:
-    """List the bundles.
-
-    Examples:
-      clusterctl bundle list
-    """
-    list_section(session, ("bundles",), "bundle")
+bundle.add_command(list_command("bundle"))
 
 
 @bundle.command()

@@ -15,8 +15,8 @@ from clusterd.cli.config_changes import (
     edit_config,
     update_object,
 )
-from clusterd.cli.config_listing import list_section
-from clusterd.cli.options import FORMATS, complete_resources, session_options
+from clusterd.cli.config_listing import list_command
+from clusterd.cli.options import complete_resources
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Edit, Put, table
 from clusterd.config.editing.edits import plain_of
@@ -39,17 +39,7 @@ def clone() -> None:
 
 
 clone.add_command(show)
-
-
-@clone.command("list")
-@session_options(*FORMATS)
-def list_clones(session: Session) -> None:
-    """List the clones.
-
-    Examples:
-      clusterctl clone list
-    """
-    list_section(session, ("clones",), "clone")
+clone.add_command(list_command("clone"))
 
 
 @clone.command()

@@ -1,18 +1,24 @@
-"""`clusterctl cluster` and its `init`, `join` and `leave`."""
+"""`clusterctl cluster` and its `init`, `join`, `leave`, `timing`, `health`, `info`."""
 
 import sys
+import time
 from pathlib import Path
-from typing import NotRequired, TypedDict, cast
+from typing import NotRequired, TypedDict, Unpack, cast
 
 import click
 
-from clusterd.api.protocol import Json
+from clusterd.api.protocol import Exit, Json
+from clusterd.cli.changes import ChangeOptions, run_change, wants_wait
 from clusterd.cli.click_types import Group
-from clusterd.cli.commands.cluster_health import health, info
 from clusterd.cli.direct_changes import direct_change
-from clusterd.cli.errors import CommandLineError, os_error_text
-from clusterd.cli.options import session_options
-from clusterd.cli.session import Session
+from clusterd.cli.durations import format_span
+from clusterd.cli.errors import CommandLineError, file_errors
+from clusterd.cli.layout import BLANK_LINE, Span, line, table
+from clusterd.cli.options import DOCUMENT_FORMATS, change_command, session_options
+from clusterd.cli.render.health import render_health
+from clusterd.cli.session import HEALTH_TIMEOUT, Session
+from clusterd.cli.waiting import WAIT_TIMEOUT, report_interrupt
+from clusterd.state.documents import HealthDocument
 
 MEMBERSHIP_TIMEOUT = 30.0
 """Seconds to generate keys, fetch certificates and catch up with the log."""
@@ -22,6 +28,7 @@ _ADDRESS = click.option(
     help="Address at which other nodes reach this one; repeat for redundant network"
     " links.",
 )  # fmt: skip
+_POLL_INTERVAL = 0.1
 
 
 class MembershipDocument(TypedDict):
@@ -43,6 +50,39 @@ class LeaveDocument(TypedDict):
     alone: bool
 
 
+class TimingDocument(TypedDict):
+    """The timing profile and its values in seconds.
+
+    `address_wait`: from a node's last heartbeat until its addresses may move. During a
+    change, `previous` lists the earlier profiles and `waiting_for` the nodes that have
+    not confirmed the new one.
+    """
+
+    profile: str
+    heartbeat: float
+    loss: float
+    lease: float
+    drift: float
+    address_wait: float
+    previous: list[str]
+    waiting_for: list[str]
+
+
+class ClusterDocument(TypedDict):
+    """A summary of the cluster, as seen by `node`."""
+
+    cluster: str
+    node: str
+    members: list[str]
+    votes: int
+    may_fail: int
+    coordinator: str | None
+    term: int
+    index: int
+    config_version: int
+    versions: list[str]
+
+
 @click.group(cls=Group)
 def cluster() -> None:
     """Create, join, check, stop and upgrade the cluster.
@@ -55,15 +95,12 @@ def cluster() -> None:
     """
 
 
-cluster.add_command(health)
-cluster.add_command(info)
 cluster.add_lazy_commands(
     "cluster_lifecycle", "start", "stop", "hand-over", "recover", "destroy", "rename"
 )
 cluster.add_lazy_commands("cluster_backup", "backup", "restore", "confirm-restore")
 cluster.add_lazy_commands("cluster_token", "token")
 cluster.add_lazy_commands("cluster_key", "key")
-cluster.add_lazy_commands("cluster_timing", "timing")
 cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 
 
@@ -110,13 +147,15 @@ def init(
     }
     response = session.change("cluster-init", args, MEMBERSHIP_TIMEOUT)
     membership = cast("MembershipDocument", response)
-    if session.is_data_output:
-        session.print_document(MembershipDocument, membership)
-        return
-    session.write(f"cluster {membership['cluster']} created on {membership['node']}")
+    text = f"cluster {membership['cluster']} created on {membership['node']}"
     if membership["fingerprint"]:
-        session.write(f"CA fingerprint {membership['fingerprint']}")
-    session.inform("To add another node: clusterctl cluster token")
+        text += f"\nCA fingerprint {membership['fingerprint']}"
+    session.print_result(
+        MembershipDocument,
+        membership,
+        text,
+        "To add another node: clusterctl cluster token",
+    )
 
 
 @cluster.command()
@@ -167,7 +206,7 @@ def join(
 )  # fmt: skip
 @session_options()
 @direct_change("remove this node from the cluster")
-def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
+def leave(session: Session, override: tuple[str, ...]) -> None:
     """Remove this node from the cluster; its resources move or stop.
 
     If a majority is permanently lost, `--override quorum` lets the node leave anyway,
@@ -178,27 +217,20 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
       clusterctl standby node3             drain the node first
       clusterctl cluster leave --yes
     """
-    if not yes:
-        session.confirm(
-            "This node will leave the cluster permanently. Proceed?",
-            "this node would leave the cluster permanently; pass --yes to confirm",
-        )
+    session.confirm(
+        "This node will leave the cluster permanently. Proceed?",
+        "this node would leave the cluster permanently; pass --yes to confirm",
+    )
     args: dict[str, Json] = {"override": list(override)}
     response = session.change("cluster-leave", args, MEMBERSHIP_TIMEOUT)
     left = cast("LeaveDocument", response)
-    if session.is_data_output:
-        session.print_document(LeaveDocument, left)
-    else:
-        session.write(f"{left['node']} left cluster {left['cluster']}")
-        if left["alone"]:
-            hint = f"clusterctl node remove {left['node']}"
-            session.inform(
-                "the other nodes were not notified; if any remain, run on one of them:"
-                f" {hint}"
-            )
-            session.inform(
-                "clone instances that ran here were not stopped; stop them yourself"
-            )
+    hints = [
+        "the other nodes were not notified; if any remain, run on one of them:"
+        f" clusterctl node remove {left['node']}",
+        "clone instances that ran here were not stopped; stop them yourself",
+    ]
+    text = f"{left['node']} left cluster {left['cluster']}"
+    session.print_result(LeaveDocument, left, text, *(hints if left["alone"] else ()))
 
 
 def _read_token(text: str) -> str:
@@ -207,7 +239,150 @@ def _read_token(text: str) -> str:
         return sys.stdin.readline().strip()
     if not text.startswith("@"):
         return text
-    try:
+    with file_errors(text[1:]):
         return Path(text[1:]).read_text().strip()
-    except OSError as error:
-        raise CommandLineError(f"{text[1:]}: {os_error_text(error)}") from None
+
+
+@cluster.command()
+@click.argument("profile", required=False)
+@change_command
+def timing(
+    session: Session, profile: str | None, **options: Unpack[ChangeOptions]
+) -> int:
+    """Show or change the timing profile, which sets how soon a node is lost.
+
+    PROFILE is ultrafast, fastest, fast, default or slow, optionally followed by
+    `,drift=RATE` for clocks whose rate is off by more than 0.01. Nothing is restarted.
+    The change is complete when every online node has confirmed it, which takes up to
+    one lease of the old profile. Until then the longer timeouts apply.
+
+    Examples:
+      clusterctl cluster timing
+      clusterctl cluster timing ultrafast --dry-run
+      clusterctl cluster timing slow --wait
+    """
+    if profile is None:
+        if options["dry_run"]:
+            raise CommandLineError("--dry-run needs a PROFILE")
+        _show_timing(session)
+        return Exit.DONE
+    args: dict[str, Json] = {"profile": profile}
+    code = run_change(session, "timing-set", args, {**options, "no_wait": True})
+    if options["dry_run"] or not wants_wait(session, options):
+        return code
+    try:
+        return _wait_for_timing(session, options["wait_for"] or WAIT_TIMEOUT)
+    except KeyboardInterrupt:
+        return report_interrupt()
+
+
+def _fetch_timing(session: Session) -> TimingDocument:
+    return cast("TimingDocument", session.query("timing"))
+
+
+def _show_timing(session: Session) -> None:
+    found = _fetch_timing(session)
+    rows = [
+        ("heartbeat interval", f"{found['heartbeat']:g} s"),
+        ("loss timeout", f"{found['loss']:g} s"),
+        ("lease", f"{found['lease']:g} s"),
+        ("wait for an address", f"{found['address_wait']:.2f} s"),
+        ("clock drift", f"{100 * found['drift']:g} %"),
+    ]
+    lines = (
+        line(_timing_headline(found)),
+        BLANK_LINE,
+        *table(("SETTING", "VALUE"), rows),
+    )
+    session.print_result(TimingDocument, found, lines)
+
+
+def _timing_headline(found: TimingDocument) -> str:
+    if not found["previous"]:
+        return f"timing profile {found['profile']} is in effect"
+    return (
+        f"timing profile is changing from {', '.join(found['previous'])} to"
+        f" {found['profile']}; waiting for {', '.join(found['waiting_for'])}"
+    )
+
+
+def _wait_for_timing(session: Session, seconds: float) -> int:
+    deadline = time.monotonic() + seconds
+    while (found := _fetch_timing(session))["previous"] and time.monotonic() < deadline:
+        time.sleep(_POLL_INTERVAL)
+    session.inform(_timing_headline(found))
+    return Exit.TIMEOUT if found["previous"] else Exit.DONE
+
+
+@cluster.command()
+@session_options(*DOCUMENT_FORMATS, "tsv")
+def health(session: Session) -> int:
+    """Check all nodes for problems that put availability at risk.
+
+    Checks network links, path MTU, clocks, votes, agents, fencing, versions,
+    certificates, the disk and timing settings. Also works before the cluster is
+    created. Exits with 2 if there are errors.
+
+    Use it after setup and before maintenance. For resources and their failures, use
+    `status`; for the cluster's name and size, `cluster info`.
+
+    Examples:
+      clusterctl cluster health
+      clusterctl cluster health -o json
+    """
+    document = cast("HealthDocument", session.query("health", {}, HEALTH_TIMEOUT))
+    if session.output == "tsv":
+        session.print_tsv(document["checks"])
+    else:
+        lines = render_health(document, session.width)
+        session.print_result(HealthDocument, document, lines)
+    is_bad = any(each["verdict"] == "error" for each in document["checks"])
+    return Exit.NO if is_bad else Exit.DONE
+
+
+@cluster.command()
+@session_options(*DOCUMENT_FORMATS)
+def info(session: Session) -> None:
+    """Show the cluster's name, nodes, votes and configuration version.
+
+    It checks nothing. For resources and their failures, use `status`; for risks to
+    availability, `cluster health`.
+
+    Examples:
+      clusterctl cluster info
+    """
+    status = session.status()
+    quorum, config = status["quorum"], status["config"]
+    spare = (quorum["expected"] - 1) // 2
+    facts: ClusterDocument = {
+        "cluster": status["cluster"],
+        "node": status["node"],
+        "members": [each["name"] for each in status["nodes"]],
+        "votes": quorum["expected"],
+        "may_fail": spare,
+        "coordinator": status["coordinator"],
+        "term": status["term"],
+        "index": status["index"],
+        "config_version": config["version"],
+        "versions": sorted({each["version"] for each in status["nodes"]}),
+    }
+    if session.is_data_output:
+        session.print_document(ClusterDocument, facts)
+        return
+    since = min(each["since_wall"] for each in status["nodes"])
+    rows = [
+        ("cluster", status["cluster"]),
+        (
+            "members",
+            ", ".join(f"{e['name']} ({e['address']})" for e in status["nodes"]),
+        ),
+        ("votes", f"{quorum['expected']}; tolerated failures: {spare}"),
+        ("coordinator", f"{status['coordinator'] or 'none'} (term {status['term']})"),
+        ("configuration", f"v{config['version']} by {config['author'] or 'unknown'}"),
+        ("log", f"entry {status['index']}"),
+        ("membership", f"unchanged for {format_span(status['now_wall'] - since)}"),
+        ("version", ", ".join(sorted({e["version"] or "?" for e in status["nodes"]}))),
+    ]
+    session.print_lines(
+        table(("", ""), [(Span(a), b) for a, b in rows], session.width)[1:]
+    )

@@ -22,7 +22,7 @@ from clusterd.cli.backup_file import (
 from clusterd.cli.changes import ChangeOptions, run_change, wait_after_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.durations import format_timestamp
-from clusterd.cli.errors import CommandLineError, api_error, os_error_text
+from clusterd.cli.errors import CommandLineError, api_error, file_errors, os_error_text
 from clusterd.cli.options import (
     change_command,
     message_option,
@@ -141,7 +141,7 @@ def restore(
     """
     content = _read_backup(file, passphrase_file)
     described = _describe(file, _decode(file, content), [])
-    if replace and not (options["yes"] or options["dry_run"]):
+    if replace and not session.is_confirmed:
         name = session.status()["cluster"]
         session.confirm(
             f"{_summary(described)}\nThis overwrites cluster {name}. Proceed?",
@@ -201,11 +201,10 @@ def confirm_restore(
       clusterctl cluster confirm-restore --wait
     """
     args: dict[str, Json] = {"override": [*override], "message": message}
-    if not (options["yes"] or options["dry_run"]):
-        session.confirm(
-            "Is the old cluster off, and unable to come back?",
-            "pass --yes to confirm that the old cluster is off and cannot come back",
-        )
+    session.confirm(
+        "Is the old cluster off, and unable to come back?",
+        "pass --yes to confirm that the old cluster is off and cannot come back",
+    )
     session = dataclasses.replace(session, timeout=session.timeout or TRANSFER_TIMEOUT)
     return run_change(session, "restore-confirm", args, options)
 
@@ -227,14 +226,12 @@ def _write_backup(
 
 def _require_replaceable(file: Path) -> None:
     """Refuse to overwrite anything but a backup, such as the passphrase file."""
-    try:
+    with file_errors(file):
         if file.is_file():
             with file.open("rb") as opened:
                 is_replaceable = opened.read(len(MAGIC)) in (MAGIC, b"")
         else:
             is_replaceable = not file.exists()
-    except OSError as error:
-        raise CommandLineError(f"{file}: {os_error_text(error)}") from None
     if not is_replaceable or file.is_symlink() or str(file) == "-":
         raise CommandLineError(
             f"{file} is neither a new file nor an earlier backup; nothing was written"
@@ -249,11 +246,8 @@ def _passphrase(file: str | None, *, is_new: bool) -> str:
             "Passphrase", hide_input=True, confirmation_prompt=is_new, err=True
         )
     else:
-        try:
-            with click.open_file(file, "rb") as opened:
-                line = opened.readline(4096)
-        except OSError as error:
-            raise CommandLineError(f"{file}: {os_error_text(error)}") from None
+        with file_errors(file), click.open_file(file, "rb") as opened:
+            line = opened.readline(4096)
         text = line.rstrip(b"\r\n").decode(errors="surrogateescape")
     if is_new and len(text) < PASSPHRASE_MIN:
         raise CommandLineError(
@@ -263,11 +257,8 @@ def _passphrase(file: str | None, *, is_new: bool) -> str:
 
 
 def _read_backup(file: Path, passphrase_file: str | None) -> bytes:
-    try:
-        with file.open("rb") as opened:
-            data = opened.read(CONTENT_BYTES)
-    except OSError as error:
-        raise CommandLineError(f"{file}: {os_error_text(error)}") from None
+    with file_errors(file), file.open("rb") as opened:
+        data = opened.read(CONTENT_BYTES)
     try:
         check_backup(data)
         return decrypt_backup(data, _passphrase(passphrase_file, is_new=False))

@@ -60,7 +60,7 @@ def key() -> None:
 )  # fmt: skip
 @session_options()
 @direct_change("rotate the cluster CA")
-def rotate(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
+def rotate(session: Session, override: tuple[str, ...]) -> None:
     """Create a new CA and stop trusting the old one.
 
     Use this after a machine was stolen or given away, because every full member holds
@@ -72,11 +72,10 @@ def rotate(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
       clusterctl node remove node3         remove the lost machine first
       clusterctl cluster key rotate --yes
     """
-    if not yes:
-        session.confirm(
-            f"After a rotation, {ROTATION_EFFECT}. Proceed?",
-            f"after a rotation, {ROTATION_EFFECT}; pass --yes to confirm",
-        )
+    session.confirm(
+        f"After a rotation, {ROTATION_EFFECT}. Proceed?",
+        f"after a rotation, {ROTATION_EFFECT}; pass --yes to confirm",
+    )
     args: dict[str, Json] = {"override": list(override)} if override else {}
     response = cast(
         "AuthorityDocument", session.change("rotate-keys", args, ROTATE_TIMEOUT)
@@ -95,7 +94,7 @@ def rotate(session: Session, override: tuple[str, ...], *, yes: bool) -> None:
 )  # fmt: skip
 @session_options()
 @direct_change("extend the cluster CA in {data}")
-def extend(session: Session, data: Path, *, yes: bool) -> None:
+def extend(session: Session, data: Path) -> None:
     """Make a CA valid that has expired or is not valid yet; needs no daemon.
 
     Run it as root on one full member. It changes only that machine's CA certificate,
@@ -118,12 +117,11 @@ def extend(session: Session, data: Path, *, yes: bool) -> None:
             "this command changes files on this machine, not the selected context or"
             " socket; name the daemon's directory with --data DIR"
         )
-    if not yes:
-        clock = f"this machine's clock says {_date(now_wall())}"
-        session.confirm(
-            f"Extend the CA in {data}? Check first: {clock}.",
-            f"{clock}; if that is correct, pass --yes to confirm",
-        )
+    clock = f"this machine's clock says {_date(now_wall())}"
+    session.confirm(
+        f"Extend the CA in {data}? Check first: {clock}.",
+        f"{clock}; if that is correct, pass --yes to confirm",
+    )
     try:
         end = extend_stored_ca(data / "tls", now_wall(), saves=not is_dry_run())
     except CertificateError as error:

@@ -104,7 +104,7 @@ def hand_over(session: Session, node: str | None) -> None:
 @click.command(cls=Command)
 @session_options()
 @direct_change("remove all other nodes and continue with this one")
-def recover(session: Session, *, yes: bool) -> None:
+def recover(session: Session) -> None:
     """Continue with this node alone after a majority is permanently lost.
 
     The configuration, users, bans, pins, standby and maintenance are kept. Recent
@@ -118,30 +118,26 @@ def recover(session: Session, *, yes: bool) -> None:
     status = session.status()
     own = status["node"]
     others = ", ".join(each["name"] for each in status["nodes"] if each["name"] != own)
-    if not yes:
-        if session.is_interactive:
-            session.inform(
-                f"{others} must be powered off and must never restart with the old"
-                " cluster data."
-            )
-        session.confirm(
-            f"Type {own} to continue with this node alone",
-            f"pass --yes to confirm that the other nodes ({others}) are permanently"
-            " off",
-            expected=own,
+    if session.may_ask:
+        session.inform(
+            f"{others} must be powered off and must never restart with the old"
+            " cluster data."
         )
-    response = session.change("cluster-recover", {})
-    if session.is_data_output:
-        session.print_document(RecoveryDocument, cast("RecoveryDocument", response))
-    else:
-        session.write(f"{own} continues alone; removed: {others}")
-        session.inform("To add another node: clusterctl cluster token")
+    session.confirm(
+        f"Type {own} to continue with this node alone",
+        f"pass --yes to confirm that the other nodes ({others}) are permanently off",
+        expected=own,
+    )
+    document = cast("RecoveryDocument", session.change("cluster-recover", {}))
+    text = f"{own} continues alone; removed: {others}"
+    hint = "To add another node: clusterctl cluster token"
+    session.print_result(RecoveryDocument, document, text, hint)
 
 
 @click.command(cls=Command)
 @session_options()
 @direct_change("delete the cluster on all nodes")
-def destroy(session: Session, *, yes: bool) -> None:
+def destroy(session: Session) -> None:
     """Delete the cluster and its configuration on all nodes.
 
     Requires quorum, and all resources must be stopped. Each node also deletes its
@@ -154,26 +150,24 @@ def destroy(session: Session, *, yes: bool) -> None:
       clusterctl cluster destroy
     """
     name = _cluster_name(session)
-    if not yes:
-        session.confirm(
-            f"The cluster will be deleted on all nodes. Type {name} to confirm",
-            f"cluster {name} would be deleted on all nodes; pass --yes to confirm",
-            expected=name,
-        )
+    session.confirm(
+        f"The cluster will be deleted on all nodes. Type {name} to confirm",
+        f"cluster {name} would be deleted on all nodes; pass --yes to confirm",
+        expected=name,
+    )
     response = session.change("cluster-destroy", {}, DESTROY_TIMEOUT)
     document = cast("DestructionDocument", response)
-    if session.is_data_output:
-        session.print_document(DestructionDocument, document)
-    else:
-        session.write(f"cluster {name} destroyed")
-        for each in document["missed"]:
-            hint = "clusterctl cluster leave --override quorum"
-            session.inform(f"{each} was unreachable; run on that node: {hint}")
-        if document["missed"]:
-            session.inform(
-                "Then delete the secrets on each unreachable node"
-                " (/etc/clusterd/secrets)."
-            )
+    leave = "clusterctl cluster leave --override quorum"
+    hints = [
+        f"{e} was unreachable; run on that node: {leave}" for e in document["missed"]
+    ]
+    if hints:
+        hints.append(
+            "Then delete the secrets on each unreachable node (/etc/clusterd/secrets)."
+        )
+    session.print_result(
+        DestructionDocument, document, f"cluster {name} destroyed", *hints
+    )
 
 
 def _cluster_name(session: Session) -> str:

@@ -139,9 +139,6 @@ def _create_tokens(
 
 def _list_tokens(session: Session) -> None:
     tokens: list[ListedTokenDocument] = session.query_list("cluster-tokens", "tokens")
-    if session.is_data_output:
-        session.print_list(ListedTokenDocument, tokens)
-        return
     rows = [
         (
             each["id"],
@@ -153,11 +150,8 @@ def _list_tokens(session: Session) -> None:
         )
         for each in tokens
     ]
-    if rows:
-        header = ["ID", "KIND", "USES LEFT", "EXPIRES", "AUTHOR", "LABELS"]
-        session.print_table(header, rows)
-    else:
-        session.write("no join tokens")
+    header = ["ID", "KIND", "USES LEFT", "EXPIRES", "AUTHOR", "LABELS"]
+    session.print_rows(ListedTokenDocument, tokens, header, rows, "no join tokens")
 
 
 def _expiry(end: float) -> str:

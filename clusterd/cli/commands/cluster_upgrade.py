@@ -10,7 +10,6 @@ from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.changes import ChangeOptions, wants_wait
 from clusterd.cli.click_types import DefaultGroup
-from clusterd.cli.commands.cluster_health import HEALTH_TIMEOUT
 from clusterd.cli.direct_changes import check_change
 from clusterd.cli.errors import format_error
 from clusterd.cli.layout import BLANK_LINE, line, table
@@ -35,7 +34,7 @@ from clusterd.cli.rolling_upgrade import (
     plan_steps,
     require_ready,
 )
-from clusterd.cli.session import Session
+from clusterd.cli.session import HEALTH_TIMEOUT, Session
 from clusterd.cli.waiting import wait_settled
 from clusterd.state.builds import (
     BuildsDocument,
@@ -214,7 +213,7 @@ def apply(
         session.print_result(RollingUpgradeDocument, result, plan)
         session.inform("Nothing was changed.")
         return Exit.DIFFERS
-    if steps and session.is_interactive and not options["yes"]:
+    if steps and session.may_ask:
         session.write(plan)
         click.confirm("Proceed?", abort=True, err=True)
     upgraded: list[str] = []

@@ -1,6 +1,9 @@
 """`clusterctl config` and its `show`, `validate`, `diff`, `log` and `import`."""
 
 import time
+from collections import Counter
+from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
 from typing import TypedDict, Unpack, cast
 
@@ -24,7 +27,7 @@ from clusterd.cli.config_files import (
     read_config_file,
 )
 from clusterd.cli.config_rebase import fetch_versions
-from clusterd.cli.errors import CommandLineError, os_error_text
+from clusterd.cli.errors import CommandLineError, file_errors
 from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import (
@@ -33,6 +36,7 @@ from clusterd.cli.render.config import (
     render_versions,
 )
 from clusterd.cli.session import Session
+from clusterd.config.cib.convert_report import Disposition, ImportNote
 
 
 @click.group(cls=Group)
@@ -48,7 +52,7 @@ def config() -> None:
 
 config.add_lazy_commands("config_edit", "apply", "edit", "rollback")
 config.add_lazy_commands("config_draft", "draft")
-config.add_lazy_commands("config_set", "unset", "export", set="set_value")
+config.add_lazy_commands("config_edit", "unset", "export", set="set_value")
 
 
 class RemarkDocument(TypedDict):
@@ -210,16 +214,9 @@ def log(session: Session) -> None:
       clusterctl config log
     """
     versions = fetch_versions(session)
-    if session.is_data_output:
-        session.print_list(ConfigVersionDocument, versions)
-    elif versions:
-        session.print_lines(
-            render_versions(versions, time.localtime, session.table_width)
-        )
-    else:
-        session.inform(
-            "there is no configuration yet; run: clusterctl config apply FILE"
-        )
+    render = partial(render_versions, versions, time.localtime, session.table_width)
+    empty = "there is no configuration yet; run: clusterctl config apply FILE"
+    session.print_items(ConfigVersionDocument, versions, render, empty)
 
 
 @config.command(name="import")
@@ -254,41 +251,45 @@ def import_(
     """
     # Deferred: these load lxml and yaml.
     from clusterd.cli.cib_files import read_cib_file  # noqa: PLC0415
-    from clusterd.cli.config_import import import_text  # noqa: PLC0415
+    from clusterd.config.cib.convert import import_cib  # noqa: PLC0415
+    from clusterd.config.cib.errors import CibError  # noqa: PLC0415
+    from clusterd.config.diagnostic import render_all  # noqa: PLC0415
+    from clusterd.config.writer import write  # noqa: PLC0415
 
     if (file is None) == (file_option is None):
         raise CommandLineError("specify exactly one file (- for stdin)")
     path = file or file_option or "-"
     name = "<stdin>" if path == "-" else path
-    try:
+    with file_errors(name):
         data = read_cib_file(path)
-    except OSError as error:
-        raise CommandLineError(f"{name}: {os_error_text(error)}") from None
-    result = import_text(data, name)
-    if result.text is None:
-        session.inform(result.errors)
+    try:
+        imported = import_cib(data, file=name)
+    except CibError as error:
+        session.inform(str(error))
         return Exit.USAGE
-    if session.is_data_output:
+    text, notes = write(imported.configuration), imported.report
+    if session.is_data_output or out is None:
         remarks = [
             RemarkDocument(fate=each.disposition.value, line=each.line, text=each.text)
-            for each in result.report
+            for each in notes
         ]
-        session.print_document(
-            ImportDocument, {"configuration": result.text, "report": remarks}
-        )
-    elif out is None:
-        session.write(result.text.rstrip("\n"))
+        document = ImportDocument(configuration=text, report=remarks)
+        session.print_result(ImportDocument, document, text.rstrip("\n"))
     if out is not None:
-        _write(out, result.text)
-    for line in result.report_lines(everything=report):
-        session.inform(line)
-    if result.errors:
-        session.inform(result.errors)
-    return Exit.USAGE if result.errors else Exit.DONE
+        with file_errors(out):
+            Path(out).write_text(text, encoding="utf-8")
+    for each in notes:
+        if report or each.disposition is not Disposition.CARRIED:
+            session.inform(each.render(name))
+    session.inform(f"{name}: imported; {_import_totals(notes)}")
+    if imported.errors:  # The YAML needs manual correction.
+        session.inform(render_all(imported.errors))
+    return Exit.USAGE if imported.errors else Exit.DONE
 
 
-def _write(path: str, text: str) -> None:
-    try:
-        Path(path).write_text(text, encoding="utf-8")
-    except OSError as error:
-        raise CommandLineError(f"{path}: {os_error_text(error)}") from None
+def _import_totals(notes: Iterable[ImportNote]) -> str:
+    counts = Counter(each.disposition for each in notes)
+    changed, left = counts[Disposition.CHANGED], counts[Disposition.LEFT]
+    review = counts[Disposition.REVIEW]
+    more = f", {review} to review" if review else ""
+    return f"{changed} item(s) changed, {left} not imported{more}"

@@ -1,5 +1,7 @@
-"""`clusterctl config apply`, `edit` and `rollback`."""
+"""`clusterctl config apply`, `edit`, `rollback`, `set`, `unset` and `export`."""
 
+import json
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Unpack
 
@@ -14,13 +16,20 @@ from clusterd.cli.config_changes import (
     config_command,
     edit_config,
     submit_config,
+    translate_edit_errors,
     update_draft,
 )
+from clusterd.cli.config_export import canonical_text, export_commands
 from clusterd.cli.config_files import FileOptions, file_options, read_config_file
+from clusterd.cli.config_listing import node_to_json, working_text
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import active_draft, load_draft, state_directory, write_private
 from clusterd.cli.errors import CommandLineError, format_error
+from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
+from clusterd.config.editing.assignments import Drop, Edit, Put, value_of
+from clusterd.config.editing.document import YamlDocument
+from clusterd.config.editing.objects import UnknownObjectError
 
 _INITIAL_TEXT = """\
 # Every field is in docs/reference/configuration.md
@@ -168,3 +177,84 @@ def rollback(
     old = fetch_config(session, version)["text"]
     options["message"] = options["message"] or f"rollback to v{version}"
     return edit_config(session, lambda _: old, options)
+
+
+def _path(text: str) -> tuple[str, ...]:
+    parts = text.split("/")
+    if not all(parts):
+        raise CommandLineError(
+            f"invalid path `{text}`; example: resources/vip/params/ip"
+        )
+    return tuple(parts)
+
+
+@click.command("set", cls=Command)
+@click.argument("assignments", nargs=-1, required=True, metavar="PATH=VALUE...")
+@config_command
+def set_value(
+    session: Session, assignments: tuple[str, ...], **options: Unpack[ConfigEditOptions]
+) -> int:
+    """Set the configuration key at PATH to VALUE, which is one line of YAML.
+
+    Examples:
+      clusterctl config set defaults/stickiness=strongly
+      clusterctl config set 'resources/db/operations/monitor=[{interval: 5s}]'
+    """
+
+    def edit(_: str) -> Iterator[Edit]:
+        for each in assignments:
+            key, equals, value = each.partition("=")
+            if not equals:
+                raise CommandLineError(
+                    f"invalid argument `{each}`: expected PATH=VALUE"
+                )
+            yield Put(_path(key), value_of(value))
+
+    return edit_config(session, edit, options)
+
+
+@click.command(cls=Command)
+@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+@config_command
+def unset(
+    session: Session, paths: tuple[str, ...], **options: Unpack[ConfigEditOptions]
+) -> int:
+    """Remove the configuration key at PATH.
+
+    Examples:
+      clusterctl config unset defaults/stickiness
+    """
+
+    def edit(text: str) -> Iterator[Edit]:
+        for each in paths:
+            path = _path(each)
+            if YamlDocument.of(text).find(path) is None:
+                raise UnknownObjectError("value", each, ())
+            yield Drop(path)
+
+    return edit_config(session, edit, options)
+
+
+@click.command(cls=Command)
+@session_options("yaml", "json", "commands")
+def export(session: Session) -> None:
+    """Print the configuration as normalized YAML, JSON or clusterctl commands.
+
+    To print it as it was written, use `config show`.
+
+    Examples:
+      clusterctl config export -o json
+      clusterctl config export -o commands > recreate.sh
+    """
+    text = working_text(session)
+    with translate_edit_errors():
+        if session.output == "commands":
+            output = "\n".join(export_commands(text))
+        else:
+            canonical = canonical_text(text)
+            output = canonical.rstrip("\n")
+            if session.output == "json":
+                document = YamlDocument.of(canonical)
+                # No apiVersion or kind, so that `config apply` accepts it.
+                output = json.dumps(node_to_json(document, document.root), indent=2)
+    session.write(output)

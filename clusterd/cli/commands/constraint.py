@@ -1,4 +1,4 @@
-"""`clusterctl constraint`: location, colocation, order and ticket constraints."""
+"""`clusterctl constraint`, and `resource relations`, which lists their effects."""
 
 import json
 from collections.abc import Iterator
@@ -8,7 +8,7 @@ import click
 
 from clusterd.api.protocol import Json
 from clusterd.cli.assignments import parse_assignments
-from clusterd.cli.click_types import Group
+from clusterd.cli.click_types import Command, Group
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
     config_command,
@@ -31,12 +31,23 @@ from clusterd.cli.options import (
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Add, Drop, Edit, apply_edits
 from clusterd.config.editing.assignments import table as table_of
-from clusterd.config.editing.constraints import ConstraintEntry, find_constraint
+from clusterd.config.editing.constraints import (
+    ConstraintEntry,
+    find_constraint,
+)
 from clusterd.config.editing.constraints import list_constraints as listed
 from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.edits import plain_of
+from clusterd.config.editing.objects import (
+    inner_names,
+    related_resources,
+    require_resource,
+)
 from clusterd.config.emitter import Block, Items, Tree
 from clusterd.config.schema import SHAPES
+
+Relation = tuple[str, str, str]
+"""The kind of relation, the other resource, and the constraint's name."""
 
 
 class ConstraintDocument(TypedDict):
@@ -56,6 +67,21 @@ class ConstraintReasonDocument(ConstraintDocument):
 
     since: str
     without: list[str] | None
+
+
+class RelationDocument(TypedDict):
+    """A relation to an `other` resource, and the constraint that causes it."""
+
+    how: str
+    other: str
+    constraint: str
+
+
+_RELATION_LABELS = (
+    ("resource", "with", "runs with", "is followed by"),
+    ("resource", "apart-from", "avoids", "is avoided by"),
+    ("then", "first", "starts after", "starts before"),
+)
 
 
 @click.group(cls=Group)
@@ -375,3 +401,46 @@ def _find_origin(session: Session, target: ConstraintEntry) -> str:
         reason = f': "{each["message"]}"' if each["message"] else ""
         origin = f"v{each['version']} by {each['author']}{reason}"
     return f"{origin} or earlier"
+
+
+@click.command(cls=Command)
+@click.argument("name", shell_complete=complete_resources)
+@session_options(*FORMATS)
+def relations(session: Session, name: str) -> None:
+    """Show what resource NAME depends on, and what depends on it.
+
+    Examples:
+      clusterctl resource relations vip
+    """
+    text = working_text(session)
+    with translate_edit_errors():
+        require_resource(text, name)
+        names = related_resources(text, name)
+        found = [each for one in listed(text) for each in _relations(one, names)]
+        found += [("consists of", each, "") for each in inner_names(text, name)]
+        found += [
+            ("is part of", e, "") for e in sorted(names) if _contains(text, e, name)
+        ]
+    documents = [RelationDocument(how=h, other=o, constraint=c) for h, o, c in found]
+    header = (name.upper(), "OTHER", "CONSTRAINT")
+    empty = f"{name} has no dependencies or dependents"
+    session.print_rows(RelationDocument, documents, header, found, empty)
+
+
+def _contains(text: str, outer: str, name: str) -> bool:
+    return outer != name and name in inner_names(text, outer)
+
+
+def _relations(found: ConstraintEntry, names: frozenset[str]) -> Iterator[Relation]:
+    fields = found.data if isinstance(found.data, dict) else {}
+    label = found.names[0] if found.names else ""
+    if "sets" in fields and any(found.is_about(each) for each in names):
+        yield "is in a set constraint", found.text, label
+    for one, other, forward, reverse in _RELATION_LABELS:
+        left, right = fields.get(one), fields.get(other)
+        if not (isinstance(left, str) and isinstance(right, str)):
+            continue
+        if left in names:
+            yield forward, right, label
+        elif right in names:
+            yield reverse, left, label

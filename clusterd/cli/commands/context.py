@@ -91,7 +91,7 @@ def use(session: Session, name: str | None, *, is_none: bool) -> None:
     if is_none == bool(name):
         raise CommandLineError("specify either NAME or --none")
     if name:
-        _require_context(name)
+        contexts.require(name)
     contexts.select(name or "")
     session.write(f"using {name or 'the local daemon'}")
 
@@ -106,16 +106,13 @@ def list_contexts(session: Session) -> None:
     """
     used = current_name()
     found = [_document(name, used) for name in contexts.list_names()]
-    if session.is_data_output:
-        session.print_list(ContextDocument, found)
-    elif found:
-        rows = [
-            ["*" * each["chosen"], each["name"], each["cluster"], each["user"]]
-            for each in found
-        ]
-        session.print_table(["", "NAME", "CLUSTER", "USER"], rows)
-    else:
-        session.write("no remote clusters (contexts) are saved; using the local daemon")
+    rows = [
+        ["*" * each["chosen"], each["name"], each["cluster"], each["user"]]
+        for each in found
+    ]
+    header = ["", "NAME", "CLUSTER", "USER"]
+    empty = "no remote clusters (contexts) are saved; using the local daemon"
+    session.print_rows(ContextDocument, found, header, rows, empty)
 
 
 @context.command()
@@ -130,16 +127,13 @@ def remove(session: Session, name: str) -> None:
     Examples:
       clusterctl context remove prod
     """
-    _require_context(name)
+    contexts.require(name)
     contexts.remove(name)
     session.write(f"context {name} removed")
 
 
 def _document(name: str, chosen: str) -> ContextDocument:
-    try:
-        access = parse_access_file(contexts.access_file(name).read_text())
-    except (OSError, AccessFileError) as error:
-        raise CommandLineError(f"{contexts.access_file(name)}: {error}") from None
+    access = contexts.read(name)
     return ContextDocument(
         name=name,
         cluster=access.cluster,
@@ -147,12 +141,6 @@ def _document(name: str, chosen: str) -> ContextDocument:
         chosen=name == chosen,
         doors=[address for _, address in access.endpoints],
     )
-
-
-def _require_context(name: str) -> None:
-    if name not in contexts.list_names():
-        known = ", ".join(contexts.list_names()) or "none"
-        raise CommandLineError(f'no context "{name}"; available: {known}')
 
 
 def _read(file: str) -> str:

@@ -20,10 +20,16 @@ from clusterd.api.errors import unknown_node, unknown_resource
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.errors import CommandLineError, api_error, os_error_text
-from clusterd.cli.options import complete_nodes, complete_resources, session_options
-from clusterd.cli.render.explain import render_explanation
+from clusterd.cli.options import (
+    at_option,
+    complete_nodes,
+    complete_resources,
+    node_option,
+    saved_option,
+    session_options,
+)
+from clusterd.cli.render.explain import render_explanation, render_why_not
 from clusterd.cli.render.waits import render_waits
-from clusterd.cli.render.why_not import render_why_not
 from clusterd.cli.replay import replay
 from clusterd.cli.scenario import live_scenario, read_cib_scenario
 from clusterd.cli.session import Session, now_wall
@@ -49,9 +55,7 @@ class ExplainOptions(TypedDict):
 
 @click.command(cls=Command)
 @click.argument("resource", shell_complete=complete_resources)
-@click.option(
-    "--node", help="Show only the given node's scores.", shell_complete=complete_nodes
-)
+@node_option("Show only the given node's scores.")
 @click.option(
     "--why-not", "why_not_node", metavar="NODE", shell_complete=complete_nodes,
     help="Explain why the resource does not run on NODE: list the placement conditions"
@@ -68,16 +72,8 @@ class ExplainOptions(TypedDict):
     metavar="ID",
     help="Explain a past transition, from its saved scheduler input.",
 )
-@click.option(
-    "--saved",
-    metavar="DIR",
-    help="Directory of saved scheduler inputs, one per transition.",
-)
-@click.option(
-    "--at",
-    metavar="TIME",
-    help="Evaluate time-based rules at the given time, such as 2026-02-28T12:30Z.",
-)
+@saved_option
+@at_option
 @session_options()
 def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:
     """Explain why RESOURCE runs where it does, and not elsewhere.

@@ -1,5 +1,6 @@
 """`clusterctl fencing status`, `test`, `history` and `device`."""
 
+from functools import partial
 from typing import cast
 
 import click
@@ -105,14 +106,9 @@ def history(session: Session, node: str | None) -> None:
     """
     document = _fetch_fencing(session)
     found = [e for e in document["fencings"] if node in (None, e["target"])]
-    if session.is_data_output:
-        session.print_list(FencingEntryDocument, found)
-    elif found:
-        session.print_lines(
-            render_fencing_history(found, document["now_wall"], session.width)
-        )
-    else:
-        session.write("no fencing actions recorded")
+    render = partial(render_fencing_history, found, document["now_wall"], session.width)
+    empty = "no fencing actions recorded"
+    session.print_items(FencingEntryDocument, found, render, empty)
 
 
 @fencing.group(cls=Group)
@@ -137,12 +133,9 @@ def list_devices(session: Session) -> None:
       clusterctl fencing device list
     """
     devices = _fetch_fencing(session)["devices"]
-    if session.is_data_output:
-        session.print_list(FenceDeviceDocument, devices)
-    elif devices:
-        session.print_lines(render_devices(devices, session.width))
-    else:
-        session.write("no fence devices are configured")
+    render = partial(render_devices, devices, session.width)
+    empty = "no fence devices are configured"
+    session.print_items(FenceDeviceDocument, devices, render, empty)
 
 
 @device.command()
@@ -164,11 +157,9 @@ def show(session: Session, name: str) -> None:
         for each in document["targets"]
         if any(link["device"] == name for link in each["links"])
     ]
-    if session.is_data_output:
-        session.print_document(FenceDeviceDocument, {**devices[0], "targets": targets})
-    else:
-        fences = line(f"fences {', '.join(targets) or 'no nodes'}")
-        session.print_lines((*render_devices(devices, session.width), fences))
+    fences = line(f"fences {', '.join(targets) or 'no nodes'}")
+    lines = (*render_devices(devices, session.width), fences)
+    session.print_result(FenceDeviceDocument, {**devices[0], "targets": targets}, lines)
 
 
 def _fetch_fencing(session: Session) -> FencingDocument:

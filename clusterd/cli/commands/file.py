@@ -175,7 +175,7 @@ def remove(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int
 
 def remove_file(session: Session, name: str, options: ChangeOptions) -> int:
     """Remove a managed file, after a confirmation on a terminal."""
-    if session.is_interactive and not (options["yes"] or options["dry_run"]):
+    if session.may_ask:
         click.confirm(f"Remove {name} from all nodes?", abort=True, err=True)
     return change_file(session, "file-remove", {"name": name}, options, "removed")
 

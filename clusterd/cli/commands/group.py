@@ -14,8 +14,8 @@ from clusterd.cli.config_changes import (
     edit_config,
     update_object,
 )
-from clusterd.cli.config_listing import list_section, listed_names
-from clusterd.cli.options import FORMATS, complete_resources, session_options
+from clusterd.cli.config_listing import list_command, listed_names
+from clusterd.cli.options import complete_resources
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Add, Drop, Edit, Put
 from clusterd.config.editing.edits import plain_of
@@ -38,17 +38,7 @@ def group() -> None:
 
 
 group.add_command(show)
-
-
-@group.command("list")
-@session_options(*FORMATS)
-def list_groups(session: Session) -> None:
-    """List the resource groups.
-
-    Examples:
-      clusterctl group list
-    """
-    list_section(session, ("groups",), "group")
+group.add_command(list_command("group"))
 
 
 @group.command()

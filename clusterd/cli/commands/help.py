@@ -1,11 +1,46 @@
-"""`clusterctl help`: explain a command, error code or exit code, without a daemon."""
+"""`clusterctl help`, `version` and `completion`: about clusterctl itself."""
+
+import platform
+from typing import NotRequired, TypedDict, cast
 
 import click
+from click.shell_completion import get_completion_class
 
+from clusterd import __version__
+from clusterd.api.client import ApiError
 from clusterd.api.error_codes import ERROR_CODES
-from clusterd.api.protocol import Exit
+from clusterd.api.protocol import PROTOCOL, Exit, Json
 from clusterd.cli.click_types import Command, command_hint
 from clusterd.cli.errors import EXIT_MEANINGS, api_error
+from clusterd.cli.options import DOCUMENT_FORMATS, session_options
+from clusterd.cli.session import Session
+from clusterd.host.build import LOADED_BUILD
+
+_SHELLS = ("bash", "fish", "zsh")
+_BASH_PRELUDE = "COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n"
+"""Stops bash from splitting names such as `clusterd:VIP` at the colon."""
+
+
+class ProgramDocument(TypedDict):
+    """A program's version and API protocol version. 0.1.0 reports no `build`."""
+
+    version: str
+    protocol: int
+    build: NotRequired[str]
+
+
+class DaemonDocument(ProgramDocument):
+    """A daemon's version. `node` and `cluster` are empty before it joins a cluster."""
+
+    node: str
+    cluster: str
+
+
+class VersionsDocument(TypedDict):
+    """The client and daemon versions. `daemon` is null if it is unreachable."""
+
+    clusterctl: ProgramDocument
+    daemon: DaemonDocument | None
 
 
 @click.command("help", cls=Command)
@@ -43,3 +78,57 @@ def _command_help(context: click.Context, words: tuple[str, ...]) -> str:
             raise api_error("E-USAGE", text, command_hint(context, word), Exit.USAGE)
         context = click.Context(subcommand, info_name=word, parent=context)
     return context.get_help()
+
+
+@click.command(cls=Command)
+@session_options(*DOCUMENT_FORMATS)
+def version(session: Session) -> None:
+    """Print the versions of clusterctl and of the local daemon.
+
+    Examples:
+      clusterctl version
+      clusterctl version -o json
+    """
+    daemon: Json
+    try:
+        daemon = session.query("version")
+    except ApiError:
+        daemon = None  # Not an error: the client version can still be printed.
+    if session.is_data_output:
+        own = ProgramDocument(
+            version=__version__, protocol=PROTOCOL, build=LOADED_BUILD
+        )
+        remote = cast("DaemonDocument | None", daemon)
+        session.print_document(VersionsDocument, {"clusterctl": own, "daemon": remote})
+        return
+    session.write(f"clusterctl {LOADED_BUILD} (Python {platform.python_version()})")
+    if isinstance(daemon, dict):
+        where = f" on {daemon['node']}" if daemon.get("node") else ""
+        session.write(f"clusterd   {daemon.get('build') or daemon['version']}{where}")
+    else:
+        session.write("clusterd   not reachable")
+
+
+@click.command(cls=Command)
+@click.argument("shell", type=click.Choice(_SHELLS))
+def completion(shell: str) -> None:
+    """Print the completion script for bash, fish or zsh.
+
+    Examples:
+      source <(clusterctl completion bash)
+      clusterctl completion fish | source
+    """
+    Session().write(completion_script(shell))
+
+
+def completion_script(shell: str) -> str:
+    """Return the completion script for one of the supported shells."""
+    kind = get_completion_class(shell)
+    assert kind is not None, "click supports every shell in _SHELLS"
+    # The script only names the program, which it calls for the candidates.
+    script = kind(click.Command("clusterctl"), {}, "clusterctl", "_CLUSTERCTL_COMPLETE")
+    # script.source() would start bash just to warn about old versions.
+    text = script.source_template % script.source_vars()
+    if shell == "bash":
+        text = _BASH_PRELUDE + text
+    return text.rstrip("\n")

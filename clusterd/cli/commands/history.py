@@ -1,7 +1,10 @@
-"""`clusterctl history` and `events`: show past incidents and follow cluster events."""
+"""`clusterctl history`, `events`, `log` and `metrics`: what has happened so far."""
 
+import os
 import re
+import shutil
 import time
+from functools import partial
 from typing import TypedDict, cast
 
 import click
@@ -14,8 +17,9 @@ from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import (
     FORMATS,
     complete_names,
-    complete_nodes,
     complete_resources,
+    node_option,
+    saved_option,
     session_options,
 )
 from clusterd.cli.render.history import render_entry, render_incident, render_incidents
@@ -25,6 +29,11 @@ from clusterd.views.incidents import incident_concerns, incidents
 
 HISTORY_MAX = 500
 """The number of history entries that the cluster keeps."""
+UNIT = "clusterd.service"
+_since_option = click.option(
+    "--since", metavar="TIME",
+    help="Begin at a time of day (06:00), or this long ago (2h).",
+)  # fmt: skip
 
 
 class TransitionDifferenceDocument(TypedDict):
@@ -39,6 +48,12 @@ class EventDocument(TypedDict):
     """One line of `clusterctl events`."""
 
     event: HistoryDocument
+
+
+class MetricsDocument(TypedDict):
+    """Metrics in the Prometheus text format."""
+
+    text: str
 
 
 @click.group(cls=DefaultGroup)
@@ -59,12 +74,7 @@ def history() -> None:
 
 @history.command("list")
 @click.argument("names", nargs=-1, shell_complete=complete_names)
-@click.option(
-    "--since",
-    metavar="TIME",
-    help="Show only incidents since a time of day (06:00) or within a past"
-    " duration (2h).",
-)
+@_since_option
 @click.option(
     "--limit", type=click.IntRange(1, HISTORY_MAX), default=20, show_default=True,
     help="Number of most recent incidents to show.",
@@ -86,14 +96,11 @@ def list_incidents(
         for each in _incidents(session)
         if each["at_wall"] >= begin and (not wanted or incident_concerns(each, wanted))
     ][-limit:]
-    if session.is_data_output:
-        session.print_list(IncidentDocument, found)
-    elif found:
-        session.print_lines(
-            render_incidents(found, wanted, now_wall(), time.localtime, session.width)
-        )
-    else:
-        session.inform("no incidents found")
+    render = partial(
+        render_incidents, found, wanted, now_wall(), time.localtime, session.width
+    )
+    empty = "no incidents found"
+    session.print_items(IncidentDocument, found, render, empty)
 
 
 def _parse_since(since: str | None) -> float:
@@ -158,11 +165,7 @@ def _has_id(incident: IncidentDocument, name: str) -> bool:
 @history.command()
 @click.argument("old")
 @click.argument("new")
-@click.option(
-    "--saved",
-    metavar="DIR",
-    help="Directory of saved scheduler inputs, one per transition.",
-)
+@saved_option
 @session_options()
 def diff(session: Session, old: str, new: str, saved: str | None) -> int:
     """Compare the scheduler inputs of two transitions; exit 10 if they differ.
@@ -189,11 +192,7 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
 @click.option(
     "-f", "--follow", is_flag=True, help="Keep printing new events until Ctrl-C."
 )
-@click.option(
-    "--since",
-    metavar="TIME",
-    help="Show only events since a time of day (06:00) or within a past duration (2h).",
-)
+@_since_option
 @click.option(
     "--since-index", type=int, help="Only events after the given Raft log index."
 )
@@ -202,9 +201,7 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
     shell_complete=complete_resources,
     help="Only events of the given resource.",
 )
-@click.option(
-    "--node", shell_complete=complete_nodes, help="Only events of the given node."
-)
+@node_option("Only events of the given node.")
 @session_options("table", "json")
 def events(
     session: Session,
@@ -241,3 +238,61 @@ def events(
                 session.print_json_line(EventDocument, {"event": entry})
             else:
                 session.print_lines(render_entry(entry, time.localtime, width))
+
+
+@click.command(cls=Command)
+@session_options("table", "json")
+def metrics(session: Session) -> None:
+    """Print this node's metrics in the Prometheus text format.
+
+    To serve them for scraping, start the daemon with `--metrics HOST:PORT`.
+
+    Examples:
+      clusterctl metrics | grep resource_state
+    """
+    response = cast("MetricsDocument", session.query("metrics"))
+    session.print_result(MetricsDocument, response, response["text"].rstrip("\n"))
+
+
+@click.command(cls=Command)
+@click.option(
+    "-f", "--follow", is_flag=True, help="Keep printing new lines until Ctrl-C."
+)
+@click.option(
+    "--since",
+    metavar="TIME",
+    help='Only lines since this time, such as "1 hour ago" or 06:00.',
+)
+@click.option(
+    "--grep",
+    "pattern",
+    metavar="PATTERN",
+    help="Show only log lines that match PATTERN.",
+)
+@click.option(
+    "-n",
+    "--lines",
+    type=int,
+    default=100,
+    show_default=True,
+    help="Number of most recent log lines to show.",
+)
+def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> int:
+    """Show the local daemon's log from the systemd journal.
+
+    Use it for details from this node, or when the daemon does not run. For what
+    happened in the whole cluster, use `history`, or `events` to follow it.
+
+    Examples:
+      clusterctl log -f
+      clusterctl log --grep vip --since "1 hour ago"
+    """
+    program = shutil.which("journalctl")
+    if program is None:
+        hint = "the daemon logs to stderr; check where that is redirected"
+        raise api_error("E-NO-JOURNAL", "this machine has no systemd journal", hint)
+    command = [program, "--unit", UNIT, "--output", "short-iso", "--lines", str(lines)]
+    command += ["--follow"] if follow else ["--no-pager"]
+    command += [f"--since={since}"] if since else []
+    command += [f"--grep={pattern}"] if pattern else []
+    os.execv(program, command)  # noqa: S606  # Replaces this process.

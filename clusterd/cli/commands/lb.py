@@ -4,6 +4,7 @@ A name is that of a declared load balancer, or else of an HAProxy resource with 
 configuration file. The two kinds have different API methods.
 """
 
+from functools import partial
 from typing import TypedDict, Unpack, cast
 
 import click
@@ -24,8 +25,12 @@ from clusterd.cli.options import (
     message_option,
     session_options,
 )
-from clusterd.cli.render.haproxy_servers import render_balancers, render_servers
-from clusterd.cli.render.load_balancers import render_load_balancer, render_summaries
+from clusterd.cli.render.load_balancers import (
+    render_balancers,
+    render_load_balancer,
+    render_servers,
+    render_summaries,
+)
 from clusterd.cli.session import Session, now_wall
 from clusterd.state.documents import BalancerDocument
 from clusterd.state.load_balancers.documents import (
@@ -201,14 +206,9 @@ def _only_pool(document: LoadBalancerDocument, name: str) -> LoadBalancerDocumen
 
 def _show_resource(session: Session, resource: str) -> int:
     found = _fetch_balancers(session, resource)
-    if session.is_data_output:
-        session.print_list(BalancerDocument, found)
-    elif found:
-        session.print_lines(render_servers(found, session.width))
-    else:
-        session.inform(
-            f"{resource} is not running or is not a clusterd:HAProxy resource"
-        )
+    render = partial(render_servers, found, session.width)
+    empty = f"{resource} is not running or is not a clusterd:HAProxy resource"
+    session.print_items(BalancerDocument, found, render, empty)
     lines = [line for each in found for line in each["servers"] if not line["name"]]
     is_down = any(line["status"].startswith("DOWN") for line in lines)
     return Exit.NO if is_down else Exit.DONE

@@ -1,18 +1,124 @@
-"""`clusterctl move`: move a resource once, without adding a constraint."""
+"""`clusterctl move`, `resource ban` and `resource pin`: choose where resources run."""
 
 from typing import Unpack
 
 import click
 
+from clusterd.api.protocol import Json
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (
     change_command,
     complete_nodes,
     complete_resources,
+    expiry_options,
+    expiry_time,
     message_option,
 )
 from clusterd.cli.session import Session
+
+
+class HoldOptions(ChangeOptions):
+    """The options of `ban` and `pin`."""
+
+    message: str
+    duration: float | None
+    until: str | None
+
+
+def _hold_command(command_name: str, help_text: str) -> click.Command:
+    """Build the command that sets a ban or a pin."""
+
+    @click.command(cls=Command, name=command_name, help=help_text)
+    @click.argument("name", shell_complete=complete_resources)
+    @click.argument("node", shell_complete=complete_nodes)
+    @expiry_options
+    @message_option
+    @change_command
+    def command(
+        session: Session, name: str, node: str, **options: Unpack[HoldOptions]
+    ) -> int:
+        args: dict[str, Json] = {
+            "resource": name,
+            "node": node,
+            "message": options["message"],
+            "until_wall": expiry_time(options["duration"], options["until"]),
+        }
+        undo = f"clusterctl resource un{command_name} {name} {node}"
+        return run_change(session, command_name, args, options, undo=undo)
+
+    return command
+
+
+ban = _hold_command(
+    "ban",
+    """Ban resource NAME from NODE until the ban is removed or expires.
+
+    Agents can also set bans. `status` lists each ban with its author.
+
+    Examples:
+      clusterctl resource ban db node1 -m "disk is failing"
+      clusterctl resource ban db node1 --for 2h
+    """,
+)
+pin = _hold_command(
+    "pin",
+    """Keep resource NAME on NODE for as long as it can run there.
+
+    To move it once without pinning it, use `clusterctl move`.
+
+    Examples:
+      clusterctl resource pin db node1 --until 06:00 -m "import runs there"
+    """,
+)
+
+
+@click.command(cls=Command)
+@click.argument("name", shell_complete=complete_resources)
+@click.argument("node", required=False, shell_complete=complete_nodes)
+@click.option(
+    "--constraint",
+    metavar="ID",
+    help="Instead of a ban, remove the constraint with this ID, which was created with"
+    " `cibadmin`. Requires role `admin`.",
+)
+@change_command
+def unban(
+    session: Session,
+    name: str,
+    node: str | None,
+    constraint: str | None,
+    **mode: Unpack[ChangeOptions],
+) -> int:
+    """Remove the ban of resource NAME from NODE, or from all nodes.
+
+    Examples:
+      clusterctl resource unban db node1
+    """
+    if constraint is None:
+        return run_change(session, "unban", {"resource": name, "node": node}, mode)
+    if node is not None:
+        raise CommandLineError(
+            "NODE cannot be given with --constraint, which removes the whole constraint"
+        )
+    args: dict[str, Json] = {"name": constraint, "resource": name}
+    return run_change(session, "constraint-set", args, mode)
+
+
+@click.command(cls=Command)
+@click.argument("name", shell_complete=complete_resources)
+@click.argument("node", required=False, shell_complete=complete_nodes)
+@change_command
+def unpin(
+    session: Session, name: str, node: str | None, **mode: Unpack[ChangeOptions]
+) -> int:
+    """Undo `resource pin`: stop keeping resource NAME on one node.
+
+    Examples:
+      clusterctl resource unpin db
+    """
+    return run_change(session, "unpin", {"resource": name, "node": node}, mode)
 
 
 @click.command(cls=Command)

@@ -1,20 +1,30 @@
-"""`clusterctl node` and its `list`, `show`, `confirm-off`, `fence` and `remove`."""
+"""`clusterctl node`: inspect, fence, convert, reload and remove nodes; their links."""
 
+import os
+import signal
 import time
-from typing import Unpack, get_args
+from functools import partial
+from typing import TypedDict, Unpack, cast, get_args
 
 import click
 
 from clusterd.analysis.status_text import leaf_resources
-from clusterd.api.protocol import Json
+from clusterd.api.client import ApiError
+from clusterd.api.dry_run import stop_if_dry_run
+from clusterd.api.protocol import Exit, Json
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
-from clusterd.cli.commands.node_attr import attr
-from clusterd.cli.commands.node_link import link
+from clusterd.cli.commands.cluster_key import (
+    ROTATE_TIMEOUT,
+    ROTATION_EFFECT,
+    AuthorityDocument,
+    print_rotation,
+)
 from clusterd.cli.commands.standby import online, standby
 from clusterd.cli.commands.status import filter_status
-from clusterd.cli.errors import CommandLineError
-from clusterd.cli.layout import BLANK_LINE, line
+from clusterd.cli.direct_changes import direct_change
+from clusterd.cli.errors import CommandLineError, api_error
+from clusterd.cli.layout import BLANK_LINE, Cell, Span, Style, line
 from clusterd.cli.options import (
     FORMATS,
     change_command,
@@ -22,10 +32,59 @@ from clusterd.cli.options import (
     message_option,
     session_options,
 )
+from clusterd.cli.reloading import (
+    POLL_INTERVAL,
+    builds_table,
+    fetch_builds,
+    reload_processes,
+)
 from clusterd.cli.render.history import render_history
 from clusterd.cli.render.inventory import render_nodes, render_resources
 from clusterd.cli.session import Session
+from clusterd.state.builds import PROCESSES, BuildsDocument
 from clusterd.state.documents import NodeDocument, NodeStateName
+
+_ADDRESS_TIMEOUT = 16.0
+"""Seconds; the daemon waits half as long for quorum."""
+_SECONDS_PER_NODE = 40.0
+_SIGNAL_TIMEOUT = 60.0
+
+
+class AddressDocument(TypedDict):
+    """A node's new address; until it is `committed`, only this node knows of it."""
+
+    name: str
+    address: str
+    committed: bool
+
+
+class AddressesDocument(TypedDict):
+    """The nodes whose addresses were given."""
+
+    nodes: list[AddressDocument]
+
+
+class ConversionDocument(AuthorityDocument):
+    """The converted nodes, the CA rotation, and the `secrets` that the nodes knew.
+
+    `skipped` are those of `nodes` that already were remote members.
+    """
+
+    nodes: list[str]
+    skipped: list[str]
+    secrets: list[str]
+    warnings: list[str]
+
+
+class LinkDocument(TypedDict):
+    """A network link from the responding node to a peer. `rtt` is in seconds."""
+
+    peer: str
+    address: str
+    state: str
+    rtt: float | None
+    loss: float
+    trouble: str
 
 
 @click.group(cls=Group)
@@ -39,12 +98,7 @@ def node() -> None:
     """
 
 
-node.add_command(attr)
-node.add_command(link)
-node.add_lazy_commands("node_settings", "label", "utilization")
-node.add_lazy_commands("node_address", "address")
-node.add_lazy_commands("node_convert", "convert")
-node.add_lazy_commands("node_reload", "reload")
+node.add_lazy_commands("node_attr", "attr", "label", "utilization")
 node.add_command(standby)
 node.add_command(online)
 
@@ -64,12 +118,9 @@ def list_nodes(session: Session, states: tuple[str, ...]) -> None:
     """
     document = session.status()
     nodes = [e for e in document["nodes"] if not states or e["state"] in states]
-    if session.is_data_output:
-        session.print_list(NodeDocument, nodes)
-    elif nodes:
-        session.print_lines(render_nodes(nodes, document, session.width))
-    else:
-        session.write(f"no node is in state {' or '.join(states)}")
+    render = partial(render_nodes, nodes, document, session.width)
+    empty = f"no node is in state {' or '.join(states)}"
+    session.print_items(NodeDocument, nodes, render, empty)
 
 
 @node.command()
@@ -116,13 +167,11 @@ def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -
     Examples:
       clusterctl node confirm-off node1
     """
-    if not options["yes"] and not options["dry_run"]:
-        session.confirm(
-            f"If {name} is still running, data may be lost. Type the node name to"
-            " confirm",
-            f"pass --yes if you are certain that {name} is off",
-            expected=name,
-        )
+    session.confirm(
+        f"If {name} is still running, data may be lost. Type the node name to confirm",
+        f"pass --yes if you are certain that {name} is off",
+        expected=name,
+    )
     return run_change(session, "confirm-off", {"node": name}, options)
 
 
@@ -156,12 +205,11 @@ def fence(
       clusterctl node fence node1
       clusterctl node fence node1 --off -m "smoke in rack 3"
     """
-    if not options["yes"] and not options["dry_run"]:
-        session.confirm(
-            f"{name} will be powered off or reset. Type the node name to confirm",
-            f"{name} would be powered off or reset; pass --yes to confirm",
-            expected=name,
-        )
+    session.confirm(
+        f"{name} will be powered off or reset. Type the node name to confirm",
+        f"{name} would be powered off or reset; pass --yes to confirm",
+        expected=name,
+    )
     args: dict[str, Json] = {
         "node": name,
         "off": off,
@@ -193,10 +241,223 @@ def remove(
     Examples:
       clusterctl node remove node1
     """
-    if not options["yes"] and not options["dry_run"]:
-        refusal = f"{name} would be removed permanently; pass --yes to confirm"
-        session.confirm(f"Remove {name} permanently?", refusal)
+    refusal = f"{name} would be removed permanently; pass --yes to confirm"
+    session.confirm(f"Remove {name} permanently?", refusal)
     args: dict[str, Json] = {"node": name}
     if override:  # An older daemon refuses an unknown argument.
         args["override"] = list(override)
     return run_change(session, "node-remove", args, options)
+
+
+@node.command()
+@click.argument("addresses", nargs=-1, required=True, metavar="NAME=HOST[:PORT]...")
+@session_options()
+@direct_change("set the addresses {addresses}")
+def address(session: Session, addresses: tuple[str, ...]) -> None:
+    """Change the IP addresses of nodes; works without quorum.
+
+    Run it on each node that has a new address, once the machine has that address, and
+    list all nodes that have moved. For a remote member's own address, run it on a full
+    member. Separate the addresses of redundant links with commas.
+
+    Examples:
+      clusterctl node address node2=10.0.1.2
+      clusterctl node address node1=10.0.1.1 node2=10.0.1.2 node3=10.0.1.3
+    """
+    args: dict[str, Json] = {"addresses": list(addresses)}
+    done = cast(
+        "AddressesDocument", session.change("node-address", args, _ADDRESS_TIMEOUT)
+    )
+    if session.is_data_output:
+        session.print_document(AddressesDocument, done)
+        return
+    for each in done["nodes"]:
+        scope = "" if each["committed"] else " (not committed yet)"
+        session.write(f"{each['name']} now uses {each['address']}{scope}")
+    if not all(each["committed"] for each in done["nodes"]):
+        session.inform(
+            "run the same command on every node that has moved; each commits its own"
+            " address as soon as it has quorum"
+        )
+
+
+@node.command()
+@click.argument("names", nargs=-1, required=True, shell_complete=complete_nodes)
+@click.option(
+    "--override", type=click.Choice(["placement", "remotes"]), multiple=True,
+    help="Skip a safety check. placement: convert even if resources must leave the"
+    " node;"
+    " remotes: as for `cluster key rotate`.",
+)  # fmt: skip
+@session_options()
+@direct_change("convert {names} to remote members and rotate the CA")
+def convert(
+    session: Session, names: tuple[str, ...], override: tuple[str, ...]
+) -> None:
+    """Convert non-voting members to remote members, and rotate the cluster CA.
+
+    Each node deletes its Raft log, the CA key and the secrets that its resources do not
+    use. Its clones keep running; an exclusive resource on it may restart. A remote
+    member runs only resources that select it with a location constraint. Run this on a
+    voter.
+
+    Examples:
+      clusterctl quorum vote compute1 off
+      clusterctl node convert compute1 compute2 --yes
+    """
+    session.confirm(
+        f"The CA is rotated, so {ROTATION_EFFECT}. Convert {', '.join(names)}?",
+        f"the CA would be rotated, so {ROTATION_EFFECT}; pass --yes to confirm",
+    )
+    args: dict[str, Json] = {"nodes": list(names), "override": list(override)}
+    timeout = ROTATE_TIMEOUT + _SECONDS_PER_NODE * len(names)
+    done = cast("ConversionDocument", session.change("node-convert", args, timeout))
+    if session.is_data_output:
+        session.print_document(ConversionDocument, done)
+        return
+    for name in done["nodes"]:
+        verb = "was already" if name in done["skipped"] else "is"
+        session.write(f"{name} {verb} a remote member")
+    print_rotation(session, done)
+    for warning in done["warnings"]:
+        session.inform(warning)
+    # A skipped node may have been converted by an interrupted run, or joined as remote.
+    converted = [each for each in done["nodes"] if each not in done["skipped"]]
+    who = ", ".join(converted) or "a node that was once a full member"
+    session.inform(
+        f"{who} held the whole configuration and all secrets:"
+        " replace the passwords in the configuration"
+    )
+    for name in done["secrets"]:
+        session.inform(f"replace secret {name}: clusterctl secret set {name}")
+
+
+@node.command()
+@click.argument("node", required=False, shell_complete=complete_nodes)
+@click.option(
+    "--process", "processes", type=click.Choice(PROCESSES), multiple=True,
+    help="Replace only this process; repeatable.  [default: all]",
+)  # fmt: skip
+@session_options()
+@direct_change("replace clusterd's processes with the installed build")
+def reload(session: Session, node: str | None, processes: tuple[str, ...]) -> None:
+    """Replace clusterd's processes on NODE, or on this node, with the installed build.
+
+    Resources keep running. The guard and the runner are replaced when no operation is
+    running on the node. If the new code cannot start, the command fails with the
+    reason, and the old process continues.
+
+    Examples:
+      clusterctl node reload
+      clusterctl node reload node2 --process guard --process runner
+    """
+    nodes = None if node is None else [node]
+    try:
+        (before,) = fetch_builds(session, nodes)
+    except ApiError as error:
+        if error.fault.code != "E-VERB":
+            raise
+        after = _reload_old_daemon(session, is_wanted=processes == ("daemon",))
+    else:
+        if before["unavailable"]:
+            hint = f"on {before['name']}: systemctl reload clusterd"
+            text = f"cannot reload {before['name']}: {before['unavailable']}"
+            raise api_error("E-RELOAD", text, hint)
+        wanted = [
+            each for each in PROCESSES if each in (processes or before["running"])
+        ]
+        (after,) = reload_processes(session, nodes, wanted)
+    session.print_result(BuildsDocument, after, builds_table([after]))
+
+
+def _reload_old_daemon(session: Session, *, is_wanted: bool) -> BuildsDocument:
+    """Reload a 0.1.0 daemon for the unit's `ExecReload`, which provides $MAINPID."""
+    pid = os.environ.get("MAINPID", "")
+    if not is_wanted or not pid.isdecimal() or session.context:
+        text = "the daemon is too old to be reloaded by this command"
+        raise api_error("E-RELOAD", text, "on its node: systemctl reload clusterd")
+    stop_if_dry_run()
+    os.kill(int(pid), signal.SIGHUP)
+    deadline = time.monotonic() + _SIGNAL_TIMEOUT
+    while time.monotonic() < deadline:
+        try:
+            return fetch_builds(session, None)[0]
+        except ApiError:
+            time.sleep(POLL_INTERVAL)
+    text = f"no new daemon has taken over within {_SIGNAL_TIMEOUT:g} s"
+    raise api_error("E-RELOAD", text, "journalctl -u clusterd", Exit.TIMEOUT)
+
+
+@node.group(cls=Group)
+def link() -> None:
+    """List, add and remove network links between nodes.
+
+    Heartbeats are sent over all links of a node; one working link is enough.
+
+    Examples:
+      clusterctl node link list
+      clusterctl node link add node1 10.1.0.1
+    """
+
+
+@link.command("list")
+@click.argument("name", required=False, shell_complete=complete_nodes)
+@session_options(*FORMATS)
+def list_links(session: Session, name: str | None) -> None:
+    """List the links from this node to the others, with latency and loss.
+
+    Examples:
+      clusterctl node link list
+      clusterctl node link list node2 -o json
+    """
+    known = session.query_list("links", "links")
+    found = [each for each in known if name in (None, each["peer"])]
+    header = ("TO", "ADDRESS", "STATE", "LATENCY", "LOSS", "PROBLEM")
+    session.print_rows(
+        LinkDocument, found, header, map(_link_row, found), "No links found."
+    )
+
+
+def _link_row(each: LinkDocument) -> tuple[Cell, ...]:
+    style = {"up": Style.GOOD, "down": Style.BAD}.get(each["state"], Style.WARN)
+    latency = "" if each["rtt"] is None else f"{each['rtt'] * 1000:.1f} ms"
+    return (
+        each["peer"],
+        each["address"],
+        Span(each["state"], style),
+        latency,
+        f"{each['loss']:.0%}",
+        each["trouble"],
+    )
+
+
+@link.command("add")
+@click.argument("name", shell_complete=complete_nodes)
+@click.argument("address", metavar="HOST[:PORT]")
+@change_command
+def add_link(
+    session: Session, name: str, address: str, **options: Unpack[ChangeOptions]
+) -> int:
+    """Add an address at which other nodes can reach node NAME.
+
+    Examples:
+      clusterctl node link add node1 10.1.0.1
+    """
+    args: dict[str, Json] = {"node": name, "add": [address]}
+    return run_change(session, "node-link", args, options)
+
+
+@link.command("remove")
+@click.argument("name", shell_complete=complete_nodes)
+@click.argument("address", metavar="HOST[:PORT]")
+@change_command
+def remove_link(
+    session: Session, name: str, address: str, **options: Unpack[ChangeOptions]
+) -> int:
+    """Remove an address of node NAME. Its last address cannot be removed.
+
+    Examples:
+      clusterctl node link remove node1 10.1.0.1
+    """
+    args: dict[str, Json] = {"node": name, "remove": [address]}
+    return run_change(session, "node-link", args, options)

@@ -12,8 +12,8 @@ from clusterd.cli.durations import format_seconds
 from clusterd.cli.layout import Lines, Span, Style, indented, line, table
 from clusterd.cli.options import (
     FORMATS,
-    complete_nodes,
     complete_resources,
+    node_option,
     session_options,
 )
 from clusterd.cli.render.waits import render_waits
@@ -160,9 +160,7 @@ def _render_detail(detail: OperationDetailDocument, now: float, width: int) -> L
 
 @operation.command()
 @click.argument("resource", shell_complete=complete_resources)
-@click.option(
-    "--node", help="Cancel only on the given node.", shell_complete=complete_nodes
-)
+@node_option("Cancel only on the given node.")
 @session_options()
 @direct_change("cancel the running operations of {resource}")
 def cancel(session: Session, resource: str, node: str | None) -> None:

@@ -14,10 +14,9 @@ from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Command
-from clusterd.cli.errors import CommandLineError, os_error_text
+from clusterd.cli.errors import file_errors
 from clusterd.cli.options import session_options
-from clusterd.cli.pseudonyms import Pseudonyms
-from clusterd.cli.report_masking import ReportMasker
+from clusterd.cli.report_masking import Pseudonyms, ReportMasker
 from clusterd.cli.session import Session
 from clusterd.host.machine_facts import machine_facts
 from clusterd.state.documents import StatusDocument
@@ -66,19 +65,16 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> None:
     texts |= {
         f"{method}.json": masker.mask_answer(each) for method, each in responses.items()
     }
-    try:
-        with (
-            open(target, "xb", opener=_open_private) as archive,
-            tarfile.open(target, "w:gz", archive) as bundle,
-        ):
-            for name, text in texts.items():
-                path, content = f"{stamp}/{name}", text
-                if names is not None:
-                    path, content = names.apply(path), names.apply(content)
-                _add(bundle, path, content)
-    except OSError as error:
-        why = os_error_text(error)
-        raise CommandLineError(f"{target}: {why}") from None
+    with (
+        file_errors(target),
+        open(target, "xb", opener=_open_private) as archive,
+        tarfile.open(target, "w:gz", archive) as bundle,
+    ):
+        for name, text in texts.items():
+            path, content = f"{stamp}/{name}", text
+            if names is not None:
+                path, content = names.apply(path), names.apply(content)
+            _add(bundle, path, content)
     session.write(str(target))
     session.inform(f"{len(texts)} files, {target.stat().st_size // 1024 + 1} KiB")
 

@@ -1,18 +1,32 @@
-"""`clusterctl resource list` and `show`, and the `resource` command group."""
+"""`clusterctl resource` and its `list`, `show`, `failcount` and `cleanup`."""
 
 from collections.abc import Sequence
+from functools import partial
+from typing import Unpack
 
 import click
 
 from clusterd.analysis.status_text import leaf_resources
+from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import BLANK_LINE
-from clusterd.cli.options import FORMATS, complete_resources, session_options
+from clusterd.cli.options import (
+    FORMATS,
+    change_command,
+    complete_resources,
+    node_option,
+    session_options,
+)
 from clusterd.cli.render.inventory import render_resources, render_usage
 from clusterd.cli.session import Session
-from clusterd.state.documents import ResourceDocument, StatusDocument, UsageDocument
+from clusterd.state.documents import (
+    FailureDocument,
+    ResourceDocument,
+    StatusDocument,
+    UsageDocument,
+)
 
 
 @click.group(cls=Group)
@@ -26,18 +40,15 @@ def resource() -> None:
     """
 
 
-resource.add_lazy_commands("move", "move")
-resource.add_lazy_commands("cleanup", "cleanup")
 resource.add_lazy_commands("explain", "explain")
-resource.add_lazy_commands("ban", "ban", "unban", "pin", "unpin")
+resource.add_lazy_commands("move", "move", "ban", "unban", "pin", "unpin")
 resource.add_lazy_commands("restart", "restart", "reload")
 resource.add_lazy_commands("resource_edit", "create", "update", "rename", "delete")
 resource.add_lazy_commands("resource_edit", "utilization", "trace")
 resource.add_lazy_commands("resource_role", "start", "stop", "promote", "demote")
 resource.add_lazy_commands("resource_role", "manage", "unmanage")
 resource.add_lazy_commands("resource_check", "check", "debug")
-resource.add_lazy_commands("resource_relations", "relations")
-resource.add_lazy_commands("resource_failcount", "failcount")
+resource.add_lazy_commands("constraint", "relations")
 
 
 @resource.command("list")
@@ -92,10 +103,60 @@ def _fetch_usage(
 
 
 def _show(session: Session, document: StatusDocument) -> None:
-    if session.is_data_output:
-        session.print_list(ResourceDocument, document["resources"])
-    elif document["resources"]:
-        is_wide = session.output == "wide"
-        session.print_lines(render_resources(document, session.width, is_wide=is_wide))
-    else:
-        session.inform("there are no resources yet; run: clusterctl config apply FILE")
+    is_wide = session.output == "wide"
+    render = partial(render_resources, document, session.width, is_wide=is_wide)
+    empty = "there are no resources yet; run: clusterctl config apply FILE"
+    session.print_items(ResourceDocument, document["resources"], render, empty)
+
+
+@resource.command()
+@click.argument("name", required=False, shell_complete=complete_resources)
+@node_option("Show only the given node's fail counts.")
+@session_options(*FORMATS)
+def failcount(session: Session, name: str | None, node: str | None) -> None:
+    """Show the current fail counts.
+
+    To reset them, use `clusterctl cleanup`.
+
+    Examples:
+      clusterctl resource failcount
+      clusterctl resource failcount db --node node1
+    """
+    status = session.status()
+    # This rejects unknown names.
+    filter_status(status, [each for each in (name, node) if each])
+    found = [
+        each
+        for each in status["failures"]
+        if name in (None, each["resource"].partition(":")[0])
+        and node in (None, each["node"])
+    ]
+    rows = (
+        (e["resource"], e["node"], str(e["count"]), e["operation"], e["reason"])
+        for e in found
+    )
+    header = ("RESOURCE", "NODE", "FAILURES", "OPERATION", "REASON")
+    session.print_rows(FailureDocument, found, header, rows, "no failures recorded")
+
+
+@resource.command()
+@click.argument("resource", required=False, shell_complete=complete_resources)
+@node_option("Clear failures only on the given node.")
+@change_command
+def cleanup(
+    session: Session,
+    resource: str | None,
+    node: str | None,
+    **options: Unpack[ChangeOptions],
+) -> int:
+    """Clear the failures of RESOURCE, or of all resources, and probe again.
+
+    The cluster then retries what had failed. RESOURCE may also be a removed resource
+    whose stop has failed.
+
+    Examples:
+      clusterctl cleanup                   all resources on all nodes
+      clusterctl cleanup haproxy --node node2
+    """
+    args = {"resource": resource, "node": node}
+    return run_change(session, "cleanup", args, options)

@@ -16,9 +16,9 @@ from clusterd.cli.errors import api_error
 from clusterd.cli.options import (
     Duration,
     change_command,
-    complete_nodes,
     complete_resources,
     message_option,
+    node_option,
 )
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import report_interrupt, wait_settled
@@ -36,9 +36,7 @@ class RestartOptions(ChangeOptions):
 
 @click.command(cls=Command)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
-@click.option(
-    "--node", help="Restart only on the given node.", shell_complete=complete_nodes
-)
+@node_option("Restart only on the given node.")
 @click.option(
     "--rolling", is_flag=True,
     help="Restart the resource on one node at a time, and abort at the first failure.",
@@ -73,9 +71,7 @@ def restart(
 
 @click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
-@click.option(
-    "--node", help="Reload only on the given node.", shell_complete=complete_nodes
-)
+@node_option("Reload only on the given node.")
 @message_option
 @change_command
 def reload(
@@ -122,7 +118,7 @@ def _restart(session: Session, name: str, options: RestartOptions) -> int:
     if options["dry_run"]:
         steps = {t: {**args, "node": n} for t, n in zip(titles, nodes, strict=True)}
         return dry_run_steps(session, "restart", steps)
-    if session.is_interactive and not options["yes"]:
+    if session.may_ask:
         question = f"Restart {name} on {', then '.join(nodes)}?"
         click.confirm(question, abort=True, err=True)
     for number, node in enumerate(nodes):

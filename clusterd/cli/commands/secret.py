@@ -12,6 +12,10 @@ from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
 
+_REMOTES_HINT = (
+    "Remote members whose resources use it receive it once they are connected."
+)
+
 
 class SecretDocument(TypedDict):
     """A secret's name, and the members that were unreachable (`missed`)."""
@@ -79,23 +83,14 @@ def delete(session: Session, name: str) -> int:
 def _set(session: Session, name: str, value: str | None) -> int:
     args = {"name": name, "value": value}
     response = cast("SecretDocument", session.change("secret-set", args))
-    if session.is_data_output:
-        session.print_document(SecretDocument, response)
-    else:
-        action = "deleted" if value is None else "stored"
-        missed = ", ".join(response["missed"])
-        has_remotes = response.get("has_remotes", False)
-        nodes = "full members" if has_remotes else "nodes"
-        session.write(
-            f"{name} {action} on all {nodes}{' except ' * bool(missed)}{missed}"
-        )
-        if has_remotes and value is not None:
-            session.inform(
-                "Remote members whose resources use it receive it once they are"
-                " connected."
-            )
-        for each in response.get("warnings", ()):
-            session.inform(f"warning: {each}")
-        if missed:
-            session.inform("Repeat this command when all nodes are reachable again.")
+    action = "deleted" if value is None else "stored"
+    missed, has_remotes = ", ".join(response["missed"]), response.get("has_remotes")
+    nodes = "full members" if has_remotes else "nodes"
+    text = f"{name} {action} on all {nodes}{' except ' * bool(missed)}{missed}"
+    hints = [f"warning: {each}" for each in response.get("warnings", ())]
+    if has_remotes and value is not None:
+        hints.insert(0, _REMOTES_HINT)
+    if missed:
+        hints.append("Repeat this command when all nodes are reachable again.")
+    session.print_result(SecretDocument, response, text, *hints)
     return Exit.REFUSED if response["missed"] else Exit.DONE

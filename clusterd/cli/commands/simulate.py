@@ -25,9 +25,9 @@ from clusterd.analysis.simulation import (
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_files import FileOptions, read_config_file
-from clusterd.cli.errors import CommandLineError, os_error_text
+from clusterd.cli.errors import CommandLineError, file_errors, os_error_text
 from clusterd.cli.layout import line
-from clusterd.cli.options import session_options
+from clusterd.cli.options import saved_option, session_options
 from clusterd.cli.preview import with_config_text
 from clusterd.cli.render.simulation import render_simulation
 from clusterd.cli.replay import (
@@ -98,11 +98,7 @@ FORMATS = ("view", "corpus", "dot", "scores")
     is_flag=True,
     help="List the transitions whose scheduler input is saved.",
 )
-@click.option(
-    "--saved",
-    metavar="DIR",
-    help="Directory of saved scheduler inputs, one per transition.",
-)
+@saved_option
 @click.option(
     "--at", metavar="TIME",
     help="Evaluate time-based rules at the given time, such as 2026-02-28T12:30Z."
@@ -314,11 +310,9 @@ def _write(
             session.write(text(each.decision))
         return
     directory = Path(out)
-    try:
+    with file_errors(out):
         directory.mkdir(parents=True, exist_ok=True)
         for each in simulations:
             file = each.scenario.title
             name = "stdin" if file == "-" else Path(file).stem
             (directory / f"{name}.{suffix}").write_text(text(each.decision) + "\n")
-    except OSError as error:
-        raise CommandLineError(f"{out}: {os_error_text(error)}") from None

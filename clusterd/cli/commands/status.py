@@ -14,8 +14,12 @@ from clusterd.cli.errors import api_error, format_error
 from clusterd.cli.layout import Lines, line
 from clusterd.cli.options import FORMATS, Duration, complete_names, session_options
 from clusterd.cli.render.inventory import GROUPINGS, Grouping
-from clusterd.cli.render.nagios import UNKNOWN, nagios_result
-from clusterd.cli.render.status import StatusLayout, render_status
+from clusterd.cli.render.status import (
+    UNKNOWN,
+    StatusLayout,
+    nagios_result,
+    render_status,
+)
 from clusterd.cli.session import Session
 from clusterd.state.documents import (
     HoldDocument,

@@ -7,8 +7,8 @@ import click
 
 from clusterd.cli.click_types import Group
 from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
-from clusterd.cli.config_listing import list_section, listed_names
-from clusterd.cli.options import FORMATS, complete_resources, session_options
+from clusterd.cli.config_listing import list_command, listed_names
+from clusterd.cli.options import complete_resources
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Add, Drop, Edit
 from clusterd.config.editing.objects import path_of, remove_object, require_resource
@@ -29,15 +29,7 @@ def tag() -> None:
     """
 
 
-@tag.command("list")
-@session_options(*FORMATS)
-def list_tags(session: Session) -> None:
-    """List the tags.
-
-    Examples:
-      clusterctl tag list
-    """
-    list_section(session, ("tags",), "tag")
+tag.add_command(list_command("tag"))
 
 
 @tag.command()

@@ -74,10 +74,8 @@ def list_tickets(session: Session) -> None:
     """
     found = _fetch_tickets(session)
     rows = ((e["name"], e["state"], ", ".join(e["constraints"])) for e in found)
-    header, empty = (
-        ("TICKET", "STATE", "NEEDED BY"),
-        "no ticket constraints are configured",
-    )
+    header = ("TICKET", "STATE", "NEEDED BY")
+    empty = "no ticket constraints are configured"
     session.print_rows(TicketDocument, found, header, rows, empty)
 
 

@@ -87,14 +87,9 @@ def create(session: Session, name: str, role: str, valid_for: float | None) -> N
     """
     args: dict[str, Json] = {"name": name, "role": role, "valid_for": valid_for}
     created = cast("AccessDocument", session.change("user-create", args))
-    if session.is_data_output:
-        session.print_document(AccessDocument, created)
-    else:
-        session.write(created["access"].rstrip())
-        session.inform(
-            f"User {name} has role {role}. On the client, run: clusterctl context add"
-            " FILE"
-        )
+    hint = "On the client, run: clusterctl context add FILE"
+    hint = f"User {name} has role {role}. {hint}"
+    session.print_result(AccessDocument, created, created["access"].rstrip(), hint)
 
 
 @user.command("list")
@@ -106,22 +101,18 @@ def list_users(session: Session) -> None:
       clusterctl user list
     """
     users: list[UserDocument] = session.query_list("users", "users")
-    if session.is_data_output:
-        session.print_list(UserDocument, users)
-    elif users:
-        now = now_wall()
-        rows = [
-            [
-                each["name"],
-                each["role"],
-                format_clock(each["expires_wall"], now, time.localtime)
-                + (" (expired)" if each["expires_wall"] <= now else ""),
-            ]
-            for each in users
+    now = now_wall()
+    rows = [
+        [
+            each["name"],
+            each["role"],
+            format_clock(each["expires_wall"], now, time.localtime)
+            + (" (expired)" if each["expires_wall"] <= now else ""),
         ]
-        session.print_table(["NAME", "ROLE", "EXPIRES"], rows)
-    else:
-        session.write("no remote users")
+        for each in users
+    ]
+    header = ["NAME", "ROLE", "EXPIRES"]
+    session.print_rows(UserDocument, users, header, rows, "no remote users")
 
 
 @user.command()

@@ -102,12 +102,11 @@ def token(
     elif name and revoke is None and not is_list:
         args: dict[str, Json] = {"name": name, "only": only, "valid_for": valid_for}
         created = cast("NewUserTokenDocument", session.change("user-token", args))
-        session.print_result(NewUserTokenDocument, created, created["token"])
-        if not session.is_data_output:
-            session.inform(
-                f"Token {created['id']} has role {created['role']} and expires"
-                f" {_expiry(created)}. It is not shown again."
-            )
+        hint = (
+            f"Token {created['id']} has role {created['role']} and expires"
+            f" {_expiry(created)}. It is not shown again."
+        )
+        session.print_result(NewUserTokenDocument, created, created["token"], hint)
     else:
         raise CommandLineError(
             "specify one of: NAME [--only ...] [--valid-for ...], --list [NAME] and"
@@ -163,12 +162,11 @@ def ui(session: Session, url: str, role: str | None, valid_for: float | None) ->
         role=code["role"],
         expires_wall=code["expires_wall"],
     )
-    session.print_result(LoginLinkDocument, link, link["url"])
-    if not session.is_data_output:
-        session.inform(
-            f"The link works once, until {_expiry(code)}, for {code['user']} with role"
-            f" {code['role']}. If the page does not load: systemctl status clusterd-web"
-        )
+    hint = (
+        f"The link works once, until {_expiry(code)}, for {code['user']} with role"
+        f" {code['role']}. If the page does not load: systemctl status clusterd-web"
+    )
+    session.print_result(LoginLinkDocument, link, link["url"], hint)
 
 
 def _base_url(url: str) -> str:

@@ -82,6 +82,7 @@ def resources_named(w: World, name: str) -> list[Resource]:
         for top in w.resources
         for each in top.subtree()
         if name in (each.base_id, each.history_id)
+        or (each.removed and each.id.partition(":")[0] == name)
     ]
     if copies:
         return copies

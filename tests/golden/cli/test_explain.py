@@ -9,9 +9,8 @@ from clusterd.analysis.explanation import explain_resource
 from clusterd.analysis.scenario import LiveScenario
 from clusterd.analysis.simulation import run_simulation, simulation_document
 from clusterd.cli.layout import plain_text
-from clusterd.cli.render.explain import render_explanation
+from clusterd.cli.render.explain import render_explanation, render_why_not
 from clusterd.cli.render.simulation import render_simulation
-from clusterd.cli.render.why_not import render_why_not
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import NodeChange, NodeEvent

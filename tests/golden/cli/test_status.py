@@ -19,8 +19,7 @@ from clusterd.cli.reference import reference_page
 from clusterd.cli.render.health import render_health
 from clusterd.cli.render.history import render_history
 from clusterd.cli.render.inventory import GROUPINGS, Grouping
-from clusterd.cli.render.nagios import nagios_result
-from clusterd.cli.render.status import StatusLayout, render_status
+from clusterd.cli.render.status import StatusLayout, nagios_result, render_status
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import SetHold

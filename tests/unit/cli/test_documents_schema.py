@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 from jsonschema import Draft202012Validator
 
-from clusterd.cli.document_kinds import wrap_document, wrap_list
 from clusterd.cli.documents_schema import documents_schema
+from clusterd.cli.session import wrap_document, wrap_list
 from clusterd.state.documents import NodeDocument, StatusDocument
 from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend

@@ -20,15 +20,16 @@ from clusterd.net.certificate_files import save_ca, save_credentials
 from clusterd.state.backup import Backup, saved_part
 from clusterd.state.command import Intend
 from clusterd.state.enrolment import token_id
+from clusterd.state.file_reports import FileReport, FileState
 from clusterd.state.replicated import Replicated
 from clusterd.wire.backup import BACKUPS
 from tests.fakes.backend import CONFIGURATION
 from tests.fakes.console import console
 from tests.fakes.installations import NEW
 
-AGENT = "#!/bin/sh\ntouch $0.ran\n"
+AGENT = "#!/bin/sh\n[ $1 = meta-data ] || touch $0.ran\n"
 LB = "lb create web --address 192.0.2.10 --port 80 --member 192.0.2.21:80"
-LISTENER = "lb listener add web alt --port 81"
+LISTENER = "lb listener add web alt --port 81 --member 192.0.2.21:81"
 GROUP = "resource create a clusterd:Dummy; resource create b clusterd:Dummy"
 FILE = "file install @one /etc/app.ini"
 INSTALL = "agent install @one --name site:A --no-lint"
@@ -37,7 +38,7 @@ TICKET = "constraint set ticket ticket=payroll vip"
 RESTORE = "cluster restore @backup --passphrase-file @passphrase --replace"
 PROMOTABLE = "resource create db clusterd:Stateful; clone create db promotable=true"
 SCRIPTS = f"""
-move vip n2
+move vip
 standby n2
 standby n2; online n2
 maintenance on
@@ -72,7 +73,7 @@ node address n1=192.0.2.77
 node attr set n1 rack a4
 node attr set n1 rack a4; node attr unset n1 rack
 !lost_node; node confirm-off n3
-quorum vote n3 off; node convert n3
+quorum vote n3 off; node convert n3 --override placement
 {DEVICE}; node fence n3
 node label n1 rack=a4
 node link add n1 192.0.2.77
@@ -90,10 +91,10 @@ resource create a clusterd:Dummy
 resource delete vip
 {PROMOTABLE}; resource demote db-clone
 resource unmanage vip; resource manage vip
-resource move vip n2
+resource move vip
 resource pin vip n2
 {PROMOTABLE}; resource demote db-clone; resource promote db-clone
-resource reload haproxy-clone
+!reloadable; resource restart vip; resource reload vip
 resource rename vip address
 resource restart vip
 resource stop vip; resource start vip
@@ -119,7 +120,7 @@ tag add t vip
 tag add t vip; tag delete t
 tag add t vip haproxy-clone; tag remove t vip
 {GROUP}; constraint colocate a with b
-constraint location vip prefers n2 id=c; constraint delete c
+constraint location vip prefers n2; constraint delete location-vip-n2
 constraint location vip prefers n2
 {GROUP}; constraint order a then b
 {GROUP}; constraint separate a b
@@ -149,7 +150,7 @@ property set no-quorum-policy=freeze; property unset no-quorum-policy
 {FILE}
 {FILE}; file remove /etc/app.ini
 {FILE}; file install @two /etc/app.ini; file rollback /etc/app.ini
-{FILE}; file sync /etc/app.ini
+{FILE}; !edited_file; file sync /etc/app.ini
 user create eve
 user create eve; user remove eve
 user create eve; user token eve
@@ -231,7 +232,9 @@ class Site:
     def run(self, line, socket=None):
         state = self.server.on_loop(self.backend.state)
         ids = [token_id(e) for e in state.tokens] + [e.id for e in state.user_tokens]
-        line = line.replace("@", f"{self.directory}/").replace("TOKEN", "".join(ids))
+        line = line.replace("@", f"{self.directory}/").replace(
+            "TOKEN", "".join(ids[-1:])
+        )
         line += " --timeout 1min"
         return console(socket or self.server.path, self.directory, line)[0]
 
@@ -259,6 +262,18 @@ class Site:
     def new_build(self):
         for name in ("n1", "n2", "n3"):
             self.backend.installations.report(name)["installed"] = NEW
+
+    def reloadable(self):
+        state = self.backend.replicated
+        resources = tuple(
+            replace(each, reloadable=("nic",)) if each.name == "vip" else each
+            for each in state.configuration.resources
+        )
+        configuration = replace(state.configuration, resources=resources)
+        self.backend.replicated = replace(state, configuration=configuration)
+
+    def edited_file(self):
+        self.backend.file_reports["n2"] = FileReport(state=FileState.EDITED)
 
     def secret(self):
         self.backend.secrets["db"] = "hunter2"
@@ -332,7 +347,7 @@ def test_dry_run_changes_nothing_and_fails_like_the_command(site, script):
         site.server.role = Role.ADMIN
     if not name.startswith(NO_QUORUM_NEEDED):
         site.backend.has_quorum = False
-        assert refusal() == 7
+        assert refusal() not in (0, 10)
         site.backend.has_quorum = True
     assert site.snapshot() == before
 

@@ -11,6 +11,7 @@ from clusterd.cli.main import clusterctl, run
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.cluster import ClusterState
 from clusterd.policy.plan import plan
+from tests.fakes.console import console
 from tests.unit.cli.test_simulate import CIB
 from tests.unit.policy.cluster import cluster, location, primitive
 
@@ -140,3 +141,14 @@ def test_corrupt_saved_input_exits_1(tmp_path: Path) -> None:
 
     assert run(["simulate", "--transition", "1-1", "--saved", str(tmp_path)]) == 1
     assert run(["simulate", "--transitions", "--saved", str(tmp_path)]) == 1
+
+
+def test_explain_finds_the_instances_of_a_removed_clone(server, tmp_path):
+    server.backend.is_working = False
+
+    deleted, explained = console(
+        server.path, tmp_path, "resource delete haproxy", "explain haproxy -o json"
+    )
+
+    assert (deleted.code, explained.code) == (0, 0), (deleted, explained)
+    assert len(json.loads(explained.stdout)["instances"]) == 3

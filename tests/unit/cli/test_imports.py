@@ -40,7 +40,7 @@ def test_modules_have_no_import_cycle() -> None:
     graph = _import_graph()
 
     assert f"{PREFIX}commands.help" in graph[f"{PREFIX}catalog"]
-    assert f"{PREFIX}commands.ban" in graph[f"{PREFIX}commands.resource"]
+    assert f"{PREFIX}commands.move" in graph[f"{PREFIX}commands.resource"]
     TopologicalSorter(graph).prepare()
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.cli.pseudonyms import Pseudonyms
+from clusterd.cli.report_masking import Pseudonyms
 from clusterd.host.masking import mask_secrets
 
 

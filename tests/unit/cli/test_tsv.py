@@ -1,6 +1,6 @@
 """Tab-separated output."""
 
-from clusterd.cli.tsv import format_tsv
+from clusterd.cli.layout import format_tsv
 
 
 def test_header_comes_first_and_lists_are_joined() -> None:

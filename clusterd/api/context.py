@@ -8,7 +8,7 @@ from typing import Any, Protocol, TypeVar, TypeVarTuple
 from clusterd.api.arguments import DRY_RUN, REQUEST_ID
 from clusterd.api.authorization import Caller
 from clusterd.api.backend import Backend
-from clusterd.api.dry_run import is_dry_run, stop_if_dry_run
+from clusterd.api.dry_run import in_dry_run_scope, stop_if_dry_run
 from clusterd.api.errors import (
     no_cluster,
     no_quorum,
@@ -121,7 +121,7 @@ class RequestContext:
         this one. Raises RequestRefusedError.
         """
         self.require_quorum()
-        if is_dry_run():
+        if in_dry_run_scope():
             simulate_commands(self.state(), [command])
         request = idempotency_id(self.request_id, left) if self.request_id else ""
         reply = await self.await_change(self.backend.propose(command, request))
@@ -135,7 +135,7 @@ class RequestContext:
         A dry run ends here, unless the change `has_checks` of its own and calls
         `stop_if_dry_run` after them.
         """
-        if is_dry_run() and not has_checks:
+        if in_dry_run_scope() and not has_checks:
             assert isinstance(change, Coroutine), "a future would be running already"
             change.close()
             stop_if_dry_run()

@@ -48,12 +48,12 @@ def dry_run_scope() -> Iterator[DryRun]:
         _is_dry_run.reset(token)
 
 
-def is_dry_run() -> bool:
+def in_dry_run_scope() -> bool:
     """Return whether the caller runs in a `dry_run_scope`."""
     return _is_dry_run.get()
 
 
 def stop_if_dry_run() -> None:
     """Leave the enclosing `dry_run_scope`, if there is one."""
-    if is_dry_run():
+    if in_dry_run_scope():
         raise _DryRunStopError

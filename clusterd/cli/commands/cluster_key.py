@@ -8,7 +8,7 @@ import click
 from click.core import ParameterSource
 
 from clusterd.api.client import ApiError
-from clusterd.api.dry_run import is_dry_run, stop_if_dry_run
+from clusterd.api.dry_run import in_dry_run_scope, stop_if_dry_run
 from clusterd.api.protocol import SOCKET_PATH, Fault, Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
@@ -123,7 +123,7 @@ def extend(session: Session, data: Path) -> None:
         f"{clock}; if that is correct, pass --yes to confirm",
     )
     try:
-        end = extend_stored_ca(data / "tls", now_wall(), saves=not is_dry_run())
+        end = extend_stored_ca(data / "tls", now_wall(), saves=not in_dry_run_scope())
     except CertificateError as error:
         raise ApiError(Fault(code="E-KEYS", text=error.text, hint=error.hint)) from None
     except OSError as error:

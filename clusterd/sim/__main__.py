@@ -37,19 +37,16 @@ def main(arguments: list[str] | None = None) -> int:
     if options.mutants:
         return _try_mutants(options)
     if options.shrink is not None:
-        return _shrink(options)
+        product = product_of(options.mutant)
+        scenario = scenario_of(options.nodes, product, options.shrink)
+        return _print_trace(shrink(scenario, product))
     if options.story is not None:
-        result = run_seed(options.nodes, "", options.story)
-        _print("\n".join(result.lines))
-        _print(_summary_line(result))
-        return EXIT_VIOLATION if result.violation else 0
+        return _print_trace(run_seed(options.nodes, "", options.story))
     return _try_seeds(options)
 
 
-def _shrink(options: argparse.Namespace) -> int:
-    """Print the minimized trace of a failing seed."""
-    product = product_of(options.mutant)
-    result = shrink(scenario_of(options.nodes, product, options.shrink), product)
+def _print_trace(result: RunResult) -> int:
+    """Print the whole trace of a run and return the exit code."""
     _print("\n".join(result.lines))
     _print(_summary_line(result))
     return EXIT_VIOLATION if result.violation else 0

@@ -203,6 +203,12 @@ class Computer:
         return machine if isinstance(machine, NodeMachine) else None
 
     @property
+    def is_coordinator(self) -> bool:
+        """Whether its daemon's state names it as the coordinator."""
+        machine = self.machine
+        return machine is not None and machine.state.coordinator == self.name
+
+    @property
     def timing(self) -> Timing:
         """The timing of this machine's heartbeats and lease."""
         cluster = self.settings.timing

@@ -146,7 +146,7 @@ def check_daemon_restart(
     node may be evicted.
     """
     changes, evictions = truth.changes, checkers.evictions
-    victim = next(each for each in computers.values() if _leads(each))
+    victim = next(each for each in computers.values() if each.is_coordinator)
     victim.kill_daemon()
     loop.after(RESTART_DOWNTIME, victim.start_daemon)
     loop.run(loop.now + 3 * scenario.timing.loss + 1.0)
@@ -155,8 +155,3 @@ def check_daemon_restart(
         raise InvariantError("needless-loss", f"a node was evicted, {what}")
     if truth.changes != changes:
         raise InvariantError("needless-move", f"{truth.last_change}, {what}")
-
-
-def _leads(computer: Computer) -> bool:
-    machine = computer.machine
-    return machine is not None and machine.state.coordinator == computer.name

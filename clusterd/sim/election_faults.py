@@ -9,7 +9,7 @@ from clusterd.model.names import NodeName
 from clusterd.node.inputs import LeadershipRequested
 from clusterd.sim.computer import Computer
 from clusterd.sim.event_loop import EventLoop
-from clusterd.sim.fault import Fault, Heal
+from clusterd.sim.fault import Fault, Heal, no_healing
 from clusterd.sim.network import Network, between
 from clusterd.sim.rng import SeededRandom
 
@@ -51,7 +51,7 @@ class LeaderFaults:
         self._loss = loss
         self._trip = rng.between(0.03, 0.08) * loss
         self._victim: NodeName | None = None
-        self._heal_victim: Heal = _nothing
+        self._heal_victim: Heal = no_healing
         self._is_over = False
 
     def begin(self) -> Fault:
@@ -64,7 +64,7 @@ class LeaderFaults:
     def _end(self) -> None:
         self._is_over = True
         self._heal_victim()
-        self._heal_victim = _nothing
+        self._heal_victim = no_healing
         self._slow_down(0.0)
 
     def _slow_down(self, trip: float) -> None:
@@ -152,7 +152,3 @@ def restart_often(victim: Computer, rng: SeededRandom, longest: float) -> Heal:
 
     strike()
     return heal
-
-
-def _nothing() -> None:
-    """Do nothing."""

@@ -92,7 +92,7 @@ class Observer(Protocol):
         ...
 
     def ending(self, node: NodeName, name: ResourceName) -> None:
-        """Check a resource that is about to end with the lease. Raises LawBroken."""
+        """Check a resource just before it ends with the lease. Raises InvariantError."""
         ...
 
 

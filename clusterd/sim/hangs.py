@@ -84,7 +84,6 @@ def hang_runner(computer: Computer) -> Fault:
         stop_runner(computer)
     return Fault(
         text=f"runner of {computer.name} hangs",
-        heal=lambda: None,
         lasts=lambda: (
             not is_witness and runner is not None and runner is computer.runner
         ),
@@ -95,7 +94,7 @@ def hang_planner(computer: Computer) -> Fault:
     """Freeze the planner for good; that is noticed once it has a request."""
     planner = computer.planner
     if planner.process.is_frozen:
-        return Fault(text=f"planner of {computer.name} still hangs", heal=lambda: None)
+        return Fault(text=f"planner of {computer.name} still hangs")
     planner.process.freeze()
 
     def is_stopped() -> bool:
@@ -105,7 +104,6 @@ def hang_planner(computer: Computer) -> Fault:
     supervision.owes_answer = lambda: bool(planner.requests)
     return Fault(
         text=f"planner of {computer.name} hangs",
-        heal=lambda: None,
         lasts=lambda: is_stopped() and bool(planner.requests),
     )
 
@@ -114,7 +112,7 @@ def hang_guard(computer: Computer, watchdog: float) -> Fault:
     """Freeze the guard for good; `watchdog` is its timeout, or 0."""
     guard = computer.guard
     if guard is None or not guard.is_responsive:
-        return Fault(text=f"{computer.name} has no guard to hang", heal=lambda: None)
+        return Fault(text=f"{computer.name} has no guard to hang")
     thaw, is_over = freeze_guard(computer), [False]
 
     def is_stopped() -> bool:
@@ -134,4 +132,4 @@ def hang_guard(computer: Computer, watchdog: float) -> Fault:
     limits = guard_limits(computer.timing.lease, watchdog, is_serving=True)
     _Supervision(computer, is_stopped, replace, limits)
     text = f"guard of {computer.name} hangs"
-    return Fault(text=text, heal=lambda: None, lasts=is_stopped)
+    return Fault(text=text, lasts=is_stopped)

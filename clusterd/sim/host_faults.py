@@ -7,7 +7,7 @@ The self-fencing process, the agent runner or the whole machine can be frozen.
 
 from clusterd.model.resource import Release
 from clusterd.sim.computer import Computer
-from clusterd.sim.fault import Fault, Heal
+from clusterd.sim.fault import Fault, Heal, no_healing
 from clusterd.sim.rng import SeededRandom
 
 
@@ -15,7 +15,7 @@ def freeze_guard(computer: Computer) -> Heal:
     """Stop the guard's process. Resources, a teardown and the kernel's timers go on."""
     guard = computer.guard
     if guard is None:
-        return _nothing
+        return no_healing
     end_exemption = computer.exempt_guard()
     guard.process.freeze()
 
@@ -30,7 +30,7 @@ def freeze_runner(computer: Computer) -> Heal:
     """Freeze the runner: no agent starts, and no timeout is enforced."""
     runner = computer.runner
     if runner is None:
-        return _nothing
+        return no_healing
     runner.process.freeze()
     return runner.process.thaw
 
@@ -44,7 +44,7 @@ def freeze_machine(computer: Computer) -> Heal:
     host, guard, runner = computer.host, computer.guard, computer.runner
     daemon, name = computer.daemon, computer.name
     if host is None or guard is None or runner is None:
-        return _nothing
+        return no_healing
     exemptions = [computer.exempt_guard()]
     if not computer.has_filter:
         exemptions.append(computer.exempt(Release.KERNEL))
@@ -66,10 +66,6 @@ def freeze_machine(computer: Computer) -> Heal:
             end_exemption()
 
     return thaw
-
-
-def _nothing() -> None:
-    """Do nothing."""
 
 
 def slow_disk(victim: Computer, rng: SeededRandom) -> Fault:

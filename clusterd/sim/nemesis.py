@@ -101,8 +101,7 @@ class Nemesis:
         for number in sorted(self._open):
             self._heal(number)
         for computer in self._targets.computers.values():
-            if not computer.is_on:
-                computer.boot()
+            computer.boot()
             computer.start_daemon()
 
     def _inject(self) -> None:
@@ -170,17 +169,14 @@ class Nemesis:
         if focus in direct:
             return direct[focus]()
         if focus is Focus.STUCK_DISK:
-            sequences = FaultSequences(
-                targets.loop, targets.network, targets.computers, scenario.timing
-            )
-            return sequences.stuck_disk(*self._holder_and_others(), self._rng)
+            return self._sequences().stuck_disk(*self._holder_and_others(), self._rng)
         computers = list(targets.computers.values())
         app = self._rng.pick(scenario.apps)
         where = computers[0].truth.where(app)
         victim = targets.computers[where[0]] if where else self._victim()
         if focus is Focus.DYING_APP:
             victim.kill_service(app)
-            return Fault(text=f"{app} on {victim.name} dies", heal=_nothing)
+            return Fault(text=f"{app} on {victim.name} dies")
         others = [each.name for each in computers if each is not victim]
         faults = LeaseFaults(scenario, targets.network, victim, others, self._rng)
         return faults.bad_teardown(targets.agents)
@@ -227,7 +223,7 @@ class Nemesis:
                 (6, self._bad_agent),
                 (2, self._clock_step),
                 (4, self._freeze_guard),
-                (4, self._freeze_runner),
+                (4, lambda: stop_runner(self._victim())),
                 (3, self._full_disk),
                 (8, self._series),
                 (6, self._guard_dies),
@@ -243,7 +239,7 @@ class Nemesis:
         computers = list(self._targets.computers.values())
         if self._rng.chance(0.4):
             for each in computers:
-                if _coordinates(each):
+                if each.is_coordinator:
                     return each
         return self._rng.pick(computers)
 
@@ -327,12 +323,13 @@ class Nemesis:
         partitions = PartitionFaults(self._targets.loop, network, lease)
         return kind(partitions, one, others, rng)
 
+    def _sequences(self) -> FaultSequences:
+        targets, timing = self._targets, self._scenario.timing
+        return FaultSequences(targets.loop, targets.network, targets.computers, timing)
+
     def _series(self) -> Fault:
-        targets, rng = self._targets, self._rng
-        sequences = FaultSequences(
-            targets.loop, targets.network, targets.computers, self._scenario.timing
-        )
-        if rng.chance(0.6 if len(targets.computers) == 2 else 0.1):
+        sequences, rng = self._sequences(), self._rng
+        if rng.chance(0.6 if len(self._targets.computers) == 2 else 0.1):
             return sequences.rolling_power_loss(rng)
         kind = rng.pick((sequences.stuck_disk, sequences.stuck_guard))
         return kind(*self._holder_and_others(), rng)
@@ -362,7 +359,7 @@ class Nemesis:
     def _holder_and_others(self) -> tuple[NodeName, list[NodeName]]:
         """Pick an exclusive resource's node; list the others, coordinator first."""
         computers, exclusive = self._targets.computers, self._scenario.exclusive
-        leader = next((n for n, each in computers.items() if _coordinates(each)), None)
+        leader = next((n for n, each in computers.items() if each.is_coordinator), None)
         holders = [
             name
             for name, each in computers.items()
@@ -446,9 +443,6 @@ class Nemesis:
         when = " at its next write" if mid_step else ""
         return Fault(text=f"guard of {victim.name} killed{when}", heal=heal)
 
-    def _freeze_runner(self) -> Fault:
-        return stop_runner(self._victim())
-
     def _freeze_machine(self) -> Fault:
         victim = self._victim()
         return Fault(text=f"{victim.name} is paused", heal=freeze_machine(victim))
@@ -461,7 +455,7 @@ class Nemesis:
     def _power_cut(self) -> Fault:
         victim = self._victim()
         victim.power_off()
-        return Fault(text=f"power cut of {victim.name}", heal=lambda: _boot([victim]))
+        return Fault(text=f"power cut of {victim.name}", heal=victim.boot)
 
     def _blackout(self) -> Fault:
         victims = list(self._targets.computers.values())
@@ -482,18 +476,18 @@ class Nemesis:
 
     def _lose(self) -> Fault:
         text = self._targets.replacement.replace(self._full_victim().name, self._rng)
-        return Fault(text=text, heal=_nothing)
+        return Fault(text=text)
 
     def _leave(self) -> Fault:
         victim = self._full_victim()
         leaves = self._targets.replacement.leave(victim.name)
         text = f"{victim.name} leaves for good" if leaves else "no node leaves"
-        return Fault(text=text, heal=_nothing)
+        return Fault(text=text)
 
     def _runner_dies(self) -> Fault:
         victim = self._victim()
         victim.restart_runner()
-        return Fault(text=f"runner of {victim.name} killed", heal=_nothing)
+        return Fault(text=f"runner of {victim.name} killed")
 
     def _clock_step(self) -> Fault:
         victim = self._victim()
@@ -529,7 +523,7 @@ class Nemesis:
         victim = self._victim()
         name = self._rng.pick(self._scenario.primitives)
         victim.kill_service(name)
-        return Fault(text=f"{name} on {victim.name} dies", heal=_nothing)
+        return Fault(text=f"{name} on {victim.name} dies")
 
     def _bad_agent(self) -> Fault:
         node = self._victim().name
@@ -543,16 +537,6 @@ class Nemesis:
         )
 
 
-def _coordinates(computer: Computer) -> bool:
-    machine = computer.machine
-    return machine is not None and machine.state.coordinator == computer.name
-
-
 def _boot(computers: list[Computer]) -> None:
     for each in computers:
-        if not each.is_on:
-            each.boot()
-
-
-def _nothing() -> None:
-    """Do nothing, for faults that need no healing."""
+        each.boot()

@@ -122,6 +122,10 @@ def _run_seeds(options: argparse.Namespace, mutant: str) -> Iterator[RunResult]:
     product = product_of(mutant)
     if (needs := product.needs) is not None:
         seeds = (e for e in seeds if needs(scenario_of(options.nodes, product, e)))
+    if options.load_balancers:
+        seeds = (
+            e for e in seeds if scenario_of(options.nodes, product, e).has_balancer
+        )
     evaluate = partial(run_seed, options.nodes, mutant)
     if options.jobs == 1:
         yield from map(evaluate, seeds)
@@ -194,6 +198,7 @@ def _parser() -> argparse.ArgumentParser:
         help="number of worker processes",
     )
     add("--nodes", type=int, default=3, metavar="N", help="number of nodes per cluster")
+    add("--load-balancers", action="store_true", help="skip the seeds without one")
     add("--story", type=int, metavar="SEED", help="print the trace of one seed")
     add(
         "--shrink",

@@ -10,6 +10,7 @@ ADDRESS = "ocf:clusterd:VIP"
 """Agent type whose resource is an address the guard holds (class kernel)."""
 SERVICE = "ocf:sim:Service"
 """Agent type whose resource is of any other kind."""
+_FAILING_ACTIONS = ("start", "promote", "monitor", "sync", "gate", "ungate")
 
 
 class Kind(Enum):
@@ -31,7 +32,7 @@ class Behavior(Enum):
     NORMAL = "normal"
     SLOW = "slow"
     FAILING = "failing"
-    """Start, promote and monitor fail; stop works."""
+    """Start, promote, monitor and the calls of a proxy fail; stop works."""
     HANGING = "hanging"
     """The action takes effect but never returns, so it times out."""
     STOP_FAILING = "failing to stop"
@@ -103,7 +104,7 @@ class Agents:
             return Script(effect_at=None, ends_at=None)
         if behavior is Behavior.LYING and action in ("start", "monitor"):
             return Script(effect_at=None, ends_at=took, lies=True)
-        if behavior is Behavior.FAILING and action in ("start", "promote", "monitor"):
+        if behavior is Behavior.FAILING and action in _FAILING_ACTIONS:
             # A failed start may well have brought it up.
             leaves = action == "start" and self._rng.chance(0.3)
             done = effect_at if leaves else None

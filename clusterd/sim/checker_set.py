@@ -138,7 +138,7 @@ class CheckerSet:
         self._maintenance.renewed(node, state)
 
     def ending(self, node: NodeName, name: ResourceName) -> None:
-        """Check a resource just before it ends with the lease. Raises InvariantError."""
+        """Check a resource before the lease's end stops it. Raises InvariantError."""
         self._maintenance.ending(node, name)
 
     def answered(self, node: NodeName, command: Command, reply: Reply) -> None:

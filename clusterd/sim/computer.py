@@ -10,7 +10,7 @@ from typing import TypeAlias, assert_never
 
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.executor.inputs import RunnerAttached, RunnerLost
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.note import Level
 from clusterd.model.resource import Release
 from clusterd.node.effects import (
@@ -42,6 +42,7 @@ from clusterd.node.inputs import (
     PersistFailed,
     PlanFailed,
     Planned,
+    ProxySpecFound,
     RaftReceived,
     RemoteReceived,
     VoterReceived,
@@ -64,9 +65,10 @@ from clusterd.sim.guard import Guard
 from clusterd.sim.guard_link import CONNECT_EVERY, GuardLink
 from clusterd.sim.host import Host
 from clusterd.sim.power_switch import REBOOT_MAX, REBOOT_MIN
+from clusterd.sim.proxy import Proxy
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.runner import Runner
-from clusterd.sim.scenario import STOP_TIMEOUTS
+from clusterd.sim.scenario import HAPROXY, STOP_TIMEOUTS, VIP
 from clusterd.sim.watchdog import Watchdog
 from clusterd.state.replicated import Replicated
 
@@ -172,6 +174,7 @@ class Computer:
         self.host: Host | None = None
         self.guard: Guard | None = None
         self.runner: Runner | None = None
+        self.proxy: Proxy | None = None
         self.planner = Planner()
         self._guard_link: GuardLink | None = None
         self._runner_link: Daemon | None = None
@@ -242,8 +245,9 @@ class Computer:
             end_resource=self._end_with_lease,
             on_failed_stop=self._on_failed_stop,
             log=self.log,
-            on_agent=partial(env.observer.acting, self.name),
+            on_agent=self._on_agent,
         )
+        self.proxy = Proxy(host)
         watchdog = Watchdog(loop, self.clock, env.watchdog, self._reset)
         guard = self.guard = Guard(host, watchdog, env.guard)
         guard.on_death = partial(self._replace_guard, guard)
@@ -261,7 +265,7 @@ class Computer:
             self.guard.power_off()
         if self.host is not None:
             self.host.kernel.kill()
-        self.host = self.guard = None
+        self.host = self.guard = self.proxy = None
         if self.runner is not None:
             self.runner.die()
         self.runner = None
@@ -300,6 +304,8 @@ class Computer:
         daemon = Daemon(machine, env.loop, self.clock, self._perform, self._stepped)
         self.daemon, self.planner = daemon, Planner()
         daemon.start()
+        if self.proxy is not None and self.proxy.file is not None:
+            daemon.feed(ProxySpecFound(balancer=VIP))
         if settings.is_witness:  # A witness has no guard or runner.
             daemon.feed(RunnerAttached(boot=f"{self.name}-{self._boots}.{instance}"))
             return
@@ -487,7 +493,7 @@ class Computer:
             case SendRemote() | SendVoter() | StoreView():
                 self._perform_remote(effect)
             case SyncProxy() | CallGate() | RemoveProxySpec():
-                raise NotImplementedError("the simulator has no load balancers")
+                self._send_to_proxy(effect)
             case _:
                 assert_never(effect)
 
@@ -527,6 +533,11 @@ class Computer:
             case _:
                 assert_never(effect)
 
+    def _send_to_proxy(self, effect: SyncProxy | CallGate | RemoveProxySpec) -> None:
+        proxy, daemon, runner = self.proxy, self.daemon, self.runner
+        if proxy is not None and daemon is not None and runner is not None:
+            proxy.perform(effect, daemon, runner)
+
     def _plan(self, request: RequestPlan) -> None:
         daemon, planner = self.daemon, self.planner
         delay, answer = _run_planner(request, self, self.observer, self._rng)
@@ -564,6 +575,15 @@ class Computer:
             link.connect()
             delay = self._rng.between(*GUARD_STARTUP)
             self.loop.after(delay, lambda: guard.process.do(guard.start))
+
+    def _on_agent(self, request: RunAgent) -> None:
+        self.observer.acting(self.name, request)
+        is_start = (request.action, history_name(request.instance)) == (
+            "start",
+            HAPROXY,
+        )
+        if is_start and self.proxy is not None and self.proxy.serving is None:
+            self.proxy.load()
 
     def _kill_agents(self, name: ResourceName) -> bool:
         return self.runner is not None and self.runner.kill_agents(name)

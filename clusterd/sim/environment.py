@@ -92,7 +92,7 @@ class Observer(Protocol):
         ...
 
     def ending(self, node: NodeName, name: ResourceName) -> None:
-        """Check a resource just before it ends with the lease. Raises InvariantError."""
+        """Check a resource before the lease's end stops it. Raises InvariantError."""
         ...
 
 

@@ -8,7 +8,7 @@ class Freezer:
 
     def __init__(self) -> None:
         self._depth = 0
-        self._is_dead = False
+        self.is_dead = False
         self._deferred: list[Callable[[], None]] = []
 
     @property
@@ -18,7 +18,7 @@ class Freezer:
 
     def do(self, callback: Callable[[], None]) -> None:
         """Run a callback now, or queue it if frozen."""
-        if self._is_dead:
+        if self.is_dead:
             return
         if self._depth:
             self._deferred.append(callback)
@@ -27,7 +27,7 @@ class Freezer:
 
     def kill(self) -> None:
         """Drop the queued callbacks and ignore all future ones."""
-        self._is_dead = True
+        self.is_dead = True
         self._deferred.clear()
 
     def freeze(self) -> None:

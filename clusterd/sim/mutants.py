@@ -5,6 +5,7 @@ from typing import Final
 
 from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.model.configuration import NoQuorumPolicy
+from clusterd.sim import mutants_balancer as balancer
 from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
 from clusterd.sim import mutants_raft as raft
@@ -84,6 +85,11 @@ def _with_remotes(product: Product) -> Product:
     return replace(
         product, theme=Theme.LEASES, needs=_relies_on_lease, needs_remotes=True
     )
+
+
+def _with_balancer(build: NodeFactory) -> Product:
+    """Return a mutant that shows only with a load balancer."""
+    return Product(build=build, needs=lambda e: e.has_balancer, needs_balancer=True)
 
 
 def _in_focus(product: Product, focus: Focus, theme: Theme = Theme.LEASES) -> Product:
@@ -188,6 +194,10 @@ MUTANTS: Final = {
     "waits-for-hung-planner": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_PLANNER),
     "waits-for-hung-runner": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_RUNNER),
     "waits-for-hung-guard": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_GUARD),
+    # Load balancers.
+    "drains-for-ever": _with_balancer(balancer.DrainsForEver),
+    "drains-old-writer": _with_balancer(balancer.DrainsOldWriter),
+    "syncs-only-the-holder": _with_balancer(balancer.SyncsOnlyTheHolder),
     # The status.
     "remembers-its-leader": _in_log(node.RemembersItsLeader),
     "overlooks-deaths": Product(

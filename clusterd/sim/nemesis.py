@@ -27,7 +27,7 @@ from clusterd.sim.node_replacement import NodeReplacement
 from clusterd.sim.partition_faults import PartitionFaults
 from clusterd.sim.promotable_clone import DB
 from clusterd.sim.rng import SeededRandom
-from clusterd.sim.scenario import VIP, Focus, Scenario, Theme
+from clusterd.sim.scenario import HAPROXY_CALLS, VIP, Focus, Scenario, Theme
 from clusterd.sim.stall_faults import StalledMember
 from clusterd.sim.timing_changes import cut_during_change
 from clusterd.sim.trace import Trace
@@ -44,6 +44,7 @@ _COMBINATIONS = (
     (2, Focus.HUNG_GUARD),
 )
 _BAD_BEHAVIORS = [e for e in Behavior if e not in (Behavior.NORMAL, Behavior.STUCK)]
+_BAD_CALLS = [Behavior.SLOW, Behavior.FAILING, Behavior.HANGING]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -232,6 +233,8 @@ class Nemesis:
             ]
         if self._scenario.remotes:
             kinds.append((12, self._strand_remotes))
+        if self._scenario.has_balancer:
+            kinds.append((25, self._bad_proxy))
         return self._rng.weighted(kinds)()
 
     def _victim(self) -> Computer:
@@ -528,7 +531,15 @@ class Nemesis:
     def _bad_agent(self) -> Fault:
         node = self._victim().name
         name = self._rng.pick(self._scenario.primitives)
-        behavior = self._rng.pick(_BAD_BEHAVIORS)
+        return self._misbehave(node, name, self._rng.pick(_BAD_BEHAVIORS))
+
+    def _bad_proxy(self) -> Fault:
+        node = self._full_victim().name
+        return self._misbehave(node, HAPROXY_CALLS, self._rng.pick(_BAD_CALLS))
+
+    def _misbehave(
+        self, node: NodeName, name: ResourceName, behavior: Behavior
+    ) -> Fault:
         agents = self._targets.agents
         agents.set_behavior(node, name, behavior)
         return Fault(

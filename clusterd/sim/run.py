@@ -15,6 +15,7 @@ from clusterd.node.settings import NodeSettings
 from clusterd.safety.supervision import HangDetector
 from clusterd.safety.timing import REMOTE
 from clusterd.sim.agents import Agents
+from clusterd.sim.balancer_checker import HeldStopChecker, proxy_problems
 from clusterd.sim.bootstrap import (
     initial_member_settings,
     initial_state,
@@ -103,6 +104,7 @@ class Product:
     """Whether the mutant can show in a scenario; other seeds are skipped."""
     build_remote: type[RemoteMachine] = RemoteMachine
     needs_remotes: bool = False
+    needs_balancer: bool = False
 
 
 class Run:
@@ -214,6 +216,8 @@ class Run:
         self._workload.begin()
         self._nemesis.begin()
         self._status.begin()
+        if self._scenario.has_balancer:
+            HeldStopChecker(self._scenario, self._loop, self._full_members).check()
         self._vote_changes.begin()
         self._timing_changes.begin()
         self._loop.run(self._scenario.activity)
@@ -324,13 +328,17 @@ class Run:
                     self._scenario, self._machines(), self._truth, walls, self._views()
                 )
             )
+            invariant = "comes-to-rest" if found else "proxies-converge"
+            if not found:
+                state = next(iter(self._machines().values())).state
+                found = list(proxy_problems(self._full_members, self._truth, state))
             took = self._loop.now - began
             self._converged_in = max(self._converged_in, took)
             if not found:
                 self._log(f"converged after {took:.0f} s")
                 return
             if took >= self._scenario.convergence_timeout:
-                raise InvariantError("comes-to-rest", "; ".join(found))
+                raise InvariantError(invariant, "; ".join(found))
             if self._loop.now >= next_cleanup and not self._workload.unfinished():
                 next_cleanup = self._loop.now + CLEANUP_INTERVAL
                 self._workload.end()
@@ -380,6 +388,7 @@ def _describe(scenario: Scenario) -> str:
         f" {scenario.policy.value}, watchdog {scenario.watchdog} s,"
         f" format {scenario.format}"
         f"{', combined faults' if scenario.has_combinations else ''}"
+        f"{', a load balancer' if scenario.has_balancer else ''}"
         + "".join([f", {n} is a {scenario.kinds[n].value}" for n in scenario.apps])
     )
 

@@ -56,6 +56,8 @@ class Runner:
     """Sends an input to the daemon, if it is running."""
     boot: str
     runs: dict[str, Run] = field(default_factory=dict)
+    begun: set[str] = field(default_factory=set)
+    """The IDs of all its runs, including collected ones."""
     watched: dict[ResourceName, InstanceName] = field(default_factory=dict)
     process: Freezer = field(default_factory=Freezer)
     """The runner's own process."""
@@ -95,6 +97,7 @@ class Runner:
                 self.vanish(name)
         run = Run(request=request, begun=self.host.loop.now + FORK)
         self.runs[request.run] = run
+        self.begun.add(request.run)
         if request.action in ("start", "stop"):
             self.unwatch(request.instance)
         self._plan(run)

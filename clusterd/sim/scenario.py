@@ -7,6 +7,15 @@ from enum import Enum
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration, NoQuorumPolicy, Properties
 from clusterd.model.constraint import Colocation, Constraint, Location, Order, OrderKind
+from clusterd.model.load_balancer import (
+    Algorithm,
+    HealthCheck,
+    Listener,
+    LoadBalancer,
+    Pool,
+    PoolMember,
+    VirtualAddress,
+)
 from clusterd.model.names import ConstraintName, NodeName, ResourceName
 from clusterd.model.resource import (
     Clone,
@@ -112,9 +121,16 @@ MIN_NODES_FOR_WITNESS = 3
 """With fewer nodes, a witness would leave a single host."""
 REMOTE_SHARE = 0.2
 """The fraction of seeds with remote members, among those that can have any."""
+BALANCER_SHARE = 0.6
+"""The fraction of seeds with a load balancer, among those that can have one."""
 VIP = ResourceName("vip")
+"""The address, and the name of the load balancer that defines it in some seeds."""
+HAPROXY = ResourceName("vip-haproxy")
+HAPROXY_CALLS = ResourceName("vip-haproxy (sync, gate)")
+"""A pseudo resource, so that these calls can misbehave while the monitor succeeds."""
 PROXY = ResourceName("proxy")
 PROXIES = ResourceName("proxies")
+"""An ordinary clone. A load balancer's pools follow it; its own proxy is HAPROXY."""
 APPS = tuple(ResourceName(f"app{number}") for number in (1, 2, 3))
 
 
@@ -156,6 +172,8 @@ class Scenario:
     """Whether there is a fence device."""
     has_database: bool = False
     """Whether there is a promotable clone."""
+    has_balancer: bool = False
+    """Whether there is a declared load balancer, until an operator deletes it."""
     policy: NoQuorumPolicy = NoQuorumPolicy.STOP
     watchdog: int = 0
     """The watchdog timeout in seconds; 0 for none."""
@@ -215,7 +233,9 @@ class Scenario:
             return ()
         if self.theme is Theme.LEASES:
             return (VIP, *self.apps)
-        return (VIP, PROXY, *self.apps, *((DB,) if self.has_database else ()))
+        database = (DB,) if self.has_database else ()
+        haproxy = (HAPROXY,) if self.has_balancer else ()
+        return (VIP, PROXY, *self.apps, *database, *haproxy)
 
     @property
     def movable(self) -> tuple[ResourceName, ...]:
@@ -294,6 +314,9 @@ def _draw_full_members(seed: int, nodes: int, theme: Theme | None) -> Scenario:
         has_switch=has_switch,
         has_database=theme is Theme.SERVICES
         and SeededRandom(seed, "database").chance(0.4),
+        has_balancer=theme is Theme.SERVICES
+        and log_format >= FORMAT_2
+        and SeededRandom(seed, "balancer").chance(BALANCER_SHARE),
         policy=SeededRandom(seed, "quorum").weighted(
             (
                 (6, NoQuorumPolicy.STOP),
@@ -337,7 +360,7 @@ def configuration(
     pace = scenario.pace
     resources: list[Resource] = [_exclusive(VIP, scenario, rng, log_format)]
     if has_proxies:
-        resources.append(_proxies(rng, pace))
+        resources.append(_clone(PROXIES, PROXY, rng, pace))
     resources.extend(
         _exclusive(name, scenario, rng, log_format) for name in scenario.apps
     )
@@ -383,6 +406,50 @@ def configuration(
         ),
         resources=tuple(resources),
         constraints=tuple(constraints),
+    )
+
+
+def draw_balancer(scenario: Scenario, rng: SeededRandom) -> LoadBalancer:
+    """Return a load balancer with an ordinary pool and a `single` pool."""
+    clone = PoolMember(resource=PROXIES, port=80)
+    app = PoolMember(resource=rng.pick(scenario.apps), port=8080)
+    promoted = PoolMember(resource=DBS, role=Role.PROMOTED, port=80)
+    writer = promoted if scenario.has_database and rng.chance(0.6) else clone
+    check = HealthCheck(interval=2.0 * scenario.pace)
+    return LoadBalancer(
+        name=VIP,
+        addresses=(VirtualAddress(ip="192.0.2.100", resource=VIP),),
+        listeners=(
+            Listener(name="web", port=80, pool="web"),
+            Listener(name="sql", port=3306, pool="sql"),
+        ),
+        pools=(
+            Pool(name="web", members=(clone, app) if rng.chance(0.5) else (clone,)),
+            Pool(
+                name="sql", members=(writer,), algorithm=Algorithm.SINGLE, check=check
+            ),
+        ),
+        drain_timeout=rng.pick((1.0, 3.0, 8.0)) * scenario.pace,
+        move_pause=rng.pick((0.5, 3.0)),
+    )
+
+
+def with_balancer(
+    wanted: Configuration, scenario: Scenario, balancer: LoadBalancer
+) -> Configuration:
+    """Add a load balancer and its generated resources; deleted apps leave its pools."""
+    names, clone = [each.name for each in wanted.resources], balancer.proxy_clone
+    pools = [
+        replace(pool, members=tuple([e for e in pool.members if e.resource in names]))
+        for pool in balancer.pools
+    ]
+    rng = SeededRandom(scenario.seed, "haproxy")  # The same clone in every version.
+    order = Order(name=ConstraintName(f"{clone}-then-{VIP}"), first=clone, then=VIP)
+    return replace(
+        wanted,
+        resources=(*wanted.resources, _clone(clone, HAPROXY, rng, scenario.pace)),
+        constraints=(*wanted.constraints, _colocation(VIP, clone, INFINITY), order),
+        load_balancers=(replace(balancer, pools=tuple(pools)),),
     )
 
 
@@ -476,9 +543,11 @@ def _primitive(
     )
 
 
-def _proxies(rng: SeededRandom, pace: float) -> Clone:
-    child = _primitive(PROXY, SERVICE, Meta(on_doubt=OnDoubt.KEEP), rng, pace)
-    return Clone(name=PROXIES, child=child, interleave=True)
+def _clone(
+    name: ResourceName, primitive: ResourceName, rng: SeededRandom, pace: float
+) -> Clone:
+    child = _primitive(primitive, SERVICE, Meta(on_doubt=OnDoubt.KEEP), rng, pace)
+    return Clone(name=name, child=child, interleave=True)
 
 
 def _exclusive(

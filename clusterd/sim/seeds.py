@@ -24,10 +24,15 @@ def product_of(mutant: str | None) -> Product:
 
 def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
     """Return a seed's scenario; a mutant may fix its theme, size and faults."""
-    # Remote members and combined faults would only slow down the search for a mutant.
-    has_remotes = None if product == Product() else product.needs_remotes
+    # Features that a mutant does not need would only slow down the search for it.
+    is_real = product == Product()
+    has_remotes = None if is_real else product.needs_remotes
     scenario = draw(
         seed, product.nodes or nodes, product.theme, has_remotes=has_remotes
     )
-    has_combinations = scenario.has_combinations and product == Product()
-    return replace(scenario, focus=product.focus, has_combinations=has_combinations)
+    return replace(
+        scenario,
+        focus=product.focus,
+        has_combinations=scenario.has_combinations and is_real,
+        has_balancer=scenario.has_balancer and (is_real or product.needs_balancer),
+    )

@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
+from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Role
 from clusterd.model.status import Hold, HoldKind, Move
@@ -18,9 +19,12 @@ from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import (
     PROXIES,
+    VIP,
     Scenario,
     Theme,
     configuration,
+    draw_balancer,
+    with_balancer,
     with_mark,
     with_new_protection,
     with_role,
@@ -38,6 +42,7 @@ from clusterd.state.command import (
     Forget,
     RemoveMember,
     Restart,
+    SetDrain,
     SetHold,
     StartMove,
 )
@@ -97,6 +102,11 @@ class Workload:
         """Called when a random user action has removed a member."""
         self.being_replaced: Collection[NodeName] = ()
         self.configuration = configuration(scenario, self._rng, scenario.format)
+        self._balancer: LoadBalancer | None = None
+        """Added to `configuration` in each request."""
+        if scenario.has_balancer:
+            rng = SeededRandom(scenario.seed, "first-balancer")
+            self._balancer = draw_balancer(scenario, rng)
 
     @property
     def user_actions(self) -> int:
@@ -291,9 +301,13 @@ class Workload:
                 (2, self._forget),
                 (2, self._remove),
             ]
+        if self._scenario.has_balancer:
+            kinds += [(10, self._change_balancer), (10, self._drain)]
         return self._rng.weighted(kinds)()
 
     def _configure(self, wanted: Configuration) -> Configure:
+        if self._balancer is not None:
+            wanted = with_balancer(wanted, self._scenario, self._balancer)
         return Configure(
             text=f"# {self._count}",
             configuration=wanted,
@@ -324,6 +338,25 @@ class Workload:
             self.configuration, self._scenario, self._rng, self._log_format()
         )
         return self._configure(self.configuration)
+
+    def _change_balancer(self) -> Command:
+        """Change, delete or recreate the load balancer; its address stays."""
+        is_deleted = self._balancer is not None and self._rng.chance(0.2)
+        self._balancer = (
+            None if is_deleted else draw_balancer(self._scenario, self._rng)
+        )
+        return self._configure(self.configuration)
+
+    def _drain(self) -> Command:
+        """Begin or end the drain of a server, or of all servers of a clone."""
+        servers = [f"{node}:80" for node in self._scenario.members]
+        return SetDrain(
+            balancer=VIP,
+            target=self._rng.pick([*servers, str(PROXIES)]),
+            pool=self._rng.pick(("", "web", "sql")),
+            is_drained=self._rng.chance(0.6),
+            wall=self._wall(),
+        )
 
     def _log_format(self) -> int:
         machines = [each.machine for each in self._computers.values()]
@@ -424,6 +457,8 @@ def _describe(command: Command) -> str:
         case SetHold(hold=hold):
             what = [hold.kind.value, hold.resource, hold.node]
             return "SetHold " + " ".join(each for each in what if each)
+        case SetDrain(pool=pool, target=target, is_drained=is_drained):
+            return f"SetDrain {pool}/{target} {is_drained}"
         case StartMove(move=move):
             return f"StartMove {move.resource} {move.source} -> {move.node}"
         case _:

@@ -43,6 +43,9 @@ def _first_conviction(name: str) -> RunResult | None:
         ("forgets-restart-in-probe", {"restart-happens"}),
         ("renumbers-in-probe", {"keeps-its-number"}),
         ("plans-beside-failed-stop", {"refusal-ends"}),
+        ("drains-for-ever", {"held-stop-ends"}),
+        ("drains-old-writer", {"one-writer"}),
+        ("syncs-only-the-holder", {"proxies-converge"}),
         *(
             pytest.param(each, {"comes-to-rest"}, marks=pytest.mark.long)
             for each in (

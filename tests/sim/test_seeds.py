@@ -24,7 +24,8 @@ def _some(seeds: Sequence[object], now: int) -> list[object]:
 
 
 def _play(seed: int, nodes: int = 3) -> RunResult:
-    return run_scenario(draw(seed, nodes, has_remotes=False))
+    scenario = draw(seed, nodes, has_remotes=False)
+    return run_scenario(replace(scenario, has_balancer=False))
 
 
 @pytest.mark.parametrize("seed", [0, *FOUND_BUGS])
@@ -112,6 +113,16 @@ def test_lease_is_shortened_safely_while_its_holder_is_cut_off() -> None:
 
     assert result.violation is None, "\n".join(result.lines[-60:])
     assert result.faults > 3
+
+
+@pytest.mark.sim
+@pytest.mark.parametrize("seed", _some([25, 17, 7, 14], 2))
+def test_seeds_with_a_load_balancer_pass(seed: int) -> None:
+    """Seed 17 has a witness and a promotable clone, and 14 has remote members."""
+    result = run_scenario(draw(seed, 3))
+
+    assert result.violation is None, "\n".join(result.lines[-60:])
+    assert any("the proxy loads" in line and "drain" in line for line in result.lines)
 
 
 @pytest.mark.parametrize("seed", _some([87, 79, 80, 110], 0))

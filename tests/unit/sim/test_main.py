@@ -16,6 +16,13 @@ def test_passing_seeds_print_a_summary(
     assert "seeds/min" in said
 
 
+def test_load_balancers_option_skips_a_seed_without_one(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    assert main(["--seeds", "2", "--jobs", "1", "--load-balancers"]) == 0
+    assert "0 seeds, 0 failed" in capsys.readouterr().out
+
+
 def test_story_option_prints_the_whole_trace(
     capsys: pytest.CaptureFixture[str],
 ) -> None:

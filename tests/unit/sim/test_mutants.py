@@ -15,6 +15,7 @@ from clusterd.node.settings import NodeSettings
 from clusterd.raft.machine import Restored
 from clusterd.safety.timing import FAST
 from clusterd.sim import (
+    mutants_balancer,
     mutants_guard,
     mutants_node,
     mutants_raft,
@@ -26,6 +27,7 @@ from clusterd.sim.codec import SharedCodec
 SUBCLASSES = [
     cls
     for module in (
+        mutants_balancer,
         mutants_guard,
         mutants_node,
         mutants_raft,

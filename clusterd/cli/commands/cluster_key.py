@@ -1,4 +1,4 @@
-"""`clusterctl cluster key`: replace the cluster CA, or extend its validity."""
+"""`clusterctl cluster key`, and `node convert`, which also rotates the cluster CA."""
 
 import time
 from pathlib import Path
@@ -10,10 +10,10 @@ from click.core import ParameterSource
 from clusterd.api.client import ApiError
 from clusterd.api.dry_run import in_dry_run_scope, stop_if_dry_run
 from clusterd.api.protocol import SOCKET_PATH, Fault, Json
-from clusterd.cli.click_types import Group
+from clusterd.cli.click_types import Command, Group
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import session_options
+from clusterd.cli.options import complete_nodes, session_options
 from clusterd.cli.session import Session, now_wall
 
 ROTATE_TIMEOUT = 120.0
@@ -21,6 +21,7 @@ ROTATION_EFFECT = (
     "remote users need new access files (credentials), and offline remote members must"
     " join again"
 )
+_SECONDS_PER_NODE = 40.0
 
 
 class AuthorityDocument(TypedDict):
@@ -38,6 +39,18 @@ class ExtensionDocument(TypedDict):
     """The new end of the cluster CA, as Unix time."""
 
     expires_wall: float
+
+
+class ConversionDocument(AuthorityDocument):
+    """The converted nodes, the CA rotation, and the `secrets` that the nodes knew.
+
+    `skipped` are those of `nodes` that already were remote members.
+    """
+
+    nodes: list[str]
+    skipped: list[str]
+    secrets: list[str]
+    warnings: list[str]
 
 
 @click.group(cls=Group)
@@ -83,7 +96,7 @@ def rotate(session: Session, override: tuple[str, ...]) -> None:
     if session.is_data_output:
         session.print_document(AuthorityDocument, response)
     else:
-        print_rotation(session, response)
+        _print_rotation(session, response)
 
 
 @key.command()
@@ -142,7 +155,7 @@ def _date(wall: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(wall))
 
 
-def print_rotation(session: Session, rotation: AuthorityDocument) -> None:
+def _print_rotation(session: Session, rotation: AuthorityDocument) -> None:
     """Print the new CA, and who needs new credentials."""
     session.write(f"new CA, fingerprint {rotation['fingerprint']}")
     for each in rotation["users"]:
@@ -157,3 +170,54 @@ def print_rotation(session: Session, rotation: AuthorityDocument) -> None:
             f" `clusterctl cluster token --remote --uses {len(left_out)}` here, and"
             " `clusterctl cluster join TOKEN` on each"
         )
+
+
+@click.command(cls=Command)
+@click.argument("names", nargs=-1, required=True, shell_complete=complete_nodes)
+@click.option(
+    "--override", type=click.Choice(["placement", "remotes"]), multiple=True,
+    help="Skip a safety check. placement: convert even if resources must leave the"
+    " node;"
+    " remotes: as for `cluster key rotate`.",
+)  # fmt: skip
+@session_options()
+@direct_change("convert {names} to remote members and rotate the CA")
+def convert(
+    session: Session, names: tuple[str, ...], override: tuple[str, ...]
+) -> None:
+    """Convert non-voting members to remote members, and rotate the cluster CA.
+
+    Each node deletes its Raft log, the CA key and the secrets that its resources do not
+    use. Its clones keep running; an exclusive resource on it may restart. A remote
+    member runs only resources that select it with a location constraint. Run this on a
+    voter.
+
+    Examples:
+      clusterctl quorum vote compute1 off
+      clusterctl node convert compute1 compute2 --yes
+    """
+    session.confirm(
+        f"The CA is rotated, so {ROTATION_EFFECT}. Convert {', '.join(names)}?",
+        f"the CA would be rotated, so {ROTATION_EFFECT}; pass --yes to confirm",
+    )
+    args: dict[str, Json] = {"nodes": list(names), "override": list(override)}
+    timeout = ROTATE_TIMEOUT + _SECONDS_PER_NODE * len(names)
+    done = cast("ConversionDocument", session.change("node-convert", args, timeout))
+    if session.is_data_output:
+        session.print_document(ConversionDocument, done)
+        return
+    for name in done["nodes"]:
+        verb = "was already" if name in done["skipped"] else "is"
+        session.write(f"{name} {verb} a remote member")
+    _print_rotation(session, done)
+    for warning in done["warnings"]:
+        session.inform(warning)
+    # A skipped node may have been converted by an interrupted run, or joined as remote.
+    converted = [each for each in done["nodes"] if each not in done["skipped"]]
+    who = ", ".join(converted) or "a node that was once a full member"
+    session.inform(
+        f"{who} held the whole configuration and all secrets:"
+        " replace the passwords in the configuration"
+    )
+    for name in done["secrets"]:
+        session.inform(f"replace secret {name}: clusterctl secret set {name}")

@@ -1,4 +1,4 @@
-"""`clusterctl node`: inspect, fence, convert, reload and remove nodes; their links."""
+"""`clusterctl node`: inspect, fence, reload and remove nodes; their links."""
 
 import os
 import signal
@@ -14,12 +14,6 @@ from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
-from clusterd.cli.commands.cluster_key import (
-    ROTATE_TIMEOUT,
-    ROTATION_EFFECT,
-    AuthorityDocument,
-    print_rotation,
-)
 from clusterd.cli.commands.standby import online, standby
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.direct_changes import direct_change
@@ -46,7 +40,6 @@ from clusterd.state.documents import NodeDocument, NodeStateName
 
 _ADDRESS_TIMEOUT = 16.0
 """Seconds; the daemon waits half as long for quorum."""
-_SECONDS_PER_NODE = 40.0
 _SIGNAL_TIMEOUT = 60.0
 
 
@@ -62,18 +55,6 @@ class AddressesDocument(TypedDict):
     """The nodes whose addresses were given."""
 
     nodes: list[AddressDocument]
-
-
-class ConversionDocument(AuthorityDocument):
-    """The converted nodes, the CA rotation, and the `secrets` that the nodes knew.
-
-    `skipped` are those of `nodes` that already were remote members.
-    """
-
-    nodes: list[str]
-    skipped: list[str]
-    secrets: list[str]
-    warnings: list[str]
 
 
 class LinkDocument(TypedDict):
@@ -98,6 +79,7 @@ def node() -> None:
     """
 
 
+node.add_lazy_commands("cluster_key", "convert")
 node.add_lazy_commands("node_attr", "attr", "label", "utilization")
 node.add_command(standby)
 node.add_command(online)
@@ -279,57 +261,6 @@ def address(session: Session, addresses: tuple[str, ...]) -> None:
             "run the same command on every node that has moved; each commits its own"
             " address as soon as it has quorum"
         )
-
-
-@node.command()
-@click.argument("names", nargs=-1, required=True, shell_complete=complete_nodes)
-@click.option(
-    "--override", type=click.Choice(["placement", "remotes"]), multiple=True,
-    help="Skip a safety check. placement: convert even if resources must leave the"
-    " node;"
-    " remotes: as for `cluster key rotate`.",
-)  # fmt: skip
-@session_options()
-@direct_change("convert {names} to remote members and rotate the CA")
-def convert(
-    session: Session, names: tuple[str, ...], override: tuple[str, ...]
-) -> None:
-    """Convert non-voting members to remote members, and rotate the cluster CA.
-
-    Each node deletes its Raft log, the CA key and the secrets that its resources do not
-    use. Its clones keep running; an exclusive resource on it may restart. A remote
-    member runs only resources that select it with a location constraint. Run this on a
-    voter.
-
-    Examples:
-      clusterctl quorum vote compute1 off
-      clusterctl node convert compute1 compute2 --yes
-    """
-    session.confirm(
-        f"The CA is rotated, so {ROTATION_EFFECT}. Convert {', '.join(names)}?",
-        f"the CA would be rotated, so {ROTATION_EFFECT}; pass --yes to confirm",
-    )
-    args: dict[str, Json] = {"nodes": list(names), "override": list(override)}
-    timeout = ROTATE_TIMEOUT + _SECONDS_PER_NODE * len(names)
-    done = cast("ConversionDocument", session.change("node-convert", args, timeout))
-    if session.is_data_output:
-        session.print_document(ConversionDocument, done)
-        return
-    for name in done["nodes"]:
-        verb = "was already" if name in done["skipped"] else "is"
-        session.write(f"{name} {verb} a remote member")
-    print_rotation(session, done)
-    for warning in done["warnings"]:
-        session.inform(warning)
-    # A skipped node may have been converted by an interrupted run, or joined as remote.
-    converted = [each for each in done["nodes"] if each not in done["skipped"]]
-    who = ", ".join(converted) or "a node that was once a full member"
-    session.inform(
-        f"{who} held the whole configuration and all secrets:"
-        " replace the passwords in the configuration"
-    )
-    for name in done["secrets"]:
-        session.inform(f"replace secret {name}: clusterctl secret set {name}")
 
 
 @node.command()

@@ -1,26 +1,20 @@
 """Rebase a configuration change onto concurrent changes, or report the conflict."""
 
 from collections.abc import Iterator
-from typing import TypedDict, cast
+from typing import cast
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault, Json
-from clusterd.api.responses import ConfigVersionDocument, DifferenceDocument
+from clusterd.api.responses import (
+    ConfigVersionDocument,
+    DifferenceDocument,
+    TextDocument,
+)
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
 
 CONFLICT = "E-CONFLICT"
 SHOWN_MAX = 20
-
-
-class TextDocument(TypedDict):
-    """The response to `config-show`."""
-
-    version: int
-    text: str
-    author: str
-    message: str
-    wall: float | None
 
 
 def fetch_config(session: Session, version: int | None = None) -> TextDocument:

@@ -3,11 +3,12 @@
 import sys
 import time
 from pathlib import Path
-from typing import NotRequired, TypedDict, Unpack, cast
+from typing import TypedDict, Unpack, cast
 
 import click
 
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import LeaveDocument, MembershipDocument, TimingDocument
 from clusterd.cli.changes import ChangeOptions, run_change, wants_wait
 from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
@@ -29,43 +30,6 @@ _ADDRESS = click.option(
     " links.",
 )  # fmt: skip
 _POLL_INTERVAL = 0.1
-
-
-class MembershipDocument(TypedDict):
-    """The cluster that a node created or joined."""
-
-    cluster: str
-    node: str
-    fingerprint: str
-    members: list[str]
-    remote: NotRequired[bool]
-
-
-class LeaveDocument(TypedDict):
-    """The cluster that a node left. `alone`: no other member was notified."""
-
-    cluster: str
-    node: str
-    index: int
-    alone: bool
-
-
-class TimingDocument(TypedDict):
-    """The timing profile and its values in seconds.
-
-    `address_wait`: from a node's last heartbeat until its addresses may move. During a
-    change, `previous` lists the earlier profiles and `waiting_for` the nodes that have
-    not confirmed the new one.
-    """
-
-    profile: str
-    heartbeat: float
-    loss: float
-    lease: float
-    drift: float
-    address_wait: float
-    previous: list[str]
-    waiting_for: list[str]
 
 
 class ClusterDocument(TypedDict):

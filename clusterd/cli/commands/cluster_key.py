@@ -2,7 +2,7 @@
 
 import time
 from pathlib import Path
-from typing import NotRequired, TypedDict, cast
+from typing import TypedDict, cast
 
 import click
 from click.core import ParameterSource
@@ -10,6 +10,7 @@ from click.core import ParameterSource
 from clusterd.api.client import ApiError
 from clusterd.api.dry_run import in_dry_run_scope, stop_if_dry_run
 from clusterd.api.protocol import SOCKET_PATH, Fault, Json
+from clusterd.api.responses import AuthorityDocument, ConversionDocument
 from clusterd.cli.click_types import Command, Group
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError
@@ -24,33 +25,10 @@ ROTATION_EFFECT = (
 _SECONDS_PER_NODE = 40.0
 
 
-class AuthorityDocument(TypedDict):
-    """The new CA's fingerprint, and the `users` who need new access files.
-
-    `left_out` are the remote members that must join again.
-    """
-
-    fingerprint: str
-    users: list[str]
-    left_out: NotRequired[list[str]]
-
-
 class ExtensionDocument(TypedDict):
     """The new end of the cluster CA, as Unix time."""
 
     expires_wall: float
-
-
-class ConversionDocument(AuthorityDocument):
-    """The converted nodes, the CA rotation, and the `secrets` that the nodes knew.
-
-    `skipped` are those of `nodes` that already were remote members.
-    """
-
-    nodes: list[str]
-    skipped: list[str]
-    secrets: list[str]
-    warnings: list[str]
 
 
 @click.group(cls=Group)

@@ -1,9 +1,14 @@
 """`clusterctl cluster stop`, `start`, `rename`, `hand-over`, `recover`, `destroy`."""
 
-from typing import TypedDict, Unpack, cast
+from typing import Unpack, cast
 
 import click
 
+from clusterd.api.responses import (
+    DestructionDocument,
+    HandOverDocument,
+    RecoveryDocument,
+)
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
 from clusterd.cli.direct_changes import direct_change
@@ -15,30 +20,6 @@ from clusterd.config.emitter import quoted
 
 DESTROY_TIMEOUT = 20.0
 _STOP_ALL: Path = ("cluster", "properties", "stop-all")
-
-
-class HandOverDocument(TypedDict):
-    """The current coordinator and the previous one (`before`)."""
-
-    index: int
-    changed: bool
-    coordinator: str
-    before: str | None
-
-
-class DestructionDocument(TypedDict):
-    """The destroyed cluster, and the members that were unreachable (`missed`)."""
-
-    cluster: str
-    missed: list[str]
-
-
-class RecoveryDocument(TypedDict):
-    """The node that continues alone, and the members it removed."""
-
-    index: int
-    node: str
-    removed: list[str]
 
 
 @click.command(cls=Command)

@@ -6,32 +6,13 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import Json
+from clusterd.api.responses import ListedTokenDocument, TokenDocument
 from clusterd.cli.click_types import Command
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock, format_span
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import Duration, session_options
 from clusterd.cli.session import Session, now_wall
-
-
-class TokenDocument(TypedDict):
-    """A new join token; `id` names it in `--list` and `--revoke`."""
-
-    token: str
-    expires_wall: float
-    id: str
-
-
-class ListedTokenDocument(TypedDict):
-    """A join token that has not expired; its secret is not stored."""
-
-    id: str
-    kind: str
-    uses: int
-    uses_left: int
-    labels: dict[str, str]
-    author: str
-    expires_wall: float
 
 
 class RevokedTokenDocument(TypedDict):

@@ -8,6 +8,7 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
+from clusterd.api.responses import FinalizedDocument, UpgradeAnswer
 from clusterd.cli.changes import ChangeOptions, wants_wait
 from clusterd.cli.click_types import DefaultGroup
 from clusterd.cli.direct_changes import check_change
@@ -46,14 +47,7 @@ from clusterd.state.documents import StatusDocument
 from clusterd.state.name_lists import abbreviate
 
 
-class VersionOfNodeDocument(TypedDict):
-    """The version that a node last reported."""
-
-    name: str
-    version: str
-
-
-class UpgradeDocument(TypedDict):
+class UpgradeDocument(UpgradeAnswer):
     """The state of a rolling upgrade.
 
     `behind`: nodes whose version differs from that of the responding node. `finalized`:
@@ -61,10 +55,6 @@ class UpgradeDocument(TypedDict):
     is too old to report them.
     """
 
-    version: str
-    finalized: bool
-    behind: list[str]
-    nodes: list[VersionOfNodeDocument]
     builds: NotRequired[list[BuildsDocument]]
 
 
@@ -93,13 +83,6 @@ class ApplyOptions(TypedDict):
     batch: int
     pause: float
     override: tuple[str, ...]
-
-
-class FinalizedDocument(TypedDict):
-    """The oldest version now allowed. `changed`: false if it was already finalized."""
-
-    changed: bool
-    version: str
 
 
 @click.group(cls=DefaultGroup)

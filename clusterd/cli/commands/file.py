@@ -5,12 +5,12 @@ import os
 import stat
 import time
 from pathlib import Path
-from typing import TypedDict, Unpack, cast
+from typing import Unpack, cast
 
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.api.responses import FileDocument, FileNodeDocument
+from clusterd.api.responses import FileContentDocument, FileDocument, FileStatusDocument
 from clusterd.cli.changes import ChangeOptions
 from clusterd.cli.click_types import Group
 from clusterd.cli.durations import format_clock
@@ -32,19 +32,6 @@ from clusterd.cli.options import (
 )
 from clusterd.cli.session import Session, now_wall
 from clusterd.state.name_lists import abbreviate
-
-
-class FileStatusDocument(TypedDict):
-    """A managed file, and the condition of its copy on each node."""
-
-    file: FileDocument
-    nodes: list[FileNodeDocument]
-
-
-class FileContentDocument(TypedDict):
-    """The content of a managed file, in Base64."""
-
-    content: str
 
 
 @completer

@@ -1,7 +1,7 @@
 """`clusterctl help`, `version` and `completion`: about clusterctl itself."""
 
 import platform
-from typing import NotRequired, TypedDict, cast
+from typing import TypedDict, cast
 
 import click
 from click.shell_completion import get_completion_class
@@ -10,6 +10,7 @@ from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import PROTOCOL, Exit, Json
+from clusterd.api.responses import DaemonDocument, ProgramDocument
 from clusterd.cli.click_types import Command, command_hint
 from clusterd.cli.errors import EXIT_MEANINGS, api_error
 from clusterd.cli.options import DOCUMENT_FORMATS, session_options
@@ -19,21 +20,6 @@ from clusterd.host.build import LOADED_BUILD
 _SHELLS = ("bash", "fish", "zsh")
 _BASH_PRELUDE = "COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n"
 """Stops bash from splitting names such as `clusterd:VIP` at the colon."""
-
-
-class ProgramDocument(TypedDict):
-    """A program's version and API protocol version. 0.1.0 reports no `build`."""
-
-    version: str
-    protocol: int
-    build: NotRequired[str]
-
-
-class DaemonDocument(ProgramDocument):
-    """A daemon's version. `node` and `cluster` are empty before it joins a cluster."""
-
-    node: str
-    cluster: str
 
 
 class VersionsDocument(TypedDict):

@@ -10,6 +10,7 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import TIMEOUT, Exit, Json
+from clusterd.api.responses import MetricsDocument
 from clusterd.cli.click_types import Command, DefaultGroup
 from clusterd.cli.commands.status import all_names, filter_status
 from clusterd.cli.durations import parse_past
@@ -48,12 +49,6 @@ class EventDocument(TypedDict):
     """One line of `clusterctl events`."""
 
     event: HistoryDocument
-
-
-class MetricsDocument(TypedDict):
-    """Metrics in the Prometheus text format."""
-
-    text: str
 
 
 @click.group(cls=DefaultGroup)

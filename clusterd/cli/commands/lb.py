@@ -5,11 +5,12 @@ configuration file. The two kinds have different API methods.
 """
 
 from functools import partial
-from typing import TypedDict, Unpack, cast
+from typing import Unpack, cast
 
 import click
 
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import ServerStateDocument
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.errors import CommandLineError, api_error
@@ -42,14 +43,6 @@ from clusterd.state.load_balancers.documents import (
 
 STATISTICS_TIMEOUT = 6.0
 """Seconds; long enough for the daemon to report a proxy that does not respond."""
-
-
-class ServerStateDocument(TypedDict):
-    """A server's new state, and the `nodes` on which it was set."""
-
-    server: str
-    state: str
-    nodes: list[str]
 
 
 class DrainOptions(ChangeOptions):

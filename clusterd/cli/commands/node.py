@@ -12,6 +12,7 @@ from clusterd.analysis.status_text import leaf_resources
 from clusterd.api.client import ApiError
 from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import AddressesDocument
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.standby import online, standby
@@ -41,20 +42,6 @@ from clusterd.state.documents import NodeDocument, NodeStateName
 _ADDRESS_TIMEOUT = 16.0
 """Seconds; the daemon waits half as long for quorum."""
 _SIGNAL_TIMEOUT = 60.0
-
-
-class AddressDocument(TypedDict):
-    """A node's new address; until it is `committed`, only this node knows of it."""
-
-    name: str
-    address: str
-    committed: bool
-
-
-class AddressesDocument(TypedDict):
-    """The nodes whose addresses were given."""
-
-    nodes: list[AddressDocument]
 
 
 class LinkDocument(TypedDict):

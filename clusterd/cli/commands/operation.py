@@ -1,10 +1,11 @@
 """`clusterctl operation`: list, show and cancel running resource agent operations."""
 
-from typing import TypedDict, cast
+from typing import cast
 
 import click
 
 from clusterd.api.protocol import Exit
+from clusterd.api.responses import CancelDocument
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.status import all_names, filter_status
 from clusterd.cli.direct_changes import direct_change
@@ -27,12 +28,6 @@ class OperationDetailDocument(OperationDocument):
 
     decided: list[str]
     usage: list[UsageDocument]
-
-
-class CancelDocument(TypedDict):
-    """The operations that were cancelled."""
-
-    cancelled: list[str]
 
 
 @click.group(cls=Group)

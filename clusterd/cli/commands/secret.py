@@ -1,11 +1,12 @@
 """`clusterctl secret`: store passwords for resources outside the configuration."""
 
 import sys
-from typing import NotRequired, TypedDict, cast
+from typing import cast
 
 import click
 
 from clusterd.api.protocol import Exit
+from clusterd.api.responses import SecretDocument
 from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError
@@ -15,15 +16,6 @@ from clusterd.cli.session import Session
 _REMOTES_HINT = (
     "Remote members whose resources use it receive it once they are connected."
 )
-
-
-class SecretDocument(TypedDict):
-    """A secret's name, and the members that were unreachable (`missed`)."""
-
-    name: str
-    missed: list[str]
-    warnings: NotRequired[list[str]]
-    has_remotes: NotRequired[bool]
 
 
 @click.group(cls=Group)

@@ -1,47 +1,23 @@
 """`clusterctl user`: manage users for remote access."""
 
 import time
-from typing import TypedDict, cast
+from typing import cast
 
 import click
 
 from clusterd.api.protocol import Json
+from clusterd.api.responses import (
+    AccessDocument,
+    CallerDocument,
+    RemovalDocument,
+    UserDocument,
+)
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.user_token import ROLES, token
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock
 from clusterd.cli.options import FORMATS, Duration, session_options
 from clusterd.cli.session import Session, now_wall
-
-
-class UserDocument(TypedDict):
-    """A user with remote access."""
-
-    name: str
-    role: str
-    expires_wall: float
-    author: str
-    since_wall: float
-
-
-class AccessDocument(UserDocument):
-    """A user and the content of their `access` file."""
-
-    access: str
-
-
-class RemovalDocument(TypedDict):
-    """The log index at which the user was removed."""
-
-    index: int
-
-
-class CallerDocument(TypedDict):
-    """The caller's name and role, and the `origin` of the request."""
-
-    name: str
-    role: str
-    origin: str
 
 
 @click.group(cls=Group)

@@ -7,6 +7,7 @@ from urllib.parse import urlsplit
 import click
 
 from clusterd.api.protocol import WEB_PORT, Json
+from clusterd.api.responses import NewUserTokenDocument, UserTokenDocument
 from clusterd.cli.click_types import Command
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock
@@ -15,25 +16,6 @@ from clusterd.cli.options import Duration, session_options
 from clusterd.cli.session import Session, now_wall
 
 ROLES = ("read", "operate", "admin")
-
-
-class UserTokenDocument(TypedDict):
-    """A user token, without its secret. `type` is `api`, `login` or `session`."""
-
-    id: str
-    user: str
-    role: str
-    type: str
-    only: str | None
-    author: str
-    since_wall: float
-    expires_wall: float
-
-
-class NewUserTokenDocument(UserTokenDocument):
-    """A new user token; `token` is shown only once."""
-
-    token: str
 
 
 class RevokedUserTokenDocument(TypedDict):

@@ -13,14 +13,6 @@ DRY_RUN_PREFIX = "dry-run/"
 """Part of the method name, because an older daemon would ignore a new argument."""
 PROBE_METHOD = "version"
 """Every caller may dry-run it, to learn whether the daemon knows the prefix."""
-DRY_RUN_METHODS = (
-    *("cluster-init", "cluster-join", "cluster-leave", "cluster-recover"),
-    *("cluster-destroy", "cluster-token", "cluster-token-revoke", "rotate-keys"),
-    *("hand-over", "upgrade-finalize", "node-address", "node-convert", "node-reload"),
-    *("operation-cancel", "secret-set", "user-create", "user-remove", "user-token"),
-    *("user-token-revoke", "login-code", PROBE_METHOD),
-)
-"""The methods in which `stop_if_dry_run` precedes every side effect."""
 
 _is_dry_run = ContextVar("is_dry_run", default=False)
 

@@ -13,7 +13,7 @@ from typing import (
     is_typeddict,
 )
 
-from clusterd.api.dry_run import DRY_RUN_METHODS, DRY_RUN_PREFIX
+from clusterd.api.dry_run import DRY_RUN_PREFIX
 from clusterd.api.handlers import GROUPS
 from clusterd.api.protocol import (
     REQUEST_BYTES,
@@ -83,9 +83,8 @@ timestamps, and durations are in seconds.
 
 ## Dry runs
 
-Send `dry_run` only to a method that lists it; others ignore it. These methods have a
-dry run under the name `{DRY_RUN_PREFIX}METHOD`, which daemons before 0.3.0 refuse:
-{", ".join(f"`{each}`" for each in DRY_RUN_METHODS)}.
+Send `dry_run` only to a method that lists it; others ignore it. The marked methods have
+a dry run under the name `{DRY_RUN_PREFIX}METHOD`, which daemons before 0.3.0 refuse.
 
 It takes the same arguments, needs the same role and fails with the same errors, but
 ends before the first change. It does not contact other nodes to ask whether they would
@@ -135,6 +134,7 @@ def _section(method: Method) -> str:
     facts = {
         "Arguments": ", ".join(arguments) or "none",
         "Result": _result(method.result),
+        "Dry run": method.has_dry_run and f"`{DRY_RUN_PREFIX}{method.name}`",
         "Web process": _WEB.get(method.web),
         "Witness": method.witness_may_not and "refused",
         "Remote member": _REMOTE.get(method.remote),

@@ -74,6 +74,8 @@ class Method:
     """Audit it although role `read` may call it."""
     is_isolated: bool = False
     """The whole handler runs in a request worker; see `RequestContext.isolated`."""
+    has_dry_run: bool = False
+    """It runs as `dry-run/NAME` too: `stop_if_dry_run` precedes every side effect."""
     endless_flag: str = ""
     """The boolean argument, if any, that exempts a request from its timeout."""
 

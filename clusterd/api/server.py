@@ -21,7 +21,7 @@ from typing import Any, NoReturn, TypeVar
 from clusterd.api.authorization import Caller, audit_note, require_role
 from clusterd.api.backend import Backend
 from clusterd.api.context import RequestContext
-from clusterd.api.dry_run import DRY_RUN_METHODS, DRY_RUN_PREFIX, dry_run_scope
+from clusterd.api.dry_run import DRY_RUN_PREFIX, dry_run_scope
 from clusterd.api.errors import (
     RequestRefusedError,
     forbidden,
@@ -183,7 +183,8 @@ class ApiServer(ABC):
         try:
             request = self._admit(caller, request)
             verb = request.verb.removeprefix(DRY_RUN_PREFIX)
-            if verb == request.verb or verb not in DRY_RUN_METHODS:
+            method = METHODS.get(verb)
+            if verb == request.verb or method is None or not method.has_dry_run:
                 return await self._dispatch(caller, request, reader, writer)
             real, result = replace(request, verb=verb), None
             with dry_run_scope() as outcome:

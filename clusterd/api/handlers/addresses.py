@@ -25,7 +25,7 @@ methods = MethodGroup("Addresses")
 _POLL_INTERVAL = 0.05
 
 
-@methods.add("node-address", Role.ADMIN, remote=Remote.SERVED)
+@methods.add("node-address", Role.ADMIN, remote=Remote.SERVED, has_dry_run=True)
 async def change_addresses(
     context: RequestContext, *, addresses: Texts
 ) -> AddressesDocument:

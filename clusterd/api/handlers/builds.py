@@ -35,7 +35,7 @@ async def list_builds(
     return {"nodes": await context.await_read(asking, failed)}
 
 
-@methods.add("node-reload", Role.ADMIN, remote=Remote.OWN_NODE)
+@methods.add("node-reload", Role.ADMIN, remote=Remote.OWN_NODE, has_dry_run=True)
 async def reload_processes(
     context: RequestContext, *, processes: Texts, nodes: Nodes = ()
 ) -> dict[Literal["refused"], dict[str, str]]:

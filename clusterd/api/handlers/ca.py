@@ -26,7 +26,9 @@ from clusterd.state.replicated import Replicated
 methods = MethodGroup("Cluster CA")
 
 
-@methods.add("rotate-keys", Role.ADMIN, witness_may_not="rotate the CA")
+@methods.add(
+    "rotate-keys", Role.ADMIN, witness_may_not="rotate the CA", has_dry_run=True
+)
 async def rotate_ca(
     context: RequestContext, *, override: Texts = ()
 ) -> AuthorityDocument:
@@ -52,7 +54,9 @@ async def rotate_ca(
     }
 
 
-@methods.add("node-convert", Role.ADMIN, witness_may_not="convert a member")
+@methods.add(
+    "node-convert", Role.ADMIN, witness_may_not="convert a member", has_dry_run=True
+)
 async def convert(
     context: RequestContext, *, nodes: Nodes, override: Texts = ()
 ) -> ConversionDocument:

@@ -55,7 +55,7 @@ _BEHIND_LISTED = 10
 _POLL_INTERVAL = 0.05
 
 
-@methods.add("cluster-init", Role.ADMIN)
+@methods.add("cluster-init", Role.ADMIN, has_dry_run=True)
 async def bootstrap(
     context: RequestContext,
     *,
@@ -77,7 +77,7 @@ async def bootstrap(
     return _membership_response(await context.await_change(creating, has_checks=True))
 
 
-@methods.add("cluster-join", Role.ADMIN, remote=Remote.SERVED)
+@methods.add("cluster-join", Role.ADMIN, remote=Remote.SERVED, has_dry_run=True)
 async def join(
     context: RequestContext,
     *,
@@ -105,7 +105,7 @@ async def join(
     return _membership_response(await context.await_change(joining, has_checks=True))
 
 
-@methods.add("cluster-leave", Role.ADMIN, remote=Remote.SERVED)
+@methods.add("cluster-leave", Role.ADMIN, remote=Remote.SERVED, has_dry_run=True)
 async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocument:
     """Remove this node from the cluster and delete its cluster data.
 
@@ -143,7 +143,7 @@ async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocume
     }
 
 
-@methods.add("cluster-recover", Role.ADMIN)
+@methods.add("cluster-recover", Role.ADMIN, has_dry_run=True)
 async def recover(context: RequestContext) -> RecoveryDocument:
     """Remove all other members after a permanent loss of quorum.
 
@@ -173,7 +173,7 @@ async def recover(context: RequestContext) -> RecoveryDocument:
     return {"index": reply.index, "node": live.node, "removed": [*map(str, others)]}
 
 
-@methods.add("cluster-destroy", Role.ADMIN)
+@methods.add("cluster-destroy", Role.ADMIN, has_dry_run=True)
 async def destroy(context: RequestContext) -> DestructionDocument:
     """Destroy the cluster; requires quorum and that all resources are stopped.
 
@@ -193,7 +193,9 @@ async def destroy(context: RequestContext) -> DestructionDocument:
     return {"cluster": state.cluster, "missed": [str(each) for each in missed]}
 
 
-@methods.add("secret-set", Role.ADMIN, witness_may_not="set or delete a secret")
+@methods.add(
+    "secret-set", Role.ADMIN, witness_may_not="set or delete a secret", has_dry_run=True
+)
 async def set_secret(
     context: RequestContext, *, name: Name, value: str | None = None
 ) -> SecretDocument:
@@ -263,7 +265,7 @@ def _format_time(wall: float) -> str:
     return f"{datetime.fromtimestamp(wall, UTC):%Y-%m-%d %H:%M} UTC"
 
 
-@methods.add("hand-over", Role.OPERATE)
+@methods.add("hand-over", Role.OPERATE, has_dry_run=True)
 async def hand_over(
     context: RequestContext, *, node: NodeName | None = None
 ) -> HandOverDocument:
@@ -329,7 +331,7 @@ async def get_upgrade_status(context: RequestContext) -> UpgradeAnswer:
     }
 
 
-@methods.add("upgrade-finalize", Role.ADMIN)
+@methods.add("upgrade-finalize", Role.ADMIN, has_dry_run=True)
 async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
     """Switch the log to the current format; older versions can no longer read it.
 
@@ -350,6 +352,11 @@ async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
         raise request_error("E-VERSIONS", text, hint, Exit.NOT_SAFE)
     if context.state().format >= FORMAT:
         return {"changed": False, "version": own}
+    member = context.state().member(context.backend.live().node)
+    if member is not None and member.is_witness and context.state().versions:
+        # Once the upgrade is finalized, it could not reload the agent metadata.
+        text = f"{member.name} is a witness and may not finalize an upgrade"
+        raise not_safe(text, "run the command on another node")
     author, wall = context.request.author, context.backend.now_wall()
     await context.commit(
         Finalize(

@@ -512,7 +512,7 @@ def _active_nodes(resource: ResourceName, state: Replicated) -> list[NodeName]:
     ]
 
 
-@methods.add("operation-cancel", Role.OPERATE)
+@methods.add("operation-cancel", Role.OPERATE, has_dry_run=True)
 async def cancel_operations(
     context: RequestContext, *, resource: ResourceName, node: NodeName | None = None
 ) -> CancelDocument:

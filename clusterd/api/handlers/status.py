@@ -118,7 +118,7 @@ async def list_names(
     }
 
 
-@methods.add("version", Role.READ, remote=Remote.SERVED)
+@methods.add("version", Role.READ, remote=Remote.SERVED, has_dry_run=True)
 async def get_version(context: RequestContext) -> DaemonDocument:
     """Return the daemon and protocol versions; works without a cluster."""
     state, live = context.backend.state(), context.backend.live()

@@ -26,7 +26,9 @@ LABELS_MAX = 16
 LABEL_VALUE_MAX = 255
 
 
-@methods.add("cluster-token", Role.ADMIN, witness_may_not="create a join token")
+@methods.add(
+    "cluster-token", Role.ADMIN, witness_may_not="create a join token", has_dry_run=True
+)
 async def create_token(
     context: RequestContext,
     *,
@@ -111,7 +113,7 @@ async def list_tokens(
     }
 
 
-@methods.add("cluster-token-revoke", Role.ADMIN)
+@methods.add("cluster-token-revoke", Role.ADMIN, has_dry_run=True)
 def revoke_token(state: Replicated, by: Author, *, id_: str) -> Change:
     """Revoke a join token; the nodes that have joined with it remain members."""
     token = next((each for each in state.tokens if token_id(each) == id_), None)

@@ -32,7 +32,7 @@ SECRET_PREFIX = "cdt_"  # noqa: S105  # Lets scanners and `report` recognize a t
 _ISSUE = "create a user token"
 
 
-@methods.add("user-token", Role.ADMIN, witness_may_not=_ISSUE)
+@methods.add("user-token", Role.ADMIN, witness_may_not=_ISSUE, has_dry_run=True)
 async def create_token(
     context: RequestContext,
     *,
@@ -71,7 +71,7 @@ async def list_tokens(
     }
 
 
-@methods.add("user-token-revoke", Role.ADMIN)
+@methods.add("user-token-revoke", Role.ADMIN, has_dry_run=True)
 def revoke_token(state: Replicated, by: Author, *, id_: str) -> Change:
     """Revoke a token, login link or session on every node."""
     token = next((each for each in state.user_tokens if each.id == id_), None)
@@ -83,7 +83,9 @@ def revoke_token(state: Replicated, by: Author, *, id_: str) -> Change:
     return Change(commands=(command,), summary=(summary,))
 
 
-@methods.add("login-code", Role.READ, witness_may_not=_ISSUE, is_audited=True)
+@methods.add(
+    "login-code", Role.READ, witness_may_not=_ISSUE, is_audited=True, has_dry_run=True
+)
 async def create_login_code(
     context: RequestContext, *, role: Role | None = None, valid_for: float | None = None
 ) -> NewUserTokenDocument:

@@ -28,7 +28,9 @@ class _Identity(CallerDocument):
     expires_wall: NotRequired[float]
 
 
-@methods.add("user-create", Role.ADMIN, witness_may_not="create a user")
+@methods.add(
+    "user-create", Role.ADMIN, witness_may_not="create a user", has_dry_run=True
+)
 async def create_user(
     context: RequestContext,
     *,
@@ -66,7 +68,7 @@ async def create_user(
     return {**_user_document(user), "access": format_access_file(access)}
 
 
-@methods.add("user-remove", Role.ADMIN)
+@methods.add("user-remove", Role.ADMIN, has_dry_run=True)
 async def remove_user(context: RequestContext, *, name: str) -> RemovalDocument:
     """Remove a user, which revokes their certificate and tokens immediately."""
     wall = context.backend.now_wall()

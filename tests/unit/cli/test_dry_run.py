@@ -7,8 +7,6 @@ from datetime import timedelta
 import pytest
 
 from clusterd.api.client import ApiError, LocalClient
-from clusterd.api.dry_run import DRY_RUN_METHODS
-from clusterd.api.handlers import METHODS
 from clusterd.cli.backup_file import encrypt_backup
 from clusterd.cli.click_types import walk_commands
 from clusterd.cli.main import clusterctl
@@ -404,4 +402,3 @@ def test_method_that_does_not_stop_has_no_dry_run(server):
         LocalClient(server.path).request("dry-run/standby", {"nodes": ["n2"]})
 
     assert server.backend.replicated == before
-    assert set(DRY_RUN_METHODS) <= METHODS.keys()

@@ -11,7 +11,7 @@ import pytest
 
 from clusterd.cli.layout import plain_text
 from clusterd.cli.render.history import render_incidents
-from clusterd.cli.render.nagios import nagios_result
+from clusterd.cli.render.status import nagios_result
 from clusterd.cli.waiting import WaitResult, has_rollout
 from clusterd.config.loader import load
 from clusterd.coordinator.progress import decisions_of

@@ -280,6 +280,8 @@ class _RunnableFilter:
         for pending_operation in hidden:
             if not self.pending.can_ignore(action, pending_operation.change):
                 found[pending_operation] = None
+        for place in self.exclusions.awaited(action):
+            found |= dict.fromkeys(self.pending.by_place.get(place, ()))
         return list(found)
 
 

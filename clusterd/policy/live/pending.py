@@ -9,8 +9,7 @@ running and would start its dependents.
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from clusterd.model.activity import may_be_promoted
-from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.names import ResourceName, history_name
 from clusterd.model.status import Operation
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.world.action import Action, Edge
@@ -94,10 +93,9 @@ class PendingOperations:
         """Tell whether `action` need not wait for a clone instance on another node.
 
         It need not if an instance on its own node is already running, and promoted if
-        that is required. There are two exceptions. A promotion waits for a demotion,
-        and for the stop of an instance that may still be promoted. Instances of a
-        clone with notifications change in turn, because a starting instance would miss
-        a notification.
+        that is required. There are two exceptions. A promotion waits for a demotion.
+        Instances of a clone with notifications change in turn, because a starting
+        instance would miss a notification.
         """
         if change.leaf is None or not change.leaf.in_clone:
             return False
@@ -110,22 +108,12 @@ class PendingOperations:
                 return True  # A monitor concerns only its own instance.
             if clone.notify:
                 return False
-        if action.task == "promote" and self._stops_promoted(change):
-            return False
         return change.task != "demote" and any(
             action.node in leaf.active
             and (change.task != "promote" or leaf.role is Role.PROMOTED)
             and (base_name(leaf), action.node.name) not in self.by_place
             for leaf in clone.leaves()
         )
-
-    def _stops_promoted(self, change: Change) -> bool:
-        """Tell whether this is the stop after a demotion that failed or is unknown."""
-        if change.task != "stop" or change.leaf is None or change.node is None:
-            return False
-        status = self.context.state.status
-        node = NodeName(change.node.name)
-        return may_be_promoted(status.of(node, base_name(change.leaf)))
 
 
 def _find_pending(context: DecisionContext) -> Iterator[PendingOperation]:

@@ -2,11 +2,14 @@
 
 from dataclasses import replace
 
+import pytest
+
 from clusterd.model.constraint import Colocation, Order
 from clusterd.model.resource import Clone, Role
 from clusterd.model.result import ExitCode
+from clusterd.model.score import INFINITY
 from clusterd.model.transition import ActionKind
-from tests.unit.policy.cluster import Cluster, order, primitive, together
+from tests.unit.policy.cluster import Cluster, location, order, primitive, together
 from tests.unit.policy.live.test_promotion import (
     DB,
     N1,
@@ -118,3 +121,20 @@ def test_promotion_waits_for_the_pending_stop_after_a_failed_demotion() -> None:
     begin(dbs, ActionKind.STOP)
 
     assert chosen(dbs.plan(), ActionKind.PROMOTE) == []
+
+
+@pytest.mark.parametrize("notify", [False, True])
+def test_promotion_waits_for_a_pending_probe_on_another_node(notify) -> None:
+    dbs = a_database(notify=notify)
+    dbs.configuration = replace(
+        dbs.configuration, constraints=(location("dbs", "n1", -INFINITY),)
+    )
+    known = {k: v for k, v in dbs.settle().status.history.items() if v.node != N1}
+    dbs.status = replace(dbs.status, history=known)
+    begin(dbs, ActionKind.PROBE)
+    rate(dbs, n2=10)
+
+    transition = dbs.plan()
+
+    assert chosen(transition, ActionKind.PROMOTE) == []
+    assert chosen(transition, ActionKind.NOTIFY) == []

@@ -3,8 +3,8 @@
 usage: scripts/test [--lab | --all] [--long [--restart]] [PYTEST ARGUMENTS]
 
   (default)  the fast tier on all cores, then the smoke tier
-  --lab      the remaining process, agent and lab tests, serially
-  --all      all three tiers; the fast one runs meanwhile, on idle CPU time only
+  --lab      the process tier and the lab tier, side by side if run as root
+  --all      all tiers; the fast one runs meanwhile, on idle CPU time only
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
 
@@ -46,8 +46,16 @@ TESTS_FAILED = 1
 """Exit status of pytest. A higher one means that the run itself broke off."""
 NO_TESTS = 5
 """Exit status of pytest if it ran nothing, as when an earlier run did everything."""
+REAL_TIERS = ("process", "lab")
 RESULTS = Path(".test-results")
 OWN_OPTIONS = ("--lab", "--all", "--restart")
+OWN_PID_NAMESPACE = (
+    *("unshare", "--pid", "--fork", "--mount-proc", "--kill-child"),
+    # As process 1, the shell reaps orphans. It outlives Ctrl-C, as this script does.
+    *("sh", "-c", 'trap : INT; "$@"; exit $?', "init"),
+)
+"""Command prefix. clusterd finds a resource's processes by its name, which tests in
+different tiers share, so tiers that overlap must not see each other's processes."""
 
 Results = dict[str, tuple[str, str]]
 """The outcome of each test, and the reason if it was skipped."""
@@ -89,6 +97,7 @@ class Stage:
         journals: Path | None,
         *,
         is_background: bool = False,
+        prefix: Sequence[str] = (),
     ) -> None:
         self._name = name
         self._is_background = is_background
@@ -97,7 +106,7 @@ class Stage:
         earlier = read_journal(self._journal).values()
         self._resumed = sum(outcome != "skipped" for outcome, _ in earlier)
         self._output = Path(self._directory.name) / "output"
-        command = [sys.executable, "-m", "pytest", "-rfE"]
+        command = [*prefix, sys.executable, "-m", "pytest", "-rfE"]
         command += [f"--journal={self._journal}", *_pytest_options(name, arguments)]
         self._began = time.monotonic()
         if not is_background:
@@ -111,7 +120,8 @@ class Stage:
                 stdout=output,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,
-                preexec_fn=_use_idle_priority,  # noqa: PLW1509  # No threads here.
+                # There are no threads here.
+                preexec_fn=_use_idle_priority if name == "fast" else None,  # noqa: PLW1509
             )
 
     def interrupt(self) -> None:
@@ -150,27 +160,44 @@ def main(arguments: Sequence[str]) -> int:
     stops_early = bool({"-x", "--exitfirst"} & set(arguments))
     stages = _stages(arguments)
     journals = _journal_directory(arguments, stages)
-    # Tests with real processes mostly wait, which leaves enough time for the fast tier.
-    overlaps = "fast" in stages and "lab" in stages and not stops_early
-    background = (
-        Stage("fast", forwarded, journals, is_background=True) if overlaps else None
-    )
+    background: dict[str, Stage] = {}
+
+    def interrupt(*_: object) -> None:
+        for each in background.values():
+            each.interrupt()
+
     # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
-    signal.signal(
-        signal.SIGINT, lambda *_: background.interrupt() if background else None
-    )
+    signal.signal(signal.SIGINT, interrupt)
+    # Tests with real processes mostly wait, which leaves time for the other tiers.
+    overlaps = "lab" in stages and not stops_early
+    # Long tests include scale tests and OpenStack, which need both cores.
+    side_by_side = overlaps and "--long" not in arguments and _has_pid_namespaces()
     results = []
-    for stage in stages[1:] if overlaps else stages:
-        result = Stage(stage, forwarded, journals).wait()
+    for stage in stages:
+        prefix = OWN_PID_NAMESPACE if side_by_side and stage in REAL_TIERS else ()
+        if (stage == "fast" and overlaps) or (stage == "process" and side_by_side):
+            background[stage] = Stage(
+                stage, forwarded, journals, is_background=True, prefix=prefix
+            )
+            continue
+        result = Stage(stage, forwarded, journals, prefix=prefix).wait()
         results.append(result)
         if result.status not in (0, TESTS_FAILED) or (result.status and stops_early):
             break
-    if background is not None:
-        results.insert(0, background.wait())
+    results += [each.wait() for each in background.values()]
+    results.sort(key=lambda each: stages.index(each.name))
     _summarize(stages, results)
     if journals is not None:
         _print(f"recorded in {journals}; run again to continue, or add --restart")
     return next((each.status for each in results if each.status), 0)
+
+
+def _has_pid_namespaces() -> bool:
+    try:
+        command = [*OWN_PID_NAMESPACE, "true"]
+        return subprocess.call(command, stderr=subprocess.DEVNULL) == 0  # noqa: S603
+    except OSError:
+        return False
 
 
 def _journal_directory(arguments: Sequence[str], stages: Sequence[str]) -> Path | None:
@@ -209,9 +236,9 @@ def _stages(arguments: Sequence[str]) -> list[str]:
     ):
         return [SELECTION]
     if "--lab" in arguments:
-        return ["lab"]
+        return [*REAL_TIERS]
     if "--all" in arguments or "--long" in arguments:
-        return ["fast", "smoke", "lab"]
+        return ["fast", "smoke", *REAL_TIERS]
     return ["fast", "smoke"]
 
 
@@ -254,7 +281,7 @@ def _summarize(stages: Sequence[str], results: Sequence[StageResult]) -> None:
     for stage in stages[len(results) :]:
         _print(f"{stage}: not run, because the previous stage stopped early")
     if stages == ["fast", "smoke"]:
-        _print("lab: not run; use scripts/test --lab")
+        _print("process, lab: not run; use scripts/test --lab")
     # A module that is skipped as a whole appears in every stage; count it once.
     skipped = {t: why for each in results for t, why in each.tests("skipped").items()}
     for reason, count in Counter(skipped.values()).most_common():

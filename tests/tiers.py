@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-TIERS = ("fast", "smoke", "lab")
+TIERS = ("fast", "smoke", "process", "lab")
 LAB_PROGRAMS = ("bridge", "haproxy", "ip", "nft", "nsenter", "pgrep", "unshare")
 
 
@@ -21,11 +21,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def tier_of(item: pytest.Item) -> str:
     """Return the one tier that runs this test."""
-    if item.get_closest_marker("smoke"):
-        return "smoke"
-    if item.get_closest_marker("process") or item.get_closest_marker("lab"):
-        return "lab"
-    return "fast"
+    marked = (e for e in ("smoke", "lab", "process") if item.get_closest_marker(e))
+    return next(marked, "fast")
 
 
 @pytest.hookimpl(tryfirst=True)  # Before xdist reads the group markers.

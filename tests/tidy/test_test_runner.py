@@ -38,6 +38,22 @@ def test_c():
     if pathlib.Path("interrupt").exists():
         raise KeyboardInterrupt
 def test_d(): pytest.skip("no tool")
+@pytest.mark.lab
+def test_e(): pass
+"""
+OVERLAPPING = """\
+import os, pathlib, pytest
+
+def meet(mode):
+    open("fifo", mode).close()  # Blocks until the other tier opens it too.
+    pathlib.Path(mode).write_text(os.readlink("/proc/self/ns/pid"))
+
+@pytest.mark.process
+def test_process():
+    meet("r")
+    assert False
+@pytest.mark.lab
+def test_lab(): meet("w")
 """
 SKIPPING = """\
 import pytest
@@ -61,6 +77,7 @@ def run(project: Path, *words: str) -> tuple[int, str]:
         capture_output=True,
         text=True,
         check=False,
+        timeout=600,
     )
     return done.returncode, done.stdout.partition("== summary")[2]
 
@@ -91,14 +108,29 @@ def test_long_run_resumes_until_the_sources_change(project: Path) -> None:
 
     status, summary = run(project, "--lab", "--long")
 
-    assert take_calls(project) == ["test_c", "test_d"]
+    assert take_calls(project)[:2] == ["test_c", "test_d"]
     assert status == pytest.ExitCode.TESTS_FAILED
-    assert "lab: 2 passed, 1 failed, 1 skipped" in summary
+    assert "process: 2 passed, 1 failed, 1 skipped" in summary
     assert "FAILED test_x.py::test_b" in summary
 
     (project / "test_x.py").write_text(INTERRUPTED.replace("raise OSError", "pass"))
     assert run(project, "--lab", "--long")[0] == 0
-    assert len(take_calls(project)) == 4
+    assert take_calls(project)[:4] == ["test_a", "test_b", "test_c", "test_d"]
+
+
+@pytest.mark.lab
+def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
+    project: Path,
+) -> None:
+    (project / "test_x.py").write_text(OVERLAPPING)
+    os.mkfifo(project / "fifo")
+
+    status, summary = run(project, "--lab")
+
+    assert status == pytest.ExitCode.TESTS_FAILED
+    assert "process: 0 passed, 1 failed" in summary
+    assert "lab: 1 passed, 0 failed" in summary
+    assert (project / "r").read_text() != (project / "w").read_text()
 
 
 def test_journal_keeps_a_failure_and_ignores_a_partial_line(tmp_path: Path) -> None:

@@ -9,7 +9,6 @@ from dataclasses import replace
 from clusterd.raft.candidate import Campaign, try_campaign
 from clusterd.raft.entry import NOBODY, Snapshot
 from clusterd.raft.message import Message, MessageKind
-from clusterd.raft.read_only import ReadState
 from clusterd.raft.replica import ProposalDroppedError, Replica, Role
 from clusterd.raft.snapshot import install_snapshot
 
@@ -53,7 +52,6 @@ def on_heartbeat(replica: Replica, message: Message) -> None:
         to=message.sender,
         sender=replica.id,
         term=replica.term,
-        context=message.context,
     )
     replica.send(response)
 
@@ -107,19 +105,9 @@ def on_timeout_now(replica: Replica, _message: Message) -> None:
     try_campaign(replica, Campaign.TRANSFER)
 
 
-def on_read_index_response(replica: Replica, message: Message) -> None:
-    """Pass the leader's read index to the application."""
-    state = ReadState(index=message.index, context=message.context)
-    replica.read_states.append(state)
-
-
 def on_forget_leader(replica: Replica, _message: Message) -> None:
-    """Forget the leader, so that this node can vote before the leader lease ends.
-
-    Ignored with lease-based reads, whose safety depends on that lease.
-    """
-    if not replica.config.read_only_lease:
-        replica.leader = NOBODY
+    """Forget the leader, so that this node can vote before the leader lease ends."""
+    replica.leader = NOBODY
 
 
 LEADER_MESSAGE_RULES: Mapping[MessageKind, Rule] = {
@@ -132,8 +120,6 @@ LEADER_MESSAGE_RULES: Mapping[MessageKind, Rule] = {
 RULES: Mapping[MessageKind, Rule] = {
     **LEADER_MESSAGE_RULES,
     MessageKind.PROP: on_proposal,
-    MessageKind.READ_INDEX: forward_to_leader,
-    MessageKind.READ_INDEX_RESP: on_read_index_response,
     MessageKind.TRANSFER_LEADER: forward_to_leader,
     MessageKind.TIMEOUT_NOW: on_timeout_now,
     MessageKind.FORGET_LEADER: on_forget_leader,

@@ -1,4 +1,4 @@
-"""Message handlers of a Raft leader: proposals, replication, reads, transfer."""
+"""Message handlers of a Raft leader: proposals, replication, transfer."""
 
 from collections.abc import Callable, Mapping
 
@@ -6,8 +6,6 @@ from clusterd.raft.conf_change import ConfChange, MalformedConfChangeError
 from clusterd.raft.entry import NOBODY, Entry, EntryKind
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.progress import Progress, ProgressState
-from clusterd.raft.quorum import VoteResult
-from clusterd.raft.read_only import PendingRead, ReadState
 from clusterd.raft.replica import ProposalDroppedError, Replica
 from clusterd.raft.replication import (
     broadcast_append,
@@ -20,8 +18,8 @@ PeerRule = Callable[[Replica, Message, Progress], None]
 
 
 def on_beat(replica: Replica, _message: Message) -> None:
-    """Broadcast a heartbeat that carries the newest pending read."""
-    broadcast_heartbeat(replica, replica.reads.last_context)
+    """Broadcast a heartbeat."""
+    broadcast_heartbeat(replica)
 
 
 def on_check_quorum(replica: Replica, _message: Message) -> None:
@@ -80,46 +78,6 @@ def _may_change(replica: Replica, entry: Entry) -> bool:
     return change.leaves_joint == replica.peers.is_joint
 
 
-def on_read_index(replica: Replica, message: Message) -> None:
-    """Serve a ReadIndex request, or defer it until this term has a commit."""
-    if replica.peers.is_singleton and replica.id in replica.peers.voters():
-        _respond_to_read(replica, _reader(replica, message), message.context)
-    elif not replica.has_committed_in_term():
-        # An earlier leader may have committed more than we know of.
-        replica.early_reads.append(message)
-    else:
-        _begin_read(replica, message)
-
-
-def _begin_read(replica: Replica, message: Message) -> None:
-    reader = _reader(replica, message)
-    if replica.config.read_only_lease:
-        _respond_to_read(replica, reader, message.context)
-        return
-    replica.reads.add(
-        PendingRead(reader=reader, context=message.context, index=replica.log.committed)
-    )
-    replica.reads.acknowledge(replica.id, message.context)
-    broadcast_heartbeat(replica, message.context)
-
-
-def _reader(replica: Replica, message: Message) -> int:
-    return message.sender or replica.id
-
-
-def _respond_to_read(
-    replica: Replica, reader: int, context: bytes, index: int | None = None
-) -> None:
-    index = replica.log.committed if index is None else index
-    if reader == replica.id:
-        replica.read_states.append(ReadState(index=index, context=context))
-        return
-    response = Message(
-        kind=MessageKind.READ_INDEX_RESP, to=reader, index=index, context=context
-    )
-    replica.send(response)
-
-
 def on_append_response(replica: Replica, message: Message, progress: Progress) -> None:
     """Process an append response from a follower or from the local disk."""
     progress.recent_active = True
@@ -162,20 +120,12 @@ def _resume_stream(replica: Replica, index: int, progress: Progress) -> None:
 def _advance_commit(replica: Replica, sender: int, progress: Progress) -> None:
     is_other = sender != replica.id
     if replica.commit_by_quorum():
-        _begin_early_reads(replica)
         broadcast_append(replica)
     elif is_other and progress.can_bump_commit(replica.log.committed):
         send_append(replica, sender)
     # The window may have opened for more than one message.
     while is_other and send_append(replica, sender, even_if_empty=False):
         pass
-
-
-def _begin_early_reads(replica: Replica) -> None:
-    """Start the reads that waited for the first commit of this term."""
-    waiting, replica.early_reads = replica.early_reads, []
-    for message in waiting:
-        _begin_read(replica, message)
 
 
 def _continue_transfer(replica: Replica, sender: int, progress: Progress) -> None:
@@ -186,7 +136,7 @@ def _continue_transfer(replica: Replica, sender: int, progress: Progress) -> Non
 def on_heartbeat_response(
     replica: Replica, message: Message, progress: Progress
 ) -> None:
-    """Resume replication to a responsive follower and count it for reads."""
+    """Resume replication to a responsive follower."""
     progress.recent_active = True
     progress.is_flow_paused = False
     # Send to a follower in PROBE even if it is up to date: only an append response
@@ -194,15 +144,6 @@ def on_heartbeat_response(
     lacks_entries = progress.match < replica.log.last_index
     if lacks_entries or progress.state is ProgressState.PROBE:
         send_append(replica, message.sender)
-    if message.context and not replica.config.read_only_lease:
-        _confirm_reads(replica, message)
-
-
-def _confirm_reads(replica: Replica, message: Message) -> None:
-    acks = replica.reads.acknowledge(message.sender, message.context)
-    if replica.peers.vote_result(acks) is VoteResult.WON:
-        for read in replica.reads.release(message.context):
-            _respond_to_read(replica, read.reader, read.context, read.index)
 
 
 def on_snapshot_status(_replica: Replica, message: Message, progress: Progress) -> None:
@@ -289,6 +230,5 @@ RULES: Mapping[MessageKind, Callable[[Replica, Message], None]] = {
     MessageKind.BEAT: on_beat,
     MessageKind.CHECK_QUORUM: on_check_quorum,
     MessageKind.PROP: on_proposal,
-    MessageKind.READ_INDEX: on_read_index,
     **dict.fromkeys(_PEER_RULES, _dispatch_peer_message),
 }

@@ -51,7 +51,6 @@ _RESPONSES = frozenset(
         MessageKind.VOTE_RESP,
         MessageKind.PRE_VOTE_RESP,
         MessageKind.HEARTBEAT_RESP,
-        MessageKind.READ_INDEX_RESP,
     }
 )
 _THREADS = frozenset({APPEND_THREAD, APPLY_THREAD})
@@ -194,17 +193,6 @@ class RaftMachine:
     def transfer(self, to: int) -> None:
         """Request a leadership transfer to `to`; it may not happen."""
         self._step(Message(kind=MessageKind.TRANSFER_LEADER, sender=to))
-
-    def read_index(self, context: bytes) -> None:
-        """Request the index that a linearizable read must wait for.
-
-        The result is a ReadState. `context` must be unique in the group. The request
-        may be lost, so the caller must retry.
-        """
-        if not context:
-            raise ValueError("read_index needs a non-empty context")
-        kind, own_id = MessageKind.READ_INDEX, self._replica.id
-        self._step(Message(kind=kind, sender=own_id, context=context))
 
     def report_unreachable(self, node: int) -> None:
         """Report that a message to `node` was not delivered."""

@@ -32,8 +32,6 @@ class MessageKind(Enum):
     CHECK_QUORUM = "CheckQuorum"
     TRANSFER_LEADER = "TransferLeader"
     TIMEOUT_NOW = "TimeoutNow"
-    READ_INDEX = "ReadIndex"
-    READ_INDEX_RESP = "ReadIndexResp"
     PRE_VOTE = "PreVote"
     PRE_VOTE_RESP = "PreVoteResp"
     FORGET_LEADER = "ForgetLeader"
@@ -76,9 +74,8 @@ class Message:
 
     APP carries the entries after (`log_term`, `index`). A rejecting APP_RESP has the
     mismatched index in `index`, and the last position where the logs may match in
-    (`log_term`, `reject_hint`). `context` identifies a read in heartbeats and marks a
-    transfer in vote requests. `responses` are delivered once a storage thread has
-    finished the work.
+    (`log_term`, `reject_hint`). `context` marks a transfer in vote requests.
+    `responses` are delivered once a storage thread has finished the work.
     """
 
     kind: MessageKind

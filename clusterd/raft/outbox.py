@@ -32,7 +32,6 @@ class Outbox:
         return bool(
             replica.messages_after_save
             or replica.messages
-            or replica.read_states
             or replica.wants_snapshot
             or log.unsubmitted_from <= log.last_index
             or (log.unstable_snapshot is not None and not log.is_snapshot_in_progress)
@@ -76,7 +75,6 @@ class Outbox:
             entries=entries,
             snapshot=None if log.is_snapshot_in_progress else log.unstable_snapshot,
             committed_entries=_to_apply(replica),
-            read_states=tuple(replica.read_states),
             must_sync=bool(entries)
             or hard_state.vote != self.hard_state.vote
             or hard_state.term != self.hard_state.term,
@@ -88,7 +86,6 @@ class Outbox:
         self.hard_state = ready.hard_state or self.hard_state
         replica.messages.clear()
         replica.messages_after_save.clear()
-        replica.read_states.clear()
         replica.wants_snapshot = False
         replica.log.accept_unstable()
         replica.log.accept_applying(ready.committed_entries)

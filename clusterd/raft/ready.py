@@ -4,7 +4,6 @@ from dataclasses import dataclass
 
 from clusterd.raft.entry import NOBODY, Entry, HardState, Snapshot
 from clusterd.raft.message import Message
-from clusterd.raft.read_only import ReadState
 from clusterd.raft.replica import Role
 
 
@@ -44,8 +43,6 @@ class Ready:
     A leader may send APP, HEARTBEAT and SNAP at once, so that followers write in
     parallel.
     """
-    read_states: tuple[ReadState, ...] = ()
-    """Reads that may be answered as soon as their index is applied."""
     must_sync: bool = False
     """Whether `entries` and `hard_state` need an fsync before sending.
 

@@ -11,7 +11,6 @@ from enum import Enum
 from clusterd.raft.entry import NOBODY, Entry, HardState
 from clusterd.raft.log import Log
 from clusterd.raft.message import Message, MessageKind
-from clusterd.raft.read_only import ReadQueue, ReadState
 from clusterd.raft.tracker import InflightLimits, ProgressTracker
 
 
@@ -34,9 +33,7 @@ class RaftConfig:
 
     The election timeout is drawn from [election_ticks, 2 * election_ticks - 1]. With
     `check_quorum`, a leader steps down if no majority responds for `election_ticks`,
-    and followers ignore vote requests while they hear from a leader. With
-    `read_only_lease`, reads rely on that lease instead of a heartbeat round; this needs
-    `check_quorum` and bounded clock drift.
+    and followers ignore vote requests while they hear from a leader.
     """
 
     id: int
@@ -45,7 +42,6 @@ class RaftConfig:
     pre_vote: bool = True
     check_quorum: bool = True
     step_down_on_removal: bool = True
-    read_only_lease: bool = False
     forward_proposals: bool = True
     validate_changes: bool = True
     acks_commit_updates: bool = True
@@ -82,8 +78,6 @@ class RaftConfig:
             )
         if self.max_inflight < 1:
             raise ValueError(f"max_inflight {self.max_inflight} is below 1")
-        if self.read_only_lease and not self.check_quorum:
-            raise ValueError("read_only_lease requires check_quorum")
 
 
 # These responses must not be sent before the preceding write is durable.
@@ -99,8 +93,6 @@ _OWN_TERM = frozenset(
         MessageKind.PRE_VOTE_RESP,
     }
 )
-# These carry no term, and are treated as local on the node they are forwarded to.
-_WITHOUT_TERM = frozenset({MessageKind.PROP, MessageKind.READ_INDEX})
 
 
 class Replica:
@@ -129,14 +121,10 @@ class Replica:
         self.pending_change = 0
         """No configuration change is accepted until this index is applied."""
         self.uncommitted_bytes = 0
-        self.reads = ReadQueue()
-        self.early_reads: list[Message] = []
-        """Reads that came before the leader committed an entry of its term."""
         self.wants_snapshot = False
         """A follower needs a newer snapshot than the current one."""
         self.messages: list[Message] = []
         self.messages_after_save: list[Message] = []
-        self.read_states: list[ReadState] = []
         self.become_follower(self.term, NOBODY)
 
     @property
@@ -201,15 +189,13 @@ class Replica:
         self.peers.reset(self.id, self.log.last_index)
         self.pending_change = 0
         self.uncommitted_bytes = 0
-        self.reads = ReadQueue()
-        self.early_reads = []
 
     def send(self, message: Message) -> None:
         """Queue a message, setting the current term unless its kind has its own."""
         term = message.term
         if message.kind in _OWN_TERM:
             assert term > 0, "a vote belongs to a term"
-        elif message.kind not in _WITHOUT_TERM:
+        elif message.kind is not MessageKind.PROP:  # It counts as local everywhere.
             term = self.term
         if term != message.term or not message.sender:  # Heartbeats save this copy.
             message = replace(message, term=term, sender=message.sender or self.id)
@@ -254,7 +240,3 @@ class Replica:
             return False
         self.log.commit_to(index)
         return True
-
-    def has_committed_in_term(self) -> bool:
-        """Return whether an entry of the current term is committed."""
-        return self.log.term_at(self.log.committed) == self.term

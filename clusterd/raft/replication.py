@@ -68,14 +68,14 @@ def _send_snapshot(replica: Replica, to: int, progress: Progress) -> bool:
     return True
 
 
-def broadcast_heartbeat(replica: Replica, context: bytes) -> None:
-    """Send a heartbeat to each peer; `context` identifies a pending read."""
+def broadcast_heartbeat(replica: Replica) -> None:
+    """Send a heartbeat to each peer."""
     for node in replica.peers.members():
         if node != replica.id:
-            _send_heartbeat(replica, node, context)
+            _send_heartbeat(replica, node)
 
 
-def _send_heartbeat(replica: Replica, to: int, context: bytes) -> None:
+def _send_heartbeat(replica: Replica, to: int) -> None:
     progress = _progress(replica, to)
     # Beyond `match` the follower's log may differ and must not be committed.
     commit = min(progress.match, replica.log.committed)
@@ -86,7 +86,6 @@ def _send_heartbeat(replica: Replica, to: int, context: bytes) -> None:
             sender=replica.id,
             term=replica.term,
             commit=commit,
-            context=context,
         )
     )
     progress.sent_commit = commit

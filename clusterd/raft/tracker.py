@@ -44,11 +44,6 @@ class ProgressTracker:
         """Whether this is a joint configuration."""
         return bool(self.conf_state.voters_outgoing)
 
-    @property
-    def is_singleton(self) -> bool:
-        """Whether there is exactly one voter."""
-        return len(self.conf_state.voters) == 1 and not self.is_joint
-
     def voters(self) -> list[int]:
         """Return the incoming and outgoing voters, sorted."""
         state = self.conf_state

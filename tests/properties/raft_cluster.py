@@ -62,7 +62,6 @@ class Cluster:
         self._config = config
         self._casts = 0
         self._proposals = 0
-        self._reads: dict[bytes, int] = {}
         self.messages: list[Message] = []
         self.invariants = Invariants()
         members = ConfState(voters=tuple(range(1, voters + 1)))
@@ -97,13 +96,6 @@ class Cluster:
         except ProposalDroppedError:
             return
 
-    def read(self, node: int) -> None:
-        """Ask for a read, which must see all that is committed anywhere by now."""
-        name = b"read %d" % len(self._reads)
-        states = [machine.status() for machine in self.machines.values()]
-        self._reads[name] = max(state.commit for state in states)
-        self.machines[node].read_index(name)
-
     def change(self, node: int, change: ConfChange) -> None:
         """Propose a voter change."""
         try:
@@ -121,8 +113,6 @@ class Cluster:
             self.messages.extend(m for m in ready.messages if m.kind in PROMPT)
             self.restart(node)
             return
-        for read in ready.read_states:
-            assert read.index >= self._reads[read.context], "a stale read"
         disk.save(ready)
         if crash is Crash.AFTER_SAVE:
             self.restart(node)

@@ -106,11 +106,6 @@ class Schedule(RuleBasedStateMachine):
         self.cluster.propose(node)
         self.cluster.talk({*island, node}, rounds)
 
-    @rule(node=anyone, island=islands, rounds=st.integers(1, 3))
-    def read_in_partition(self, node: int, island: set[int], rounds: int) -> None:
-        self.cluster.read(node)
-        self.cluster.talk({*island, node}, rounds)
-
     @rule()
     def drop_all_messages(self) -> None:
         self.cluster.messages.clear()

@@ -105,8 +105,6 @@ def ready(it: Ready) -> Iterator[str]:
         yield f"Lead:{state.leader} State:State{state.role.value}"
     if it.hard_state is not None:
         yield f"HardState {hard_state(it.hard_state)}"
-    for read in it.read_states:
-        yield f"ReadState index={read.index} context={read.context.decode()}"
     if it.entries:
         yield "Entries:"
         yield from map(entry, it.entries)

@@ -195,12 +195,6 @@ class Interaction:
         self.group.messages.reverse()
         yield from ()
 
-    def read_index(self, step: Step) -> Iterator[str]:
-        """Ask for the index a read must wait for (not in etcd)."""
-        node, context = step.words
-        self.group.nodes[int(node)].machine.read_index(context.encode())
-        yield from ()
-
 
 _VERBS: Mapping[str, Verb] = {
     "add-nodes": Interaction.add_nodes,
@@ -216,7 +210,6 @@ _VERBS: Mapping[str, Verb] = {
     "propose-conf-change": Interaction.propose_conf_change,
     "raft-log": Interaction.raft_log,
     "raft-state": Interaction.raft_state,
-    "read-index": Interaction.read_index,
     "report-snapshot": Interaction.report_snapshot,
     "report-unreachable": Interaction.report_unreachable,
     "reverse-msgs": Interaction.reverse_msgs,
@@ -248,7 +241,6 @@ def _config(step: Step) -> RaftConfig:
         pre_vote=step.flag("prevote"),
         check_quorum=step.flag("checkquorum"),
         step_down_on_removal=step.flag("step-down-on-removal"),
-        read_only_lease=step.option("read-only") == "lease-based",
         validate_changes=not step.flag("disable-conf-change-validation"),
         async_storage_writes=step.flag("async-storage-writes"),
         max_entries_bytes=None,

@@ -3,7 +3,6 @@
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
-from clusterd.raft.read_only import ReadState
 from clusterd.raft.ready import Ready
 from clusterd.raft.replica import Role
 
@@ -26,13 +25,11 @@ def process_ready(machine: RaftMachine) -> Ready:
     entries: list[Entry] = []
     committed: list[Entry] = []
     messages: list[Message] = []
-    read_states: list[ReadState] = []
     while machine.has_ready():
         ready = machine.ready()
         entries.extend(ready.entries)
         committed.extend(ready.committed_entries)
         messages.extend(ready.messages)
-        read_states.extend(ready.read_states)
         for entry in ready.committed_entries:
             if entry.kind is not EntryKind.NORMAL:
                 machine.apply_change(entry)
@@ -41,7 +38,6 @@ def process_ready(machine: RaftMachine) -> Ready:
         entries=tuple(entries),
         committed_entries=tuple(committed),
         messages=tuple(messages),
-        read_states=tuple(read_states),
     )
 
 

@@ -9,7 +9,6 @@ from clusterd.raft.entry import Entry
 from clusterd.raft.machine import RaftMachine
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.progress import ProgressState
-from clusterd.raft.read_only import ReadState
 from clusterd.raft.replica import ProposalDroppedError, Role
 from tests.unit.raft.machines import (
     CONFIG,
@@ -45,35 +44,6 @@ def test_earlier_term_entries_commit_only_with_a_current_one() -> None:
 
     assert commit_of_old == 1
     assert leader.status().commit == 4
-
-
-def test_read_waits_for_a_majority_of_heartbeat_responses() -> None:
-    leader = machine_of(1, 2, 3, 4, 5)
-    become_leader(leader)
-    for sender in (2, 3):
-        respond(leader, MessageKind.APP_RESP, sender=sender, index=2)
-    leader.read_index(b"r")
-    process_ready(leader)
-
-    respond(leader, HEARTBEAT_RESP, sender=2, context=b"r")
-    states_after_one = process_ready(leader).read_states
-    respond(leader, HEARTBEAT_RESP, sender=3, context=b"r")
-    states_after_two = process_ready(leader).read_states
-
-    assert states_after_one == ()
-    assert states_after_two == (ReadState(index=2, context=b"r"),)
-
-
-def test_read_waits_for_the_first_commit_of_the_term() -> None:
-    leader = log_of(1, 1)
-    become_leader(leader)
-    leader.read_index(b"r")
-    is_asked_early = MessageKind.HEARTBEAT in kinds(process_ready(leader))
-
-    respond(leader, MessageKind.APP_RESP, index=4)
-
-    assert not is_asked_early
-    assert MessageKind.HEARTBEAT in kinds(process_ready(leader))
 
 
 def test_heartbeat_commit_is_limited_to_match() -> None:

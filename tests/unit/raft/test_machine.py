@@ -150,18 +150,16 @@ def test_proposal_without_a_leader_is_dropped() -> None:
         machine.propose(b"x")
 
 
-def test_follower_forwards_proposals_and_reads() -> None:
+def test_follower_forwards_proposals() -> None:
     machine = machine_of(1, 2, 3)
     machine.step(Message(kind=MessageKind.HEARTBEAT, sender=2, to=1, term=4))
     process_ready(machine)
 
     machine.propose(b"x")
-    machine.read_index(b"r")
     forwarded = machine.ready().messages
 
     assert [(each.kind, each.sender, each.to) for each in forwarded] == [
         (MessageKind.PROP, 1, 2),
-        (MessageKind.READ_INDEX, 1, 2),
     ]
 
 
@@ -352,20 +350,6 @@ def test_new_snapshot_is_sent_on_the_next_heartbeat_response() -> None:
     ]
 
 
-def test_read_index_requires_a_context() -> None:
-    with pytest.raises(ValueError, match="non-empty context"):
-        machine_of(1).read_index(b"")
-
-
-def test_single_voter_reads_at_once() -> None:
-    machine = machine_of(1)
-    become_leader(machine)
-
-    machine.read_index(b"r")
-
-    assert machine.ready().read_states[0].index == 2
-
-
 @pytest.mark.parametrize(
     ("make", "why"),
     [
@@ -378,11 +362,6 @@ def test_single_voter_reads_at_once() -> None:
         ),
         pytest.param(
             lambda: replace(CONFIG, max_inflight=0), "below 1", id="no window"
-        ),
-        pytest.param(
-            lambda: replace(CONFIG, read_only_lease=True, check_quorum=False),
-            "requires check_quorum",
-            id="no lease",
         ),
     ],
 )

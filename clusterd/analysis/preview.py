@@ -1,10 +1,34 @@
-"""Predict the service interruptions that a change would cause."""
+"""Predict the service interruptions that a change would cause.
+
+All transitions that follow from it are simulated, with every action succeeding. The
+first shows only one instance of a rollout, and no start that a fail count prevents.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import NamedTuple
 
 from clusterd.analysis.documents import BreakDocument, OutlookDocument, RolloutDocument
-from clusterd.analysis.forecast import forecast
 from clusterd.analysis.scenario import LiveScenario
-from clusterd.analysis.simulation import simulation_document
-from clusterd.model.rollout import Rollout
+from clusterd.analysis.simulation import Simulation, run_simulation, simulation_document
+from clusterd.model.cluster import ClusterState
+from clusterd.model.names import history_name
+from clusterd.model.rollout import Rollout, RolloutPhase
+from clusterd.model.status import Status
+from clusterd.model.transition import ActionKind, Transition
+from clusterd.policy.live.cib_rollouts import without_waiting_changes
+from clusterd.policy.live.transition import to_transition
+from clusterd.state.prediction import state_after
+from clusterd.state.replicated import Replicated
+
+EXTRA_TRANSITIONS = 5
+"""Transitions to simulate beyond two for each outdated instance."""
+LAST_SIMULATED = 4
+"""Instances at the end of a rollout that are simulated, in addition to the first.
+
+Each needs several scheduler runs. The order puts the promoted ones at the end.
+"""
+_ACTIVE_PHASES = (RolloutPhase.UPDATING, RolloutPhase.WAITING)
 
 
 def preview_scenario(scenario: LiveScenario) -> OutlookDocument:
@@ -47,3 +71,75 @@ def _rollout_document(rollout: Rollout) -> RolloutDocument:
         "instances": [[each.instance, each.node] for each in rollout.outdated],
     }
     return {**document, "unlisted": rollout.unlisted} if rollout.unlisted else document
+
+
+class Stage(NamedTuple):
+    """One transition of a change."""
+
+    simulation: Simulation
+    transition: Transition
+    repeated_steps: int
+    """The steps of the instances that are assumed to behave like the current ones."""
+
+
+def forecast(scenario: LiveScenario) -> Iterator[Stage]:
+    """Yield the next transition, and those that complete what it begins."""
+    number, limit = 0, EXTRA_TRANSITIONS
+    while number < limit:
+        number += 1
+        simulation = run_simulation(scenario, ())
+        state = simulation.result.state
+        assert state is not None, "the scenario is a live one"
+        transition = to_transition(state, simulation.decision)
+        skipped = tuple(map(_middle, transition.rollouts))
+        repeated = _repeated_steps(transition, skipped, is_first=number == 1)
+        yield Stage(simulation, transition, repeated)
+        if not (state.has_quorum and _has_successor(transition)):
+            return
+        outdated = sum(len(each.outdated) for each in transition.rollouts)
+        limit = max(limit, EXTRA_TRANSITIONS + 2 * outdated)
+        current = Replicated(
+            index=state.index,
+            configuration=state.configuration,
+            members=state.members,
+            status=_as_updated(state, skipped),
+            format=state.log_format,
+        )
+        after = state_after(current, transition)
+        state = replace(state, index=after.index, status=after.status)
+        scenario = replace(scenario, state=state)
+
+
+def _middle(rollout: Rollout) -> Rollout:
+    """Return the rollout with only those instances waiting that are not simulated."""
+    waiting = rollout.waiting[:-LAST_SIMULATED] if rollout.current else ()
+    return replace(rollout, waiting=waiting)
+
+
+def _repeated_steps(
+    transition: Transition, skipped: tuple[Rollout, ...], *, is_first: bool
+) -> int:
+    return sum(
+        len(each.waiting) + (each.unlisted if is_first else 0)
+        for each in skipped
+        for action in transition.actions
+        if each.current is not None
+        and action.instance is not None
+        and action.node == each.current.node
+        and history_name(action.instance) in each.current.primitives
+    )
+
+
+def _as_updated(state: ClusterState, skipped: tuple[Rollout, ...]) -> Status:
+    """Return the status in which the skipped instances count as up to date."""
+    hidden = replace(state, status=replace(state.status, rollouts=skipped))
+    history = without_waiting_changes(hidden).status.history
+    return replace(state.status, history=history)
+
+
+def _has_successor(transition: Transition) -> bool:
+    kinds = {each.kind for each in transition.actions}
+    is_rolling = any(
+        each.phase in _ACTIVE_PHASES and each.waiting for each in transition.rollouts
+    )
+    return ActionKind.FENCE not in kinds and (is_rolling or ActionKind.FORGET in kinds)

@@ -2,11 +2,13 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from clusterd.model.backoff import is_retryable
 from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, Group, Resource, primitives_of
 from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.rollout import Rollout, describe_instances
 from clusterd.state.documents import (
     ProblemDocument,
     ProblemKind,
@@ -18,6 +20,7 @@ from clusterd.state.held_resources import leased_resources, unleased_resources
 from clusterd.state.hosts import hosts_of
 from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
 from clusterd.state.name_lists import abbreviate
+from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
 from clusterd.views.bans import Bans
@@ -31,9 +34,7 @@ from clusterd.views.failures import (
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
 from clusterd.views.problem_document import problem
-from clusterd.views.removed import removed_problems
 from clusterd.views.resources import lacks_promoted, presence_by_node
-from clusterd.views.rollouts import rollout_problems
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 _LIST_FAILURES = ("resource-failed", "resource-not-running", "resource-not-promoted")
@@ -77,7 +78,7 @@ def problems(
         *_refused_reloads(state),
     ]
     found += _other_failures(state, failed, tuple(found))
-    found += [*rollout_problems(state), *_degraded(state)]
+    found += [*_rollout_problems(state), *_degraded(state)]
     for each in failover_obstacles(state, resources, protection):
         name, text = each.resource, f"{each.resource} cannot fail over"
         found.append(
@@ -434,3 +435,61 @@ def _is_unusable_node(failure: Failure) -> bool:
         and (result.operation, result.interval) == ("monitor", 0)
         and result.code in (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
     )
+
+
+def removed_problems(state: Replicated) -> Iterator[ProblemDocument]:
+    """Yield an error for each removed primitive whose stop has failed."""
+    online = {each.name for each in state.members if each.state is MemberState.ONLINE}
+    failed: dict[ResourceName, list[OperationResult]] = {}
+    active: set[ResourceName] = set()
+    for history in removed_histories(state):
+        name, failure = history_name(history.instance), history.failure
+        active.add(name)
+        if history.node in online and failure and failure.operation == "stop":
+            failed.setdefault(name, []).append(failure)
+    needs = {each.name: each.stops_before for each in state.status.removed}
+    for name, results in sorted(failed.items()):
+        nodes = abbreviate(sorted(each.node for each in results))
+        last = max(results, key=lambda each: each.finished_wall)
+        cause = f"stop failed: {last.reason or f'exit {last.code.value}'}"
+        if waiting := [each for each in needs.get(name, ()) if each in active]:
+            cause += f"; the stop of {abbreviate(waiting)} waits for it"
+        hint = f"correct the cause, then: clusterctl cleanup {name}"
+        if all(_is_retried(state, each) for each in results):
+            hint = "correct the cause; the stop is retried automatically"
+        text = f"{name} was removed, but may still be running on {nodes}"
+        since = last.finished_wall
+        yield problem("removed-stop-failed", "error", name, text, cause, hint, since)
+
+
+def _is_retried(state: Replicated, failure: OperationResult) -> bool:
+    place = (failure.node, history_name(failure.instance))
+    history, count = state.status.of(*place), state.status.fail_count(*place)
+    view = state.view(has_quorum=True, now_wall=0.0)
+    return bool(history and count and is_retryable(view, history, count))
+
+
+def _rollout_problems(state: Replicated) -> Iterator[ProblemDocument]:
+    """Yield an error for each halted rollout, and a warning for any other."""
+    for each in state.status.rollouts:
+        hint = f"clusterctl explain {each.clone}"
+        if each.is_halted:
+            hint = (
+                f"correct the configuration{_undo_hint(each, state)};"
+                f" to try again: clusterctl cleanup {each.failed}"
+            )
+        phase = "halted" if each.is_halted else "is not finished"
+        outdated = describe_instances(each.outdated)
+        if each.unlisted:
+            outdated += f" and {each.unlisted} more on remote members"
+        text = f"rollout of {each.clone} {phase}; old parameters: {outdated}"
+        kind: ProblemKind = "rollout-halted" if each.is_halted else "rollout-unfinished"
+        severity: Severity = "error" if each.is_halted else "warning"
+        yield problem(kind, severity, each.clone, text, each.cause, hint)
+
+
+def _undo_hint(rollout: Rollout, state: Replicated) -> str:
+    base = rollout.base_version
+    if all(each.version != base for each in state.versions):
+        return ""  # That version is no longer stored.
+    return f", or undo all changes since v{base}: clusterctl config rollback {base}"

@@ -13,7 +13,7 @@ from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.state.activity import reset_for_probe
 from clusterd.state.command import CleanUp, ClearHold, Restart, SetHold, StartMove
 from clusterd.state.results import clean_up
-from clusterd.views.removed import removed_problems
+from clusterd.views.problems import removed_problems
 from tests.unit.node.configured import apply, calls, loaded
 from tests.unit.node.harness import N1, N2, N3, three
 

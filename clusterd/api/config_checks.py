@@ -7,11 +7,12 @@ import os
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 
 from clusterd.api.member_names import Renames, remaining_mentions, rename_nodes
-from clusterd.config.diagnostic import Code, Diagnostic, Severity
+from clusterd.config.diagnostic import Code, Severity
 from clusterd.config.ignored_settings import ignored_settings
-from clusterd.config.late_diagnostics import locate_diagnostic
+from clusterd.config.late_diagnostics import add_diagnostics
 from clusterd.config.live_bundles import unsupported_reason
 from clusterd.config.live_clones import anonymous_reason, expand_clones
 from clusterd.config.loader import Loaded
@@ -44,6 +45,7 @@ COUPLED_REMOTES_MAX = 32
 """Remote members in the main plan above which `config apply` warns."""
 TOTAL_STEPS_MAX = 500_000
 """Steps for all patterns and names together above which `config apply` warns."""
+_FINALIZE_HINT = "upgrade all nodes, then run: clusterctl cluster upgrade finalize"
 _PATTERN_HINT = "avoid nested repeats such as `(a+)+`, large counts and backreferences"
 
 
@@ -61,18 +63,8 @@ def check_fencing(
     configuration = loaded.configuration
     if configuration is None:
         return loaded
-    errors = tuple(
-        locate_diagnostic(each, text, file)
-        for each in _fencing_errors(configuration, traits, nodes)
-    )
-    return _reject(loaded, errors)
-
-
-def _reject(loaded: Loaded, errors: Collection[Diagnostic]) -> Loaded:
-    if not errors:
-        return loaded
-    diagnostics = (*loaded.diagnostics, *errors)
-    return replace(loaded, configuration=None, diagnostics=diagnostics)
+    errors = _fencing_errors(configuration, traits, nodes)
+    return add_diagnostics(loaded, text, file, Code.FENCING, errors)
 
 
 def _fencing_errors(
@@ -104,24 +96,16 @@ def check_addresses(
         return loaded
     owners = dict(cluster_addresses(members, resolved))
     errors = [
-        replace(
-            locate_diagnostic(
-                f"resource `{primitive.name}`: `{written}` is the address that node"
-                f" {owners[ip]} uses for cluster traffic; moving it would disconnect"
-                " that node",
-                text,
-                file,
-            ),
-            code=Code.MEMBER_ADDRESS,
-            hint="give the resource an address that no node uses for cluster traffic",
-        )
+        f"resource `{primitive.name}`: `{written}` is the address that node"
+        f" {owners[ip]} uses for cluster traffic; moving it would disconnect that node"
         for primitive in loaded.configuration.primitives()
         for ip, written in dict(
             _managed_addresses(loaded.configuration, primitive)
         ).items()
         if ip in owners
     ]
-    return _reject(loaded, errors)
+    hint = "give the resource an address that no node uses for cluster traffic"
+    return add_diagnostics(loaded, text, file, Code.MEMBER_ADDRESS, errors, hint)
 
 
 def cluster_addresses(
@@ -153,21 +137,12 @@ def check_agent_names(loaded: Loaded, text: str, file: str, log_format: int) -> 
     if loaded.configuration is None or log_format >= FORMAT_2:
         return loaded
     errors = [
-        replace(
-            locate_diagnostic(
-                f"resource `{each.name}`: the unit name in `{each.agent}` has several"
-                " colons, which is not supported until the rolling upgrade is"
-                " finalized",
-                text,
-                file,
-            ),
-            code=Code.BAD_VALUE,
-            hint="upgrade all nodes, then run: clusterctl cluster upgrade finalize",
-        )
+        f"resource `{each.name}`: the unit name in `{each.agent}` has several colons,"
+        " which is not supported until the rolling upgrade is finalized"
         for each in loaded.configuration.primitives()
         if each.agent.type.count(":") > 1
     ]
-    return _reject(loaded, errors)
+    return add_diagnostics(loaded, text, file, Code.BAD_VALUE, errors, _FINALIZE_HINT)
 
 
 def check_script_paths(
@@ -179,22 +154,22 @@ def check_script_paths(
     """
     if loaded.configuration is None:
         return loaded
-    errors = []
     for each in loaded.configuration.primitives():
         if not (path := each.agent.script_path):
             continue
         if log_format < FORMAT_3:
             problem = "cannot be named by its path before the upgrade is finalized"
-            hint = "upgrade all nodes, then run: clusterctl cluster upgrade finalize"
+            hint = _FINALIZE_HINT
         elif may_look and not (find_agent(each.agent, ()) and os.access(path, os.X_OK)):
             problem = "is not an executable file on this node"
             hint = "install the script on every node that may run it"
         else:
             continue
         message = f"resource `{each.name}`: the script `{each.agent}` {problem}"
-        found = locate_diagnostic(message, text, file)
-        errors.append(replace(found, code=Code.UNKNOWN_AGENT, hint=hint))
-    return _reject(loaded, errors)
+        loaded = add_diagnostics(
+            loaded, text, file, Code.UNKNOWN_AGENT, [message], hint
+        )
+    return loaded
 
 
 def check_load_balancers(
@@ -207,15 +182,8 @@ def check_load_balancers(
     subjects = [f"`load-balancers`: `{each.name}`" for each in new.load_balancers]
     if new.balancer_api is not None:
         subjects.append("`load-balancer-api`")
-    errors = [
-        replace(
-            locate_diagnostic(f"{each} needs a finalized upgrade", text, file),
-            code=Code.BAD_VALUE,
-            hint="upgrade all nodes, then run: clusterctl cluster upgrade finalize",
-        )
-        for each in subjects
-    ]
-    return _reject(loaded, errors)
+    errors = [f"{each} needs a finalized upgrade" for each in subjects]
+    return add_diagnostics(loaded, text, file, Code.BAD_VALUE, errors, _FINALIZE_HINT)
 
 
 def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) -> Loaded:
@@ -402,16 +370,8 @@ def _warn(
     file: str,
     hint: str = "to see the effect of this configuration: clusterctl simulate",
 ) -> Loaded:
-    found = tuple(
-        replace(
-            locate_diagnostic(each, text, file),
-            code=Code.NO_EFFECT,
-            severity=Severity.WARNING,
-            hint=hint,
-        )
-        for each in messages
-    )
-    return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
+    code, severity = Code.NO_EFFECT, Severity.WARNING
+    return add_diagnostics(loaded, text, file, code, messages, hint, severity)
 
 
 def _unsupported_features(configuration: Configuration) -> Iterator[str]:
@@ -438,17 +398,12 @@ def with_member_names(loaded: Loaded, text: str, file: str, renames: Renames) ->
     messages = [
         f"node `{old}` stands for member {name}" for old, name in renames.items()
     ]
-    found = tuple(
-        replace(
-            locate_diagnostic(each, text, file),
-            code=Code.NO_EFFECT,
-            severity=Severity.WARNING,
-            hint="use the node names that `clusterctl node list` shows throughout the"
-            " file to avoid this warning",
-        )
-        for each in (*messages, *remaining_mentions(new, renames))
+    messages += remaining_mentions(new, renames)
+    hint = (
+        "use the node names that `clusterctl node list` shows throughout the file to"
+        " avoid this warning"
     )
-    return replace(loaded, configuration=new, diagnostics=(*loaded.diagnostics, *found))
+    return _warn(replace(loaded, configuration=new), messages, text, file, hint)
 
 
 def warn_non_members(
@@ -464,7 +419,6 @@ def warn_non_members(
     nodes = [e.name for e in loaded.configuration.nodes if e.kind is NodeKind.MEMBER]
     unlisted = {short_name(each): each for each in members if each not in nodes}
     is_disjoint = not any(each in members for each in nodes)
-    found = []
     for name in nodes:
         similar = unlisted.get(short_name(name))
         if name in members or not (similar or is_disjoint):
@@ -479,15 +433,8 @@ def warn_non_members(
                 f"the cluster knows this node as `{similar}`; use that name throughout"
                 " the file"
             )
-        found.append(
-            replace(
-                locate_diagnostic(message, text, file),
-                code=Code.NO_EFFECT,
-                severity=Severity.WARNING,
-                hint=hint,
-            )
-        )
-    return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
+        loaded = _warn(loaded, [message], text, file, hint)
+    return loaded
 
 
 def check_patterns(
@@ -496,6 +443,7 @@ def check_patterns(
     """Reject a pattern that the matcher gives up on; warn if all of them are slow."""
     if (new := loaded.configuration) is None:
         return loaded
+    report = partial(add_diagnostics, loaded, text, file, Code.BAD_VALUE)
     total, costliest = 0, (0, "")
     for written, pattern, names in _patterns(new, members):
         steps = 0
@@ -505,10 +453,7 @@ def check_patterns(
                     f"the pattern `{written}` needs more than {STEPS_MAX} steps for"
                     f" the name {name}"
                 )
-                rejected = replace(loaded, configuration=None)
-                return _pattern_diagnostic(
-                    rejected, Severity.ERROR, message, text, file
-                )
+                return report([message], _PATTERN_HINT)
             steps += own
         total, costliest = total + steps, max(costliest, (steps, written))
     if total <= TOTAL_STEPS_MAX:
@@ -517,7 +462,7 @@ def check_patterns(
         f"matching the patterns takes {total} steps, which can delay heartbeats when a"
         f" node loads this configuration; the slowest is `{costliest[1]}`"
     )
-    return _pattern_diagnostic(loaded, Severity.WARNING, message, text, file)
+    return report([message], _PATTERN_HINT, Severity.WARNING)
 
 
 def _patterns(
@@ -534,11 +479,3 @@ def _patterns(
         if level.pattern is not None:
             with suppress(ValueError):
                 yield level.pattern, compile_pattern(level.pattern), nodes
-
-
-def _pattern_diagnostic(
-    loaded: Loaded, severity: Severity, message: str, text: str, file: str
-) -> Loaded:
-    found = locate_diagnostic(message, text, file)
-    found = replace(found, code=Code.BAD_VALUE, severity=severity, hint=_PATTERN_HINT)
-    return replace(loaded, diagnostics=(*loaded.diagnostics, found))

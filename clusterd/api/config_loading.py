@@ -3,14 +3,13 @@
 The cost depends on the text, so a cluster member runs this only in a request worker.
 """
 
-from collections.abc import Iterator
 from dataclasses import replace
 
 from clusterd.agents import lsb
 from clusterd.api.backend import Backend
 from clusterd.config.cluster_nodes import UNKNOWN_CLUSTER, ClusterNodes
-from clusterd.config.diagnostic import Code, Diagnostic, Severity
-from clusterd.config.late_diagnostics import locate_diagnostic
+from clusterd.config.diagnostic import Code, Severity
+from clusterd.config.late_diagnostics import add_diagnostics
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
 from clusterd.host.unit_boot import enabled_units
@@ -53,8 +52,14 @@ async def load_with_agents(
         stored=stored,
         nodes=nodes,
     )
-    warnings = (_unchecked_unit_warning(each, text, file) for each in sorted(assumed))
-    loaded = replace(loaded, diagnostics=(*loaded.diagnostics, *warnings))
+    warnings = (
+        f"`{each}` is not installed on this node; assuming that remote members have it"
+        for each in sorted(assumed)
+    )
+    hint = "after applying, `clusterctl cluster health` checks every node"
+    loaded = add_diagnostics(
+        loaded, text, file, Code.UNKNOWN_AGENT, warnings, hint, Severity.WARNING
+    )
     return _for_this_node(loaded, text, file)
 
 
@@ -71,32 +76,21 @@ def load_without_agents(text: str, file: str, stored: str) -> Loaded:
 
 def _for_this_node(loaded: Loaded, text: str, file: str) -> Loaded:
     """Check the units, and convert bundles into the resources that agents can run."""
-    if loaded.configuration is None:
+    if (configuration := loaded.configuration) is None:
         return loaded
-    warnings = _enabled_unit_warnings(loaded.configuration, text, file)
-    return replace(
-        loaded,
-        configuration=expand_bundles(loaded.configuration),
-        diagnostics=(*loaded.diagnostics, *warnings),
-    )
-
-
-def _enabled_unit_warnings(
-    configuration: Configuration, text: str, file: str
-) -> Iterator[Diagnostic]:
-    """Yield a warning for each exclusive resource with a unit enabled here."""
     for resource, units in enabled_units(configuration).items():
         message = (
             f"`{resource}` may start outside the cluster's control:"
             f" systemd has {', '.join(units)} enabled on this node"
         )
-        yield replace(
-            locate_diagnostic(message, text, file),
-            code=Code.ENABLED_UNIT,
-            severity=Severity.WARNING,
-            hint=f"run `systemctl disable {' '.join(units)}`;"
-            " `clusterctl cluster health` checks every node",
+        hint = (
+            f"run `systemctl disable {' '.join(units)}`;"
+            " `clusterctl cluster health` checks every node"
         )
+        loaded = add_diagnostics(
+            loaded, text, file, Code.ENABLED_UNIT, [message], hint, Severity.WARNING
+        )
+    return replace(loaded, configuration=expand_bundles(configuration))
 
 
 def remote_unit_metadata(
@@ -121,16 +115,3 @@ def remote_unit_metadata(
         )
         for name in units
     }
-
-
-def _unchecked_unit_warning(agent: str, text: str, file: str) -> Diagnostic:
-    """Return the warning for a unit that `remote_unit_metadata` has accepted."""
-    message = (
-        f"`{agent}` is not installed on this node; assuming that remote members have it"
-    )
-    return replace(
-        locate_diagnostic(message, text, file),
-        code=Code.UNKNOWN_AGENT,
-        severity=Severity.WARNING,
-        hint="after applying, `clusterctl cluster health` checks every node",
-    )

@@ -2,32 +2,55 @@
 
 import re
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
+from clusterd.config.loader import Loaded
 from clusterd.config.report import SHOWN_MAX, START, Report, omitted_text, split_lines
 from clusterd.config.yaml_tree import MappingNode, Node, Scalar, read
 
 _QUOTED = re.compile(r"`([^`]+)`")
 
 
-def locate_diagnostic(message: str, text: str, file: str) -> Diagnostic:
-    """Return a diagnostic that points at the last `quoted` word of `message`.
+def add_diagnostics(
+    loaded: Loaded,
+    text: str,
+    file: str,
+    code: Code,
+    messages: Iterable[str],
+    hint: str | None = None,
+    severity: Severity = Severity.ERROR,
+) -> Loaded:
+    """Add a diagnostic for each message. An error discards the configuration.
 
-    Each word is looked up among the keys and values of `text`, after the previous one.
+    Each points at the last `quoted` word of its message. The words are looked up among
+    the keys and values of `text`, each after the previous one.
     """
-    lines, places = _index(text)
-    at = START
-    for word in _QUOTED.findall(message):
-        spans = places.get(word, ())
-        if (found := bisect_left(spans, at)) < len(spans):
-            at = spans[found]
-    excerpt = lines[at.line - 1]
-    return Diagnostic(
-        code=Code.FENCING, message=message, file=file, span=at, excerpt=excerpt
-    )
+    found = []
+    for message in messages:
+        lines, places = _index(text)
+        at = START
+        for word in _QUOTED.findall(message):
+            spans = places.get(word, ())
+            if (next_one := bisect_left(spans, at)) < len(spans):
+                at = spans[next_one]
+        excerpt = lines[at.line - 1]
+        found.append(
+            Diagnostic(
+                code=code,
+                message=message,
+                file=file,
+                span=at,
+                severity=severity,
+                excerpt=excerpt,
+                hint=hint,
+            )
+        )
+    if found and severity is Severity.ERROR:
+        loaded = replace(loaded, configuration=None)
+    return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
 
 
 def limit_diagnostics(diagnostics: Sequence[Diagnostic]) -> tuple[Diagnostic, ...]:

@@ -24,7 +24,7 @@ SPAWN_INTERVAL = 1.0
 EXIT_GRACE = 1.0
 """Seconds after SIGKILL at which a process that is still there counts as blocked."""
 _CREDENTIALS = struct.Struct("=iII")
-_INTERVAL = 0.1
+_REAP_INTERVAL = 0.1
 
 
 class DetachedSupervisor(Supervisor):
@@ -168,4 +168,4 @@ def _reap_later(pid: int) -> None:
     """Discard the exit status of a child that is about to exit."""
     with suppress(ChildProcessError):
         if not os.waitpid(pid, os.WNOHANG)[0]:
-            asyncio.get_running_loop().call_later(_INTERVAL, _reap_later, pid)
+            asyncio.get_running_loop().call_later(_REAP_INTERVAL, _reap_later, pid)

@@ -45,12 +45,6 @@ def make_private(path: Path, *, create: bool = False) -> None:
         path.chmod(mode & 0o700)
 
 
-def remove_file(path: Path) -> None:
-    """Remove `path` if it exists, and sync its directory."""
-    path.unlink(missing_ok=True)
-    sync_directory(path.parent)
-
-
 def sync_directory(path: Path) -> None:
     """Fsync a directory, making creations, renames and removals durable."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)

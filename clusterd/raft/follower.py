@@ -76,14 +76,9 @@ def _from_leader(rule: Rule) -> Rule:
 
 
 def on_proposal(replica: Replica, message: Message) -> None:
-    """Forward proposals to the leader.
-
-    Raises ProposalDropped if none is known or forwarding is off.
-    """
+    """Forward proposals to the leader; raises ProposalDroppedError without one."""
     if replica.leader == NOBODY:
         raise ProposalDroppedError("no Raft leader is known")
-    if not replica.config.forward_proposals:
-        raise ProposalDroppedError(f"not the leader; the leader is {replica.leader}")
     _forward(replica, message)
 
 

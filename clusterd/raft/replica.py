@@ -42,7 +42,6 @@ class RaftConfig:
     pre_vote: bool = True
     check_quorum: bool = True
     step_down_on_removal: bool = True
-    forward_proposals: bool = True
     validate_changes: bool = True
     acks_commit_updates: bool = True
     """Whether a follower responds to an append that only advances the commit index.

@@ -11,8 +11,6 @@ from typing import Generic, TypeVar
 
 What = TypeVar("What", bound=Hashable)
 State = TypeVar("State", bound=Hashable)
-Step = Callable[[State, What], State | None]
-"""The model: returns the next state, or None if the result is impossible."""
 UNANSWERED = float("inf")
 
 

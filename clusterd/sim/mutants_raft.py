@@ -120,7 +120,7 @@ def _moved(effect: Effect) -> Effect:
 
 
 class _Tampered(NodeMachine):
-    """Base class for mutants that modify the restored Raft replica."""
+    """Base class for mutants that modify a node after its construction."""
 
     def __init__(
         self,
@@ -230,18 +230,10 @@ class _ForgetsRequests(StateMachine):
         return super().apply(entry)
 
 
-class AppliesTwice(NodeMachine):
+class AppliesTwice(_Tampered):
     """A retried proposal is applied again."""
 
-    def __init__(
-        self,
-        settings: NodeSettings,
-        codec: Codec,
-        restored: Restored,
-        rng: RandomSource,
-        now: float,
-    ) -> None:
-        super().__init__(settings, codec, restored, rng, now)
+    def _tamper(self, replica: Replica) -> None:
         self._state_machine.__class__ = _ForgetsRequests
 
 

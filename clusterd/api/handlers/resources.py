@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
-from typing import Literal
+from typing import Literal, cast
 
 from clusterd.api.arguments import (
     AnyText,
@@ -56,6 +56,7 @@ from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.restart import can_reload
+from clusterd.views.agents import agent_document
 from clusterd.views.load_balancers import describe_wait
 from clusterd.views.relations import relation_documents
 from clusterd.views.resources import resource_document
@@ -90,34 +91,10 @@ async def list_agents(context: RequestContext) -> dict[Literal["agents"], list[J
 
 
 def _agent_document(metadata: AgentMetadata) -> Json:
-    return {
-        "name": str(metadata.name),
-        "version": metadata.version,
-        "summary": metadata.summary,
-        "description": metadata.description,
-        "private": list(metadata.secret_parameters),
-        "parameters": [
-            {
-                "name": each.name,
-                "kind": each.kind,
-                "default": None if each.private else each.default,
-                "required": each.required,
-                "reloadable": each.reloadable,
-                "summary": each.summary,
-            }
-            for each in metadata.parameters
-        ],
-        "operations": [
-            {
-                "name": each.name,
-                "timeout": each.timeout,
-                "interval": each.interval,
-                "role": each.role,
-            }
-            for each in metadata.operations
-        ],
-        "release": metadata.release,
-    }
+    document = agent_document(metadata)
+    for each in document["parameters"]:
+        each["default"] = None if each["private"] else each["default"]
+    return cast("Json", {**document, "private": list(metadata.secret_parameters)})
 
 
 @methods.add("relations", Role.READ, web=Web.CLUSTER)

@@ -3,7 +3,6 @@
 import fnmatch
 import re
 from pathlib import Path
-from typing import TypedDict
 
 import click
 
@@ -25,42 +24,10 @@ from clusterd.cli.local_agents import (
 from clusterd.cli.options import FORMATS, complete_agents
 from clusterd.cli.session import Session
 from clusterd.host.agent_metadata import list_all_agents
-from clusterd.model.agent import AgentMetadata, AgentName
+from clusterd.model.agent import AgentName
+from clusterd.views.agents import AgentDocument, agent_document
 
 _AGENT_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_]*")
-
-
-class AgentParameterDocument(TypedDict):
-    """One parameter of an agent."""
-
-    name: str
-    kind: str
-    default: str | None
-    required: bool
-    private: bool
-    reloadable: bool
-    summary: str
-
-
-class AgentOperationDocument(TypedDict):
-    """An agent's recommended timeout and interval for one operation, in seconds."""
-
-    name: str
-    timeout: float
-    interval: float
-    role: str | None
-
-
-class AgentDocument(TypedDict):
-    """One agent's metadata. `release`: the class that it declares, or empty."""
-
-    name: str
-    version: str
-    summary: str
-    description: str
-    parameters: list[AgentParameterDocument]
-    operations: list[AgentOperationDocument]
-    release: str
 
 
 @click.group(cls=Group)
@@ -102,7 +69,7 @@ def list_agents(session: Session, pattern: str, directories: tuple[str, ...]) ->
             session.write(str(each))
         return
     found = read_all_metadata(names, path)
-    documents = [_document(each) for each in found]
+    documents = [agent_document(each) for each in found]
     rows = [(str(each.name), each.version, each.summary) for each in found]
     header, empty = ("AGENT", "VERSION", "DESCRIPTION"), f"no agent matches {pattern}"
     session.print_rows(AgentDocument, documents, header, rows, empty)
@@ -120,7 +87,7 @@ def show(session: Session, name: str, directories: tuple[str, ...]) -> None:
       clusterctl agent show ./MyAgent
     """
     with resolve_agent(name, search_path(directories)) as agent:
-        found = _document(read_metadata(agent))
+        found = agent_document(read_metadata(agent))
     session.print_result(
         AgentDocument, found, _render_agent(found, session.table_width)
     )
@@ -129,37 +96,6 @@ def show(session: Session, name: str, directories: tuple[str, ...]) -> None:
 def _matches(name: AgentName, pattern: str) -> bool:
     whole = str(name) if ":" in pattern else name.type
     return fnmatch.fnmatchcase(whole, pattern)
-
-
-def _document(metadata: AgentMetadata) -> AgentDocument:
-    return {
-        "name": str(metadata.name),
-        "version": metadata.version,
-        "summary": metadata.summary,
-        "description": metadata.description,
-        "parameters": [
-            {
-                "name": each.name,
-                "kind": each.kind,
-                "default": each.default,
-                "required": each.required,
-                "private": each.private,
-                "reloadable": each.reloadable,
-                "summary": each.summary,
-            }
-            for each in metadata.parameters
-        ],
-        "operations": [
-            {
-                "name": each.name,
-                "timeout": each.timeout,
-                "interval": each.interval,
-                "role": each.role,
-            }
-            for each in metadata.operations
-        ],
-        "release": metadata.release,
-    }
 
 
 def _render_agent(agent: AgentDocument, width: int | None) -> Lines:

@@ -270,7 +270,8 @@ def drain(
     the server.
 
     For an HAProxy resource, write BACKEND/SERVER. That drain applies to all instances,
-    until `enable` is run or HAProxy reloads its configuration.
+    until `enable` is run or HAProxy reloads its configuration. It is not stored, so it
+    takes none of --dry-run, --wait, --message and --request-id.
 
     Examples:
       clusterctl lb drain web http/192.0.2.21:8080 --wait -m "disk swap"

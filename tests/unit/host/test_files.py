@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.host.files import remove_file, write_atomically
+from clusterd.host.files import write_atomically
 
 
 def test_written_file_has_the_content_and_is_private_by_default(tmp_path: Path) -> None:
@@ -34,13 +34,3 @@ def test_failed_rename_leaves_no_temporary_file(tmp_path: Path) -> None:
         write_atomically(path, b"new")
 
     assert [each.name for each in tmp_path.iterdir()] == ["state"]
-
-
-def test_removing_a_missing_file_succeeds(tmp_path: Path) -> None:
-    path = tmp_path / "state"
-    write_atomically(path, b"x")
-
-    remove_file(path)
-    remove_file(path)
-
-    assert not path.exists()

@@ -163,14 +163,6 @@ def test_follower_forwards_proposals() -> None:
     ]
 
 
-def test_follower_without_forwarding_names_the_leader() -> None:
-    machine = machine_of(1, 2, 3, config=replace(CONFIG, forward_proposals=False))
-    machine.step(Message(kind=MessageKind.HEARTBEAT, sender=2, to=1, term=4))
-
-    with pytest.raises(ProposalDroppedError, match="the leader is 2"):
-        machine.propose(b"x")
-
-
 def test_leader_limits_uncommitted_bytes() -> None:
     machine = machine_of(1, 2, 3, config=replace(CONFIG, max_uncommitted_bytes=10))
     become_leader(machine)

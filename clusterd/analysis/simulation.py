@@ -38,7 +38,7 @@ from clusterd.policy.output.locations import (
     current_locations,
     locations_after,
 )
-from clusterd.policy.output.result_events import result_events
+from clusterd.policy.output.result_events import result_events, takes_node_down
 from clusterd.policy.output.summary_line import Line, NodeLine, role_name, texts
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.node import Node
@@ -298,13 +298,8 @@ def _state_after(
         if not connected:
             return "offline"
         return state if state != "offline" and not node.unclean else "online"
-    off = any(each.node is node and _switches_off(each) for each in done)
+    off = any(each.node is node and takes_node_down(each) for each in done)
     return "offline" if off else state
-
-
-def _switches_off(action: Action) -> bool:
-    is_fencing = action.task == "stonith" and action.fence_mode != "on"
-    return is_fencing or action.task == "do_shutdown"
 
 
 def _node_state(node: Node) -> str:

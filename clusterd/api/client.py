@@ -159,7 +159,7 @@ def unreachable_error(target: str, cause: str, hint: str = LOCAL_DAEMON_HINT) ->
 
 
 def describe_os_error(error: OSError) -> str:
-    """Return a short, lower-case description of a socket error."""
+    """Return the system's message in lower case, such as `permission denied`."""
     return (error.strerror or str(error)).lower()
 
 

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 import click
 
-from clusterd.api.client import ApiError
+from clusterd.api.client import ApiError, describe_os_error
 from clusterd.api.protocol import Exit, Fault
 
 
@@ -46,15 +46,10 @@ def format_error(error: Fault) -> str:
     return f"{head}   (exit {int(error.exit)}){hint}"
 
 
-def os_error_text(error: OSError) -> str:
-    """Return the system's message in lower case, such as `permission denied`."""
-    return (error.strerror or str(error)).lower()
-
-
 @contextmanager
 def file_errors(name: object) -> Iterator[None]:
     """Report an OSError as a CommandLineError about the file `name`."""
     try:
         yield
     except OSError as error:
-        raise CommandLineError(f"{name}: {os_error_text(error)}") from None
+        raise CommandLineError(f"{name}: {describe_os_error(error)}") from None

@@ -6,10 +6,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
+from clusterd.api.client import describe_os_error
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import FileChangeDocument, FileNodeDocument
 from clusterd.cli.changes import ChangeOptions, wait_after_change
-from clusterd.cli.errors import api_error, os_error_text
+from clusterd.cli.errors import api_error
 from clusterd.cli.layout import Lines, table
 from clusterd.cli.session import Session
 from clusterd.model.managed_file import FILE_BYTES_MAX
@@ -29,7 +30,7 @@ def read_content(source: Path) -> str:
         with source.open("rb") as stream:
             content = stream.read(FILE_BYTES_MAX + 1)
     except OSError as error:
-        text = f"cannot read {source}: {os_error_text(error)}"
+        text = f"cannot read {source}: {describe_os_error(error)}"
         raise api_error("E-USAGE", text, exit_code=Exit.USAGE) from error
     if len(content) > FILE_BYTES_MAX:
         text = f"{source} is larger than the limit of {FILE_BYTES_MAX // 1024} KiB"

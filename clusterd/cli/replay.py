@@ -6,10 +6,10 @@ from pathlib import Path
 from clusterd import __version__
 from clusterd.analysis.documents import ReplayDocument, SavedInputDocument
 from clusterd.analysis.scenario import LiveScenario
-from clusterd.api.client import ApiError
+from clusterd.api.client import ApiError, describe_os_error
 from clusterd.api.protocol import Exit
 from clusterd.cli.durations import Calendar, format_timestamp
-from clusterd.cli.errors import api_error, os_error_text
+from clusterd.cli.errors import api_error
 from clusterd.cli.layout import Cell, Lines, Span, Style, line, table
 from clusterd.host.transition_store import (
     TRANSITIONS_DIRECTORY,
@@ -120,7 +120,7 @@ def _hint(error: UnknownTransitionError, directory: Path) -> str:
 
 
 def _read_error(error: OSError) -> ApiError:
-    text = f"{error.filename}: {os_error_text(error)}"
+    text = f"{error.filename}: {describe_os_error(error)}"
     return api_error("E-SAVED-INPUT", text)
 
 

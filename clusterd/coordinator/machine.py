@@ -166,7 +166,7 @@ class CoordinatorMachine:
         return [*effects, *self._advance(context)]
 
     def _batch_committed(self, command: Intend, context: Context) -> list[Effect]:
-        refused = [e for e in command.operations if not _was_accepted(context.state, e)]
+        refused = _refused(command, context)
         self._remotes.retry_later((each.node for each in refused), context.wall)
         self._remotes.replan(self._remotes.transitions.committed())
         # A member that was lost meanwhile is the usual reason, and not worth a note.
@@ -200,7 +200,7 @@ class CoordinatorMachine:
         return effects
 
     def _count_refusals(self, command: Intend, context: Context) -> list[Effect]:
-        refused = [e for e in command.operations if not _was_accepted(context.state, e)]
+        refused = _refused(command, context)
         self._refusals.count(context.now, is_refused=bool(refused))
         if not self._refusals.is_repeated:
             return []
@@ -345,9 +345,7 @@ class CoordinatorMachine:
             return replan is not Replan.NEVER
         match command:
             case Intend():
-                return not all(
-                    _was_accepted(context.state, each) for each in command.operations
-                )
+                return bool(_refused(command, context))
             case Record(results=results):
                 is_unexpected = self._has_unexpected_result(results)
                 return is_unexpected or _ends_a_timeout(context.state, results)
@@ -594,15 +592,11 @@ def _ends_a_timeout(state: Replicated, results: Iterable[OperationResult]) -> bo
     return False
 
 
-def _was_accepted(state: Replicated, operation: Operation) -> bool:
-    """Tell whether an operation passed the safety check when it was applied."""
-    history = state.status.of(operation.node, history_name(operation.instance))
-    if history is None:
-        return False
-    known = (*history.pending, *history.recurring.values())
-    return any(each.operation_id == operation.operation_id for each in known)
-
-
 def _proposal_key(command: Command) -> tuple[str, str]:
     """Return the key that identifies repeated proposals of the same command."""
     return type(command).__name__, str(getattr(command, "node", ""))
+
+
+def _refused(command: Intend, context: Context) -> list[Operation]:
+    """Return the operations that failed the safety check when they were applied."""
+    return [e for e in command.operations if not context.state.status.is_scheduled(e)]

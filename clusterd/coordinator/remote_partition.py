@@ -85,8 +85,7 @@ class RemotePartition:
         hosting = Hosting(state.configuration, state.status)
         independent = dependencies_of(state.configuration).independent
         for node in nodes:
-            member, old = state.member(node), self._hosted.get(node, frozenset())
-            is_remote = member is not None and member.is_remote
+            is_remote, old = state.is_remote(node), self._hosted.get(node, frozenset())
             new = hosting.hosted(node) if is_remote else frozenset()
             for top in new - old:
                 self._hosts[top] += 1

@@ -228,6 +228,14 @@ class Status:
         """Return the operation history of primitive `name` on `node`, or None."""
         return self.history.get(history_key(node, name))
 
+    def is_scheduled(self, operation: Operation) -> bool:
+        """Tell whether the log has accepted an operation, and it has not ended."""
+        history = self.of(operation.node, history_name(operation.instance))
+        if history is None:
+            return False
+        known = (*history.pending, *history.recurring.values())
+        return any(each.operation_id == operation.operation_id for each in known)
+
     def fail_count(self, node: NodeName, name: ResourceName) -> FailCount | None:
         """Return the fail count of primitive `name` on `node`, or None."""
         found = self.fail_counts_on(node)

@@ -161,7 +161,7 @@ class FencingDriver:
         for number in tuple(self._submitted):
             fencing = wanted.get(number)
             if fencing is not None and fencing.is_pending:
-                if not _is_remote(context.state, fencing.target):
+                if not context.state.is_remote(fencing.target):
                     yield from self._withdraw_if_unneeded(fencing, context)
                 continue
             del self._submitted[number]
@@ -217,7 +217,7 @@ class FencingDriver:
         """Return why an online node must not be fenced, or "" if it may be."""
         if not self.can_fence(fencing.target, state):
             return "no fence device can fence the node; see `clusterctl fencing status`"
-        is_exempt = fencing.by_operator or _is_remote(state, fencing.target)
+        is_exempt = fencing.by_operator or state.is_remote(fencing.target)
         if not is_exempt and not state.can_lose_one:
             return f"the cluster would lose quorum if {fencing.target} were fenced"
         return ""
@@ -452,11 +452,6 @@ def _is_suspended(state: Replicated, member: Member, name: ResourceName) -> bool
 @IdentityCache
 def _names(members: tuple[Member, ...]) -> frozenset[NodeName]:
     return frozenset(each.name for each in members)
-
-
-def _is_remote(state: Replicated, node: NodeName) -> bool:
-    member = state.member(node)
-    return member is not None and member.is_remote
 
 
 def _is_online(member: Member) -> bool:

@@ -391,7 +391,7 @@ class NodeMachine:
             case RemoteReceived():
                 return self._receive_from_remote(event)
             case RaftReceived(sender=sender) | LinkReceived(sender=sender) if (
-                self._is_remote(sender)
+                self.state.is_remote(sender)
             ):
                 return []  # The transport should not have let it through.
             case RaftReceived(sender=sender, message=message):
@@ -470,10 +470,6 @@ class NodeMachine:
             note = Note(name="planner-unusable", level=Level.ERROR, text=text)
             effects.append(LogNote(note=note))
         return effects
-
-    def _is_remote(self, node: NodeName) -> bool:
-        member = self.state.member(node)
-        return member is not None and member.is_remote
 
     def _receive_from_remote(self, event: RemoteReceived) -> list[Effect]:
         state, message = self.state, event.message

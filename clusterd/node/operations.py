@@ -137,7 +137,7 @@ class OperationInbox:
         for each in candidates:
             if not isinstance(each, Operation):
                 found.append(each)
-            elif not _is_still_scheduled(state, each):
+            elif not state.status.is_scheduled(each):
                 continue
             elif not is_admitted:
                 self._waiting.append(each)
@@ -178,14 +178,6 @@ def _scheduled(state: Replicated, node: NodeName) -> dict[str, Operation]:
         for history in state.status.histories_on(node)
         for each in (*history.pending, *history.recurring.values())
     }
-
-
-def _is_still_scheduled(state: Replicated, operation: Operation) -> bool:
-    history = state.status.of(operation.node, history_name(operation.instance))
-    if history is None:
-        return False
-    known = (*history.pending, *history.recurring.values())
-    return any(each.operation_id == operation.operation_id for each in known)
 
 
 def _needs_lease(state: Replicated, operation: Operation) -> bool:

@@ -176,8 +176,7 @@ def is_empty(state: Replicated) -> bool:
         and all(getattr(state, name) == getattr(blank, name) for name in COPIED_FIELDS)
         # Remote members get attributes from their join token.
         and all(
-            (member := state.member(each.node)) is not None and member.is_remote
-            for each in saved_part(state).status.attributes
+            state.is_remote(each.node) for each in saved_part(state).status.attributes
         )
     )
 

@@ -28,8 +28,7 @@ def append_history(state: Replicated, *entries: HistoryEntry) -> Replicated:
 
 
 def _stamp(state: Replicated, event: HistoryEntry) -> HistoryEntry:
-    member = state.member(NodeName(event.node))
-    is_remote = event.is_remote or (member is not None and member.is_remote)
+    is_remote = event.is_remote or state.is_remote(NodeName(event.node))
     return replace(event, index=state.index, is_remote=is_remote)
 
 

@@ -145,6 +145,11 @@ class Replicated:
         position = _positions(self.members).get(name)
         return None if position is None else self.members[position]
 
+    def is_remote(self, name: NodeName) -> bool:
+        """Tell whether there is a remote member of that name."""
+        member = self.member(name)
+        return member is not None and member.is_remote
+
     def with_member(self, member: Member) -> "Replicated":
         """Return the state with the member of the same name replaced."""
         positions = _positions(self.members)

@@ -49,18 +49,13 @@ class Bans:
     def covers(self, node: NodeName) -> bool:
         """Tell whether the resource is kept off `node`."""
         allowed = node not in self._banned and self._nodes.allows(node)
-        if _is_remote(self._state, node):
+        if self._state.is_remote(node):
             return allowed is False or node not in self._selected
         return not allowed
 
     @cached_property
     def _selected(self) -> frozenset[NodeName]:
         return selected_nodes(self._state, self._top)
-
-
-def _is_remote(state: Replicated, node: NodeName) -> bool:
-    member = state.member(node)
-    return member is not None and member.is_remote
 
 
 def _facts(state: Replicated, node: NodeName) -> RuleFacts:
@@ -76,7 +71,7 @@ def _facts(state: Replicated, node: NodeName) -> RuleFacts:
         **attributes_of(status, node, AttributeKind.TRANSIENT),
         "#uname": node,
         "#id": node,
-        "#kind": "remote" if _is_remote(state, node) else "cluster",
+        "#kind": "remote" if state.is_remote(node) else "cluster",
     }
     return RuleFacts(attributes=attributes, is_undefined=is_undefined)
 

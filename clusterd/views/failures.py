@@ -71,8 +71,7 @@ def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:
     """
     alike: dict[tuple[ResourceName, str], list[FailCount]] = {}
     for count in filter(is_restart_loop, state.status.fail_counts):
-        member = state.member(count.node)
-        place = "" if member is not None and member.is_remote else count.node
+        place = "" if state.is_remote(count.node) else count.node
         alike.setdefault((history_name(count.instance), place), []).append(count)
     for (name, _), counts in alike.items():
         if _is_disabled(name, state):

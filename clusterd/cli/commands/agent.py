@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from clusterd.api.client import describe_os_error
 from clusterd.api.protocol import Exit
 from clusterd.cli.agent_options import local_options
 from clusterd.cli.agent_templates import agent_template
@@ -13,7 +14,7 @@ from clusterd.cli.click_types import Group
 from clusterd.cli.commands.agent_checks import lint, validate
 from clusterd.cli.commands.agent_install import install, remove, rollback
 from clusterd.cli.commands.agent_run import run, trace
-from clusterd.cli.errors import CommandLineError, api_error, os_error_text
+from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.layout import BLANK_LINE, Cell, Lines, line, table
 from clusterd.cli.local_agents import (
     read_all_metadata,
@@ -160,7 +161,7 @@ def new(path: str, language: str) -> None:
             stream.write(agent_template(language, file.name))
         file.chmod(0o755)
     except OSError as error:
-        why = f"{path}: {os_error_text(error)}"
+        why = f"{path}: {describe_os_error(error)}"
         raise api_error("E-AGENT", why, exit_code=Exit.CONFLICT) from error
     shown = path if "/" in path else f"./{path}"
     Session().inform(f"next: clusterctl agent lint {shown} --lifecycle")

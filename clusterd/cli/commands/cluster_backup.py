@@ -10,6 +10,7 @@ from typing import TypedDict, Unpack, cast
 
 import click
 
+from clusterd.api.client import describe_os_error
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.backup_file import (
     CONTENT_BYTES,
@@ -22,7 +23,7 @@ from clusterd.cli.backup_file import (
 from clusterd.cli.changes import ChangeOptions, run_change, wait_after_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.durations import format_timestamp
-from clusterd.cli.errors import CommandLineError, api_error, file_errors, os_error_text
+from clusterd.cli.errors import CommandLineError, api_error, file_errors
 from clusterd.cli.options import (
     change_command,
     message_option,
@@ -219,7 +220,7 @@ def _write_backup(
     try:
         write_atomically(file, encrypt_backup(content, passphrase))
     except OSError as error:
-        text = f"cannot write {file}: {os_error_text(error)}"
+        text = f"cannot write {file}: {describe_os_error(error)}"
         raise api_error("E-BACKUP", text) from None
     return document
 

@@ -7,11 +7,12 @@ from typing import TypedDict
 import click
 
 from clusterd.api.access_file import AccessFileError, parse_access_file
+from clusterd.api.client import describe_os_error
 from clusterd.cli import contexts
 from clusterd.cli.click_types import Group
 from clusterd.cli.current_context import current_name
 from clusterd.cli.direct_changes import direct_change
-from clusterd.cli.errors import CommandLineError, os_error_text
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import FORMATS, completer, session_options
 from clusterd.cli.session import Session
 
@@ -147,6 +148,6 @@ def _read(file: str) -> str:
     try:
         return sys.stdin.read() if file == "-" else Path(file).read_text()
     except OSError as error:
-        raise CommandLineError(f"{file}: {os_error_text(error)}") from None
+        raise CommandLineError(f"{file}: {describe_os_error(error)}") from None
     except UnicodeDecodeError:
         raise CommandLineError(f"{file} is not a text file") from None

@@ -15,11 +15,11 @@ from clusterd.analysis.scenario import (
     LiveScenario,
     Scenario,
 )
-from clusterd.api.client import ApiError
+from clusterd.api.client import ApiError, describe_os_error
 from clusterd.api.errors import unknown_node, unknown_resource
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
-from clusterd.cli.errors import CommandLineError, api_error, os_error_text
+from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import (
     at_option,
     complete_nodes,
@@ -160,4 +160,4 @@ def _read_cib(file: str, at: float | None) -> Scenario:
     except CibError as error:
         raise CommandLineError(str(error)) from None
     except OSError as error:
-        raise CommandLineError(f"{file}: {os_error_text(error)}") from None
+        raise CommandLineError(f"{file}: {describe_os_error(error)}") from None

@@ -19,7 +19,6 @@ from clusterd.config.editing.assignments import (
     field_edits,
     table,
     text_edits,
-    text_table,
 )
 from clusterd.config.editing.document import Path, YamlDocument
 from clusterd.config.editing.edits import plain_of
@@ -32,6 +31,7 @@ from clusterd.config.editing.objects import (
     rename_object,
 )
 from clusterd.config.emitter import Block, Items, Tree, quoted
+from clusterd.config.rules import texts_tree
 from clusterd.config.schema import SHAPES
 
 _PARAMS = click.argument("params", nargs=-1, metavar="[NAME=VALUE]...")
@@ -110,7 +110,7 @@ def _resource_definition(
 ) -> Block:
     parts: list[tuple[str, Tree]] = [("agent", quoted(agent))]
     if params:
-        parts.append(("params", text_table(params)))
+        parts.append(("params", texts_tree(params)))
     if options["operations"]:
         parts.append(("operations", _operations(options["operations"])))
     if options["meta"]:

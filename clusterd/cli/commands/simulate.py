@@ -22,10 +22,11 @@ from clusterd.analysis.simulation import (
     run_with_failures,
     simulation_document,
 )
+from clusterd.api.client import describe_os_error
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_files import FileOptions, read_config_file
-from clusterd.cli.errors import CommandLineError, file_errors, os_error_text
+from clusterd.cli.errors import CommandLineError, file_errors
 from clusterd.cli.layout import line
 from clusterd.cli.options import saved_option, session_options
 from clusterd.cli.preview import with_config_text
@@ -214,7 +215,7 @@ class _Simulator:
         except UnknownObjectError as error:
             inform(f"{path}: {_format_unknown_name(error)}")
         except OSError as error:
-            inform(f"{path}: {os_error_text(error)}")
+            inform(f"{path}: {describe_os_error(error)}")
         return None
 
 

@@ -106,8 +106,3 @@ def table(shape: Shape, pairs: Mapping[str, str], *, is_short: bool = False) -> 
     texts_only = tuple((key, tree) for key, tree in trees if isinstance(tree, str))
     is_flat = is_short and len(texts_only) == len(trees)
     return Flow(texts_only) if is_flat else Block(tuple(trees))
-
-
-def text_table(pairs: Mapping[str, str]) -> Block:
-    """Return a new mapping of strings."""
-    return Block(tuple((key, quoted(value)) for key, value in pairs.items()))

@@ -195,8 +195,7 @@ class Engine(BaseEngine[NodeMachine]):
 
     async def request(self, node: NodeName, body: bytes, seconds: float) -> bytes:
         """Send a request to a member of any kind. Raises PeerUnreachableError."""
-        member = self.state().member(node)
-        if member is not None and member.is_remote:
+        if self.state().is_remote(node):
             return await self.remotes.request(node, body, seconds)
         return await self.network.request(node, body, seconds)
 

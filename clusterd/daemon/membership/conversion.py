@@ -28,7 +28,7 @@ async def convert(engine: Engine, paths: Paths, node: NodeName, author: str) -> 
     token = await issue_token(engine, paths, options)
     failure = await engine.calls.call(CONVERT, node, token.text)
     # A node that is quick to convert closes the connection before it responds.
-    if failure is not None and not _is_remote(engine, node):
+    if failure is not None and not engine.state().is_remote(node):
         text = f"cannot convert {node}: {failure.text}"
         raise request_error("E-JOIN", text, "clusterctl cluster health")
     try:
@@ -38,14 +38,9 @@ async def convert(engine: Engine, paths: Paths, node: NodeName, author: str) -> 
     except TimeoutError:
         text = f"{node} did not confirm its conversion within {TIMEOUT:.0f} s"
         hint = f"on {node}: journalctl -u clusterd"
-        if _is_remote(engine, node):
+        if engine.state().is_remote(node):
             hint += (
                 "; to finish it, run `clusterctl cluster join TOKEN` there with a token"
                 " for remote members, then repeat this command"
             )
         raise request_error("E-JOIN", text, hint) from None
-
-
-def _is_remote(engine: Engine, node: NodeName) -> bool:
-    member = engine.state().member(node)
-    return member is not None and member.is_remote

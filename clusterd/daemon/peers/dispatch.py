@@ -125,8 +125,7 @@ class PeerDispatcher:
         engine = self._engine
         if node == engine.identity.name:
             return await self.handlers.run(call, node, request)
-        member = engine.state().member(node)
-        is_remote = member is not None and member.is_remote
+        is_remote = engine.state().is_remote(node)
         # The argument may be a secret: send it only to a kind of member that serves it.
         if not (call.on_remote if is_remote else call.on_full):
             kind = "remote" if is_remote else "full"

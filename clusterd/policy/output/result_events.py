@@ -37,14 +37,14 @@ def result_events(
         if action.node is None:
             continue
         if action.resource is None:
-            if _takes_node_down(action):
+            if takes_node_down(action):
                 yield NodeEvent(change=NodeChange.DOWN, node=action.node.name)
         elif not action.pseudo:
             code = (codes or {}).get(action)
             yield from _of_resource(action, action.resource, action.node, code)
 
 
-def _takes_node_down(action: Action) -> bool:
+def takes_node_down(action: Action) -> bool:
     """Return whether the action fences or shuts down its node."""
     fenced = action.task == "stonith" and action.fence_mode != "on"
     return fenced or action.task == "do_shutdown"

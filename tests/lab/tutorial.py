@@ -22,8 +22,8 @@ from scripts.lab.host import Host, LabError
 
 _BLOCK = re.compile(r"^```(\w+) ?(.*?)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _CONTROL = re.compile(r"\x1b\[[0-9;?]*[a-zA-Z]|\r")
-_VARYING = re.compile(r"\d+(\.\d+)? ?(s|min)\b|\d\d:\d\d")
-"""Times and durations, the only output that may differ from the page."""
+_VARYING = re.compile(r"\d+(\.\d+)? ?(s|min)\b|\d\d:\d\d(:\d\d)?|\d{4}-\d\d-\d\d")
+"""Dates, times and durations, the only output that may differ from the page."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

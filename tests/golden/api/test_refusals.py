@@ -157,7 +157,9 @@ def cluster():
 
 
 def code(response):
-    return "ok" if isinstance(response, Done) else response.code
+    found = "ok" if isinstance(response, Done) else response.code
+    assert found != "E-INTERNAL", response.text  # Not even with --accept.
+    return found
 
 
 def test_error_codes_for_missing_unknown_and_wrongly_typed_arguments(cluster, golden):

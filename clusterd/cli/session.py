@@ -158,11 +158,11 @@ class Session:
     def print_lines(self, lines: Lines) -> None:
         """Print styled lines on stdout."""
         text = ansi_text(lines) if self.is_colored else plain_text(lines)
-        _print_output(text)
+        _print(text, sys.stdout)
 
     def write(self, text: str) -> None:
         """Print text on stdout, without control characters."""
-        _print_output(without_controls(text))
+        _print(without_controls(text), sys.stdout)
 
     def print_document(self, shape: type[T], document: T) -> None:
         """Print one document in the selected data format."""
@@ -264,17 +264,16 @@ def inform_lines(lines: Lines, *, is_colored: bool) -> None:
     _print(ansi_text(lines) if is_colored else plain_text(lines), sys.stderr)
 
 
-def _print_output(text: str) -> None:
-    try:
-        _print(text, sys.stdout)
-    except BrokenPipeError:
-        raise OutputClosedError from None
-
-
 def _print(text: str, stream: TextIO) -> None:
     encoding = stream.encoding or "utf-8"
     encoded = for_encoding(text, stream.encoding).encode(encoding, "backslashreplace")
-    print(encoded.decode(encoding), file=stream, flush=True)
+    try:
+        print(encoded.decode(encoding), file=stream, flush=True)
+    except BrokenPipeError:
+        # Python flushes the stream again at exit; that must not fail.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
+        if stream is sys.stdout:  # A lost message must not change the exit code.
+            raise OutputClosedError from None
 
 
 def author() -> str:

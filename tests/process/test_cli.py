@@ -105,6 +105,21 @@ def test_closed_pipe_exits_0_silently(server: ApiServerThread) -> None:
     assert done.stderr == ""
 
 
+def test_closed_stderr_keeps_the_exit_code(server: ApiServerThread) -> None:
+    reading, writing = os.pipe()
+    os.close(reading)
+
+    with os.fdopen(writing, "wb") as pipe:
+        code = subprocess.call(
+            _command("move", "nothing"),
+            env=_environment(server.path),
+            stderr=pipe,
+            timeout=SECONDS,
+        )
+
+    assert code == 5
+
+
 def test_missing_daemon_exits_8_and_names_socket(tmp_path: Path) -> None:
     path = tmp_path / "nobody.sock"
 

@@ -6,7 +6,7 @@ record is detected as well as a modified one. Record contents are opaque here;
 `clusterd.wire.raft` encodes them.
 
 Tables: `head` (hard state, snapshot index, first and last log index), `entries` (one
-row per log entry), `snapshot` (the newest one) and `identity` (of this node).
+row per log entry), `snapshot` (the newest one) and `identity` (always empty).
 
 Only one thread may use a `LogStore` at a time. From an event loop, write through
 `clusterd.host.log_writer`.
@@ -93,13 +93,12 @@ class TruncatedTail:
 class StoredLog:
     """The loaded contents. `entries` start right after the snapshot, or at 1.
 
-    `hard_state` and `identity` are None if they were never saved.
+    `hard_state` is None if it was never saved.
     """
 
     hard_state: bytes | None = None
     snapshot: Record | None = None
     entries: tuple[Record, ...] = ()
-    identity: bytes | None = None
     truncated: TruncatedTail | None = None
 
 
@@ -173,7 +172,6 @@ class LogStore:
                 hard_state=self._head.hard_state,
                 snapshot=snapshot,
                 entries=entries,
-                identity=self._read_row("identity", 1),
                 truncated=truncated,
             )
 
@@ -204,11 +202,6 @@ class LogStore:
                 head = self._apply(head, each)
             self._put("head", 1, head.pack())
         self._head = head
-
-    def save_identity(self, identity: bytes) -> None:
-        """Store this node's identity."""
-        with self._translate_errors(), self._transaction():
-            self._put("identity", 1, identity)
 
     # Writing.
 
@@ -289,7 +282,7 @@ class LogStore:
             return None
         record = _verify_row(table, row)
         if record is None or record.index != index:
-            location = table if table in {"head", "identity"} else f"{table} {index}"
+            location = table if table == "head" else f"{table} {index}"
             raise CorruptedLogError(self.path, location, "the checksum does not match")
         return record.data
 

@@ -92,7 +92,6 @@ def _build_replica(
 
 def _part(bundle: Resource, part: Resource) -> Resource:
     part.bundle = bundle
-    part.internal = True
     bundle.children.append(part)
     return part
 

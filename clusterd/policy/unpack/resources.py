@@ -41,8 +41,6 @@ def unpack_resources(w: World, implied: tuple[CibPrimitive, ...]) -> None:
             continue
         w.resources.append(resource)
         register(w, resource)
-    for each in implied:
-        w.by_id[each.id].internal = True
     for resource in w.resources:
         for leaf in resource.leaves():
             link_launcher(w, leaf)

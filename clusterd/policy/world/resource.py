@@ -90,8 +90,6 @@ class Resource:
     fence_device: bool = False
     remote_connection: bool = False
     """An ocf:pacemaker:remote primitive."""
-    internal: bool = False
-    """Created implicitly, as a guest connection or a part of a bundle."""
     allow_unhealthy: bool = False
     reconnect_interval: int = 0
     """A remote connection's reconnect interval in seconds."""

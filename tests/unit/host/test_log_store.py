@@ -57,12 +57,9 @@ def test_new_store_is_empty(path: Path) -> None:
 def test_saved_data_is_loaded_after_reopening(path: Path) -> None:
     store = LogStore(path)
     store.save(Save(hard_state=b"term 3", entries=_entries(1, 5)))
-    store.save_identity(b"node1")
     store.close()
 
-    assert _read(path) == StoredLog(
-        hard_state=b"term 3", entries=_entries(1, 5), identity=b"node1"
-    )
+    assert _read(path) == StoredLog(hard_state=b"term 3", entries=_entries(1, 5))
 
 
 def test_entries_replace_the_log_from_their_first_index(path: Path) -> None:
@@ -184,16 +181,14 @@ def test_swapped_entries_are_detected(path: Path) -> None:
         ("DELETE FROM head", "head"),
         ("UPDATE snapshot SET data = x'00'", "snapshot 2"),
         ("DELETE FROM snapshot", "snapshot 2"),
-        ("UPDATE identity SET sum = 1", "identity"),
     ],
 )
-def test_damaged_head_snapshot_or_identity_raises(
+def test_damaged_head_or_snapshot_raises(
     path: Path, statement: str, place: str
 ) -> None:
     store = LogStore(path)
     store.save(Save(entries=_entries(1, 3)))
     store.save(Save(snapshot=Record(index=2, data=b"s"), compact_to=2))
-    store.save_identity(b"me")
     store.close()
     _damage(path, statement)
 

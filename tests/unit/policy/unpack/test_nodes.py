@@ -85,7 +85,6 @@ def test_remote_node_meta_creates_guest_and_connection() -> None:
     assert [each.id for each in w.resources] == ["vm", "after", "g1"]
     assert connection.launcher is w.by_id["vm"]
     assert w.by_id["vm"].launched == [connection]
-    assert connection.internal
     assert not connection.allow_migrate
     assert not node(w, "g1").unclean
     assert node(w, "g1").attributes["#kind"] == "container"

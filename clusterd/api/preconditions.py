@@ -1,12 +1,13 @@
-"""Safety checks before taking a node out of service: quorum and eligible nodes."""
+"""Safety checks before a change to a node: quorum, eligible nodes and addresses."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from clusterd.api.errors import request_error
 from clusterd.api.protocol import Exit
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource
+from clusterd.net.addresses import links_of
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.resource_state import in_standby
@@ -83,3 +84,16 @@ def require_quorum_without(without: NodeName, state: Replicated) -> None:
         "bring another node back first, or use --override=quorum",
         Exit.NOT_SAFE,
     )
+
+
+def require_distinct_addresses(
+    current: Mapping[NodeName, str], wanted: Mapping[NodeName, str]
+) -> None:
+    """Raise RequestRefusedError if a node would get a link that another one has."""
+    owners: dict[str, NodeName] = {}
+    for name, address in {**current, **wanted}.items():
+        for link in links_of(address):
+            other = owners.setdefault(link, name)
+            if other != name and wanted.keys() & {name, other}:
+                text = f"{other} and {name} would both have the address {link}"
+                raise request_error("E-ADDRESS", text)

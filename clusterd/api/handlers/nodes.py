@@ -22,7 +22,10 @@ from clusterd.api.errors import (
     request_error,
     usage_error,
 )
-from clusterd.api.preconditions import require_other_eligible_node
+from clusterd.api.preconditions import (
+    require_distinct_addresses,
+    require_other_eligible_node,
+)
 from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup, Remote, Web
 from clusterd.model.membership import MemberState
@@ -298,6 +301,8 @@ def change_links(
     if tuple(wanted) == known:
         return Change(summary=(f"{member.name} already uses {member.address}",))
     address = ",".join(wanted)
+    current = {each.name: each.address for each in state.full_members}
+    require_distinct_addresses(current, {member.name: address} if added else {})
     change = SetAddress(node=member.name, address=address, author=by.name, wall=by.wall)
     return Change(commands=(change,), summary=(f"{member.name} now uses {address}",))
 

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 
 from clusterd.api.errors import not_safe, request_error, unknown_node
+from clusterd.api.preconditions import require_distinct_addresses
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.identity import save_identity
@@ -43,13 +44,7 @@ async def check_addresses(
     """Raise RequestRefusedError for a change that is unusable or would cut a link."""
     for name in wanted.keys() - current.keys():
         raise unknown_node(name, current)
-    owners: dict[str, NodeName] = {}
-    for name, address in {**current, **wanted}.items():
-        for link in links_of(address):
-            other = owners.setdefault(link, name)
-            if other != name and wanted.keys() & {name, other}:
-                text = f"{other} and {name} would both have the address {link}"
-                raise request_error("E-ADDRESS", text)
+    require_distinct_addresses(current, wanted)
     for each in engine.links() if engine is not None else ():
         is_changed = each.peer in wanted and wanted[each.peer] != current[each.peer]
         if is_changed and each.is_connected:

@@ -96,11 +96,11 @@ _OPTIONS = combine(
 )  # fmt: skip
 
 
-def direct_change(effect: str) -> Decorator:
+def direct_change(effect: str, **effects: str) -> Decorator:
     """Add `--dry-run`, `--yes`, `--wait` and `--no-wait`, and refuse `--request-id`.
 
     Put it below `session_options`. `effect` completes "Would ..." and may name the
-    command's parameters in braces.
+    command's parameters in braces. `effects` replace it if their parameter is given.
     """
 
     def decorate(function: Function[Any]) -> Function[Any]:
@@ -116,7 +116,8 @@ def direct_change(effect: str) -> Decorator:
         ) -> object:
             command = functools.partial(function, **rest)
             if dry_run:
-                return _dry_run(session, command, _describe(effect, rest))
+                text = next((effects[e] for e in effects if rest[e]), effect)
+                return _dry_run(session, command, _describe(text, rest))
             code = command(session)
             if code or wait_for is None or no_wait:
                 return code

@@ -266,7 +266,7 @@ class ConstraintReader:
                 Code.REPEATED_CONSTRAINT,
                 f"duplicate of the constraint at line {line}",
                 entry.span,
-                "remove one of the two constraints, or give each a `name` to keep both",
+                f"both would be named `{name}`; remove one, or give each a `name`",
             )
 
 

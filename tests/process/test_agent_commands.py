@@ -89,6 +89,21 @@ def shop(tmp_path: Path) -> Path:
     return file
 
 
+@pytest.mark.parametrize("pattern", ["VIP", "clusterd:V*", "ocf:clusterd:V*"])
+def test_list_matches_a_type_or_a_name_as_written_in_a_configuration(
+    pattern: str,
+) -> None:
+    assert agent("list", pattern, "-o", "name").out == "ocf:clusterd:VIP\n"
+
+
+def test_show_prints_parameters_and_operations(shop: Path) -> None:
+    document = agent("show", shop, "-o", "json").data()
+
+    parameters = [(e["name"], e["private"]) for e in document["parameters"]]
+    assert parameters == [("port", False), ("password", True)]
+    assert document["operations"][2]["interval"] == 10
+
+
 def test_run_maps_agent_result_to_exit_code(shop: Path) -> None:
     name = ("--instance", f"t{os.getpid()}")
     actions = ("monitor", "start", "monitor", "stop", "monitor", "nonsense")

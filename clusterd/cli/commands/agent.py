@@ -96,7 +96,7 @@ def show(session: Session, name: str, directories: tuple[str, ...]) -> None:
 
 def _matches(name: AgentName, pattern: str) -> bool:
     whole = str(name) if ":" in pattern else name.type
-    return fnmatch.fnmatchcase(whole, pattern)
+    return any(fnmatch.fnmatchcase(whole, e) for e in (pattern, f"ocf:{pattern}"))
 
 
 def _render_agent(agent: AgentDocument, width: int | None) -> Lines:

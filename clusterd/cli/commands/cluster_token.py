@@ -49,7 +49,7 @@ class RevokedTokenDocument(TypedDict):
 @click.option("--list", "is_list", is_flag=True, help="List the unexpired tokens.")
 @click.option("--revoke", metavar="ID", help="Revoke the token with this ID.")
 @session_options()
-@direct_change("create, list or revoke join tokens")
+@direct_change("create a join token", revoke="revoke join token {revoke}")
 def token(
     session: Session,
     valid_for: float,

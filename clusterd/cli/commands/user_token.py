@@ -51,7 +51,7 @@ class LoginLinkDocument(TypedDict):
     "--revoke", metavar="ID", help="Revoke the token or session with this ID."
 )
 @session_options()
-@direct_change("create, list or revoke user tokens")
+@direct_change("create a token for user {name}", revoke="revoke token {revoke}")
 def token(
     session: Session,
     name: str | None,

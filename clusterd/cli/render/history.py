@@ -60,7 +60,7 @@ def _stamp(wall: float, now: float, calendar: Calendar) -> str:
 def _headline(incident: IncidentDocument) -> str:
     why = f": {incident['why']}" if incident["why"] else ""
     by = f", by {incident['author']}" if incident["author"] else ""
-    return f"{incident['what']}{why}{by}"
+    return f"{incident['what']}{why}{'' if by[1:] in incident['what'] else by}"
 
 
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:

@@ -395,6 +395,27 @@ def test_dry_run_prints_the_effect_or_that_there_is_none(site):
     assert (done.code, json.loads(done.stdout)["would_change"]) == (0, False)
 
 
+def test_dry_run_of_a_token_command_names_what_it_would_do(site):
+    create = site.run("cluster token --dry-run")
+    site.run("cluster token")
+    token = json.loads(site.run("cluster token --list -o json").stdout)["items"][0][
+        "id"
+    ]
+    revoke = site.run(f"cluster token --revoke {token} --dry-run")
+
+    assert create.stdout == "Would create a join token.\n"
+    assert revoke.stdout == f"Would revoke join token {token}.\n"
+
+
+def test_link_of_another_node_is_refused(site):
+    site.run("node link add n1 192.0.2.77 --yes")
+
+    refused = site.run("node link add n2 192.0.2.77 --yes")
+
+    assert refused.code == 1
+    assert "n1 and n2 would both have the address 192.0.2.77" in refused.stderr
+
+
 def test_method_that_does_not_stop_has_no_dry_run(server):
     before = server.backend.replicated
 

@@ -41,7 +41,7 @@ from clusterd.sim.network import Network
 from clusterd.sim.node_replacement import NodeReplacement
 from clusterd.sim.power_switch import PowerSwitch
 from clusterd.sim.rng import SeededRandom
-from clusterd.sim.scenario import STOP_TIMEOUTS, Focus, Scenario, Theme
+from clusterd.sim.scenario import DRAIN_TIMEOUTS, STOP_TIMEOUTS, Focus, Scenario, Theme
 from clusterd.sim.status_checker import StatusChecker
 from clusterd.sim.timing_changes import TimingChanges, incomplete_changes
 from clusterd.sim.trace import Trace
@@ -314,7 +314,9 @@ class Run:
 
     def _await_convergence(self) -> None:
         """Run until the cluster converges; raise InvariantError on timeout."""
-        began = self._loop.now
+        began, scenario = self._loop.now, self._scenario
+        # A rollout may wait `drain-timeout` for the instance on each node.
+        drains = len(scenario.nodes) * max(DRAIN_TIMEOUTS) * scenario.pace
         next_cleanup = began + CLEANUP_INTERVAL
         while True:
             self._loop.run(self._loop.now + POLL_INTERVAL)
@@ -337,7 +339,7 @@ class Run:
             if not found:
                 self._log(f"converged after {took:.0f} s")
                 return
-            if took >= self._scenario.convergence_timeout:
+            if took >= scenario.convergence_timeout + scenario.has_balancer * drains:
                 raise InvariantError(invariant, "; ".join(found))
             if self._loop.now >= next_cleanup and not self._workload.unfinished():
                 next_cleanup = self._loop.now + CLEANUP_INTERVAL

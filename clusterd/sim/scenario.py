@@ -117,6 +117,8 @@ FENCING_ALLOWANCE = 150.0
 
 A node's backoff can reach 80 s, and the agent may hang until its timeout.
 """
+DRAIN_TIMEOUTS = (1.0, 3.0, 8.0)
+"""A load balancer's `drain-timeout` under the `fast` timing profile."""
 MIN_NODES_FOR_WITNESS = 3
 """With fewer nodes, a witness would leave a single host."""
 REMOTE_SHARE = 0.2
@@ -429,7 +431,7 @@ def draw_balancer(scenario: Scenario, rng: SeededRandom) -> LoadBalancer:
                 name="sql", members=(writer,), algorithm=Algorithm.SINGLE, check=check
             ),
         ),
-        drain_timeout=rng.pick((1.0, 3.0, 8.0)) * scenario.pace,
+        drain_timeout=rng.pick(DRAIN_TIMEOUTS) * scenario.pace,
         move_pause=rng.pick((0.5, 3.0)),
     )
 

@@ -125,6 +125,16 @@ def test_seeds_with_a_load_balancer_pass(seed: int) -> None:
     assert any("the proxy loads" in line and "drain" in line for line in result.lines)
 
 
+@pytest.mark.long
+def test_convergence_allows_a_whole_drain_for_each_instance_of_a_rollout() -> None:
+    scenario = draw(241094, 3)
+
+    result = run_scenario(scenario)
+
+    assert result.violation is None, "\n".join(result.lines[-60:])
+    assert result.converged_in > scenario.convergence_timeout
+
+
 @pytest.mark.parametrize("seed", _some([87, 79, 80, 110], 0))
 def test_seeds_with_remote_members_pass(seed: int) -> None:
     result = run_scenario(draw(seed, 3, has_remotes=True))

@@ -29,11 +29,6 @@ class Execution:
         """The fired synapses that succeeded."""
         return tuple(each for each in self.fired if each.action not in self.failed)
 
-    @property
-    def complete(self) -> bool:
-        """Whether every synapse was fired (OUT-22)."""
-        return not self.stuck
-
 
 def execute(graph: Graph, failing: AbstractSet[Action] = frozenset()) -> Execution:
     """Fire ready synapses in order, pass by pass, completing each at once (OUT-25).

@@ -23,7 +23,7 @@ def test_action_that_becomes_ready_fires_in_same_pass() -> None:
     execution = execute(graph_of(start, monitor))
 
     assert [each.action for each in execution.done] == [start, monitor]
-    assert execution.complete
+    assert not execution.stuck
 
 
 def test_skipped_action_fires_in_next_pass() -> None:
@@ -45,7 +45,7 @@ def test_action_with_input_outside_graph_is_stuck() -> None:
     execution = execute(graph_of(monitor))
 
     assert [each.action for each in execution.stuck] == [monitor]
-    assert not execution.complete
+    assert execution.stuck
 
 
 def test_a_loop_is_stuck() -> None:

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from clusterd.agents.invocation import fixed_result
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.proxy import ProxySpec, ServerMode
 from clusterd.model.status import Operation
@@ -70,6 +71,7 @@ def _held(computer: Computer, state: Replicated) -> list[Operation]:
         for each in history.pending
         if each.operation in ("stop", "demote")
         and each.operation_id not in runner.begun
+        and fixed_result(each) is None  # A fence device stops without the runner.
         and history_name(each.instance) not in busy
     ]
 

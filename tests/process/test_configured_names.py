@@ -38,6 +38,8 @@ def nodes():
     with machines("n1", "n2") as (first, second):
         first.bootstrap()
         assert second.join(first.token()).returncode == 0
+        # Until then, the failover wait in a preview still changes.
+        first.must("wait", second.name, "--for=online")
         yield first, second
 
 

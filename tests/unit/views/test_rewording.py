@@ -103,7 +103,7 @@ def reword_problems(monkeypatch):
         found = build(*args, **named)
         return found | {key: reword(found[key]) for key in ("text", "cause", "next")}
 
-    for name in ("problems", "nodes", "failures", "rollouts", "load_balancers"):
+    for name in ("problems", "nodes", "failures", "load_balancers"):
         monkeypatch.setattr(f"clusterd.views.{name}.problem", problem)
     monkeypatch.setattr(failures, "_describe", lambda *args: reword(describe(*args)))
     assert problems.problem is problem

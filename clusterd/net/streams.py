@@ -176,15 +176,11 @@ async def first_of(*coroutines: Coroutine[object, object, object]) -> None:
             await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             done = [each for each in tasks if each.done()]
         finally:
-            await _cancel_all(tasks)
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
         while done:
             done.pop(0).result()
     finally:
         tasks.clear()
         done.clear()
-
-
-async def _cancel_all(tasks: list[asyncio.Task[object]]) -> None:
-    for task in tasks:
-        task.cancel()
-    await asyncio.gather(*tasks, return_exceptions=True)

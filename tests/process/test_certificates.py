@@ -57,3 +57,24 @@ def test_cluster_survives_an_expired_certificate_and_a_ca_rotation() -> None:
         first.must("cluster", "destroy", "--yes")
         second.wait("both forget it", lambda: not any((second.data / "tls").iterdir()))
         assert "is not a member of any cluster" in second.ctl("status").stderr
+
+
+def test_failed_rotation_can_be_repeated_at_once_on_the_same_node() -> None:
+    rotate = ("cluster", "key", "rotate", "--yes")
+    with machines("n1", "n2", "n3") as nodes:
+        first, second, third = nodes
+        first.bootstrap()
+        for each in (second, third):
+            assert each.join(first.token()).returncode == 0
+        first.wait("three voters", lambda: first.status()["quorum"]["votes"] == 3)
+        third.stop()
+
+        failed, other = first.ctl(*rotate), second.ctl(*rotate)
+        third.start()
+        # The attempts made before n3 is connected must not lock out the later ones.
+        first.wait("the rotation", lambda: first.ctl(*rotate).returncode == 0)
+
+        assert "the old CA remains in use" in failed.stderr
+        assert "n1 began a rotation less than 30 s ago" in other.stderr
+        trusted = {load_credentials(each.data / "tls").trusted_cas for each in nodes}
+        assert trusted == {load_ca(first.data / "tls").certificate}

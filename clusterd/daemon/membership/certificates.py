@@ -55,7 +55,7 @@ from clusterd.views.certificates import certificate_problems
 from clusterd.wire.peer_calls import SIGN, Exchange, Failure, Stage
 
 ROTATION_LOCKOUT = 30.0
-"""Seconds during which a second rotation is refused, counted from the last stage."""
+"""Seconds after the last stage during which another node's rotation is refused."""
 RENEWAL_CHECK_INTERVAL = 86_400.0
 RENEWAL_RETRY_INTERVAL = 1.0
 """Seconds; it doubles with each failure, up to an hour."""
@@ -103,7 +103,7 @@ class CertificateManager:
         self._listeners: tuple[Callable[[tls.Credentials], None], ...] = ()
         self._calls: PeerDispatcher | None = None
         self._reconnect: Callable[[], Awaitable[None]] | None = None
-        self._rotation = ("", 0.0)
+        self._rotation = ("", "", 0.0)
         self._changing = asyncio.Lock()
 
     def subscribe(
@@ -212,12 +212,14 @@ class CertificateManager:
 
     async def run_stage(self, driver: NodeName, exchange: Exchange) -> str:
         """Run one stage of the rotation that `driver` runs; return an error, or ""."""
-        other, at = self._rotation
-        is_other = other not in ("", exchange.certificate)
-        is_recent = boot_time() - at < ROTATION_LOCKOUT
-        if exchange.stage is Stage.BELIEVE and is_other and is_recent:
-            return f"another CA rotation began less than {ROTATION_LOCKOUT:.0f} s ago"
-        self._rotation = (exchange.certificate, boot_time())
+        other, by, at = self._rotation
+        if other not in ("", exchange.certificate):
+            if exchange.stage is not Stage.BELIEVE:
+                return f"{by} has begun another CA rotation"
+            # A node runs one rotation at a time, so its earlier one has ended.
+            if by != driver and boot_time() - at < ROTATION_LOCKOUT:
+                return f"{by} began a rotation less than {ROTATION_LOCKOUT:.0f} s ago"
+        self._rotation = (exchange.certificate, driver, boot_time())
         try:
             async with self._changing:
                 await self._change_credentials(driver, exchange)
@@ -248,7 +250,7 @@ class CertificateManager:
                     await self._reconnect()
             case Stage.FORGET:
                 self._install(trust_only_ca(credentials, new))
-                self._rotation = ("", 0.0)
+                self._rotation = ("", "", 0.0)
 
     def _install(self, credentials: tls.Credentials) -> None:
         save_credentials(self._directory, credentials)

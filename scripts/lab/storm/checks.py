@@ -196,7 +196,7 @@ def check_files(state: Tree, views: Views) -> list[str]:
                     f"not in effect: {path} on {host} is {text!r}, not {texts[0]!r}"
                 )
         found += [f"left behind: {e} on {host}" for e in view.files if e not in wanted]
-    if len({view.ca for view in views.values()}) > 1:
+    if len({view.ca for view in views.values()}) > 1 and not state["is_rotating"]:
         listed = ", ".join(f"{host} {view.ca}" for host, view in views.items())
         found.append(f"not in effect: the hosts trust different CAs: {listed}")
     return found

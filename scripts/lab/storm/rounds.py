@@ -85,6 +85,7 @@ class RoundRunner:
         self._was_in_maintenance = checks.in_maintenance(before)
         if step.sets_secret:
             site.secrets.add(step.text)
+        site.is_rotating = step.rotates_ca
         writes = WriteChecker(site) if faults else None
         command = _RunningCommand(site, step, client, self.log)
 
@@ -112,6 +113,7 @@ class RoundRunner:
             raise ViolationError(
                 f"`{step.line}` fails without a fault: {command.output}"
             )
+        site.is_rotating = step.rotates_ca and not command.is_acknowledged()
         self._await_recovery(
             f"after `{step.line}`", check_step, HOLD_SECONDS if faults else 0.0
         )

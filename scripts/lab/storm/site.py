@@ -47,6 +47,8 @@ class Site:
         self.secrets = {_FIRST_SECRET}
         """The values that the secret may have on a host. It is not in the log, so a
         `secret set` that fails may have reached only some nodes, and is repeated."""
+        self.is_rotating = False
+        """A CA rotation has begun and is not acknowledged; it too is repeated."""
 
     def start_command(self, node: str, line: str, text: str) -> subprocess.Popen[str]:
         """Start `clusterctl` on a node, with `text` as its input file and stdin."""
@@ -98,7 +100,11 @@ class Site:
         # Only after a commit, because each of these requests is logged.
         if self._committed[0] != status["index"]:
             self._committed = (status["index"], self._read_committed(status))
-        return {**self._committed[1], "secrets": self.secrets}
+        return {
+            **self._committed[1],
+            "secrets": self.secrets,
+            "is_rotating": self.is_rotating,
+        }
 
     def _read_committed(self, status: Tree) -> Tree:
         config = self.read("config-show")

@@ -24,6 +24,7 @@ STATE = {
     "holds": {},
     "file": "first",
     "secrets": {"TOKEN=first"},
+    "is_rotating": False,
 }
 VOTER = HostView(
     processes=(PAGE,),
@@ -169,6 +170,12 @@ def test_old_secret_stray_file_and_other_ca_are_reported():
     assert "on n2 is 'old', not 'TOKEN=first'" in secret
     assert stray == "left behind: /etc/storm/.tmp on n2"
     assert "different CAs" in authority
+
+
+def test_cas_may_differ_until_a_rotation_is_acknowledged():
+    state = {**STATE, "is_rotating": True}
+
+    assert checks.check_files(state, hosts("n2", ca="other")) == []
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -108,7 +107,8 @@ class Stage:
         self._output = Path(self._directory.name) / "output"
         command = [*prefix, sys.executable, "-m", "pytest", "-rfE"]
         command += [f"--journal={self._journal}", *_pytest_options(name, arguments)]
-        self._began = time.monotonic()
+        self._output.touch()
+        self._began = self._output.stat().st_mtime
         if not is_background:
             _print(f"== {name}")
             self._process = subprocess.Popen(command)  # noqa: S603
@@ -132,7 +132,9 @@ class Stage:
     def wait(self) -> StageResult:
         """Wait until pytest exits, and return what it reported."""
         status = self._process.wait()
-        seconds = time.monotonic() - self._began
+        if not self._is_background:  # Otherwise it may have ended long ago.
+            self._output.touch()
+        ended = self._output.stat().st_mtime
         with self._directory:
             if self._is_background:
                 _print(f"== {self._name}\n{self._output.read_text().rstrip()}")
@@ -143,7 +145,7 @@ class Stage:
         return StageResult(
             name=self._name,
             status=status,
-            seconds=seconds,
+            seconds=ended - self._began,
             results=results,
             resumed=self._resumed,
         )

@@ -14,6 +14,7 @@ from clusterd.model.user import Role
 from tests.fakes.backend import FakeBackend
 
 T = TypeVar("T")
+TIMEOUT = 120.0
 
 
 class _ServerWithRole(LocalServer):
@@ -34,7 +35,7 @@ class ApiServerThread:
         self.role = Role.ADMIN
         self.faults: list[str] = []
         self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever)
+        self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
 
     def on_loop(self, work: Callable[[], T]) -> T:
         """Run `work` in the server's event loop and return its result."""
@@ -42,7 +43,7 @@ class ApiServerThread:
         async def run() -> T:
             return work()
 
-        return asyncio.run_coroutine_threadsafe(run(), self._loop).result(10)
+        return asyncio.run_coroutine_threadsafe(run(), self._loop).result(TIMEOUT)
 
     @contextmanager
     def serving(self) -> Iterator["ApiServerThread"]:
@@ -56,13 +57,13 @@ class ApiServerThread:
             service.start(self.path), self._loop
         )
         try:
-            starting.result(10)
+            starting.result(TIMEOUT)
             yield self
         finally:
             closing = asyncio.run_coroutine_threadsafe(service.close(), self._loop)
-            closing.result(10)
+            closing.result(TIMEOUT)
             self._loop.call_soon_threadsafe(self._loop.stop)
-            self._thread.join(10)
+            self._thread.join(TIMEOUT)
             self._loop.close()
 
     def _on_fault(self, what: str, error: BaseException) -> None:

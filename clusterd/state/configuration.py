@@ -6,7 +6,9 @@ The overrides are operator requests such as standby, bans and moves.
 from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.exclusive import activating_operation, release_of
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.remote_placement import placement_refusal
 from clusterd.model.resource import Clone
 from clusterd.model.status import Hold, HoldKind, Move
@@ -21,7 +23,7 @@ from clusterd.state.command import (
     StartMove,
 )
 from clusterd.state.fail_counts import end_pauses
-from clusterd.state.formats import FORMAT_2, uses_release_stop
+from clusterd.state.formats import FORMAT_2, FORMAT_3, uses_release_stop
 from clusterd.state.history import accept, entry
 from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers import api_records
@@ -72,7 +74,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
     new = api_records.with_api_balancers(state, command.configuration, command.adopted)
     if isinstance(new, Refused):
         return state, new
-    if (refused := refuse_orphans(state, new)) is not None:
+    if refused := refuse_orphans(state, new) or _refuse_exclusive(state, new):
         return state, refused
     version = ConfigVersion(
         version=state.version + 1,
@@ -100,6 +102,31 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         cause=command.message,
     )
     return accept(changed, event, detail=version.version)
+
+
+def _refuse_exclusive(state: Replicated, new: Configuration) -> Refused | None:
+    """Refuse to make a resource exclusive that an absent node may run without a lease.
+
+    It would run twice if that node is offline, and not at all if it is lost.
+    """
+    absent = (m.name for m in state.members if m.state is not MemberState.ONLINE)
+    for node in absent if state.format >= FORMAT_3 else ():
+        for history in state.status.histories_on(node):
+            name, start = history_name(history.instance), activating_operation(history)
+            if not start or start.exclusive or _is_exclusive(state.configuration, name):
+                continue
+            if _is_exclusive(new, name):
+                return not_safe(
+                    f"{name} cannot become exclusive: {node} is not online and may"
+                    " still run it without a lease",
+                    hint=f"wait for {node}, or if it is powered off: clusterctl node"
+                    f" confirm-off {node}",
+                )
+    return None
+
+
+def _is_exclusive(configuration: Configuration, name: ResourceName) -> bool:
+    return bool(configuration.primitive(name) and release_of(configuration, name))
 
 
 def after_configuration_change(state: Replicated, old: Configuration) -> Replicated:

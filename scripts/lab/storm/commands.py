@@ -38,6 +38,7 @@ class Step:
     `changes`: new values by path in the committed state (`Site.committed`).
     `restarts`: programs whose processes are replaced, on `restarts_on`.
     `moves`: a resource and its destination.
+    `leases`: a resource that has run without a lease, and is restarted under one.
     """
 
     line: str
@@ -46,6 +47,7 @@ class Step:
     restarts: tuple[str, ...] = ()
     restarts_on: tuple[str, ...] = NODES
     moves: tuple[str, str] | None = None
+    leases: str | None = None
     rotates_ca: bool = False
     sets_secret: bool = False
 
@@ -222,7 +224,7 @@ def _clone_and_unclone(context: Context) -> list[Step]:
             line="clone create cache --name caches",
             changes={f"{clone}/resource": "cache"},
         ),
-        Step(line="clone delete caches", changes={clone: None}),
+        Step(line="clone delete caches", changes={clone: None}, leases="cache"),
         Step(line="resource delete cache", changes={resource: None}),
     ]
 

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
 
 from clusterd.api.client import ApiError
 from scripts.lab.storm import checks
@@ -20,18 +21,27 @@ class ViolationError(Exception):
 
 
 def inspect(
-    site: Site, extra: Check, absent: Collection[str] = (), *, has_faults: bool = False
+    site: Site,
+    extra: Check,
+    absent: Collection[str] = (),
+    *,
+    has_faults: bool = False,
+    blocked: str | None = None,
 ) -> list[str]:
     """Return everything that is wrong now, according to the checks and to `extra`.
 
     With `has_faults`, only the work of the healthy nodes is checked. What runs on
-    the `absent` nodes does not count.
+    the `absent` nodes does not count. No healthy node may run `blocked`.
     """
     try:
         state = site.committed()
         views = {h: v for h, v in site.observer.view().items() if h not in absent}
         healthy = {h: v for h, v in views.items() if h not in site.impaired}
         expected = checks.expectations(state)
+        expected = [
+            replace(each, hosts=frozenset()) if each.resource == blocked else each
+            for each in expected
+        ]
         is_managed = not checks.in_maintenance(state)
         found = extra(state, healthy) + checks.check_files(state, healthy)
         if is_managed:

@@ -187,11 +187,22 @@ class RoundRunner:
                 return ["the cluster has not reacted"]
             if command.client not in site.impaired and command.is_running():
                 return ["the command has not returned"]
-            return [] if may_wait else inspect(site, check, absent, has_faults=True)
+            if may_wait:
+                return []
+            blocked = self._blocked(command.step)
+            return inspect(site, check, absent, has_faults=True, blocked=blocked)
 
         listed = " and ".join(f"{each.node} {each.fault}" for each in faults)
         await_clean(site, f"during {listed}", problems, timeout=self.timeout)
         site.impaired.clear()
+
+    def _blocked(self, step: Step) -> str | None:
+        """Return the resource whose node was lost before it came under a lease."""
+        with contextlib.suppress(ApiError):
+            waits = self.site.read("status")["waits"] if step.leases else ()
+            if any(each["kind"] == "confirmation" for each in waits):
+                return step.leases
+        return None
 
     def _has_reacted(self, injection: Injection) -> bool:
         """Tell whether the node is no longer online, or its frozen process is gone."""
@@ -235,7 +246,7 @@ class _RunningCommand:
         self.client = client
         self.output = ""
         self._site = site
-        self._step = step
+        self.step = step
         self._log = log
         self._process: subprocess.Popen[str] | None = None
 
@@ -243,9 +254,9 @@ class _RunningCommand:
         if self._site.hosts[self.client].pid is None:
             hosts = self._site.hosts
             self.client = next(each for each in VOTERS if hosts[each].pid is not None)
-        line = f"{self._step.line} --yes"
+        line = f"{self.step.line} --yes"
         self._log(f"{self.client}: clusterctl {line}")
-        self._process = self._site.start_command(self.client, line, self._step.text)
+        self._process = self._site.start_command(self.client, line, self.step.text)
 
     def is_running(self) -> bool:
         return self._process is not None and self._process.poll() is None
@@ -272,7 +283,7 @@ class _RunningCommand:
         try:
             self.output = self._process.communicate(timeout=timeout)[0].strip()
         except subprocess.TimeoutExpired:
-            raise ViolationError(f"`{self._step.line}` does not return") from None
+            raise ViolationError(f"`{self.step.line}` does not return") from None
         self._log(f"exit {self._process.returncode}: {self.output}")
 
     def kill(self) -> None:

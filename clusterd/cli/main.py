@@ -1,6 +1,5 @@
 """Entry point of `clusterctl`: dispatch commands and map errors to exit codes."""
 
-import os
 import re
 import signal
 import sys
@@ -28,7 +27,7 @@ from clusterd.cli.options import (
     output_option,
     timeout_option,
 )
-from clusterd.cli.session import OutputClosedError, Session, inform
+from clusterd.cli.session import Session, inform
 
 
 class ErrorDocument(TypedDict):
@@ -152,11 +151,6 @@ def main() -> None:
         signal.signal(number, signal.default_int_handler)
     try:
         code = run(sys.argv[1:])
-        sys.stdout.flush()
-    except (OutputClosedError, BrokenPipeError):
-        # Python flushes stdout again at exit; that must not fail.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        code = int(Exit.DONE)
     except KeyboardInterrupt:
         inform("interrupted (cluster operations continue)")
         code = int(Exit.INTERRUPTED)

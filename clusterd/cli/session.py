@@ -44,13 +44,8 @@ PROXY_CHECK_TIMEOUT = 30.0
 """Seconds to wait for a configuration that HAProxy may have to check on all nodes."""
 API_VERSION = "clusterd/v1"
 """Keys may be added within a version; any other change needs a new one."""
-
-
-class OutputClosedError(Exception):
-    """The reader closed stdout, as `| head` does. The command exits with 0.
-
-    This replaces BrokenPipeError, which click would turn into exit code 1.
-    """
+_CLOSED: set[TextIO] = set()
+"""The streams whose reader has gone, as after `| head`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,6 +75,11 @@ class Session:
     def may_ask(self) -> bool:
         """Whether to ask for a confirmation that a script need not give."""
         return self.is_interactive and not self.is_confirmed
+
+    @property
+    def has_reader(self) -> bool:
+        """Whether stdout is still read. Only endless commands end if it is not."""
+        return sys.stdout not in _CLOSED
 
     @property
     def width(self) -> int:
@@ -269,11 +269,10 @@ def _print(text: str, stream: TextIO) -> None:
     encoded = for_encoding(text, stream.encoding).encode(encoding, "backslashreplace")
     try:
         print(encoded.decode(encoding), file=stream, flush=True)
-    except BrokenPipeError:
+    except BrokenPipeError:  # Lost output changes neither effect nor exit code.
         # Python flushes the stream again at exit; that must not fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
-        if stream is sys.stdout:  # A lost message must not change the exit code.
-            raise OutputClosedError from None
+        _CLOSED.add(stream)
 
 
 def author() -> str:

@@ -86,14 +86,13 @@ def test_output_option_may_precede_command(server: ApiServerThread) -> None:
     assert json.loads(done.stdout)["kind"] == "Status"
 
 
-def test_closed_pipe_exits_0_silently(server: ApiServerThread) -> None:
+def _run_without_reader(path: Path | str, line: str) -> subprocess.CompletedProcess:
     reading, writing = os.pipe()
     os.close(reading)
-
     with os.fdopen(writing, "wb") as pipe:
-        done = subprocess.run(
-            _command("status"),
-            env=_environment(server.path),
+        return subprocess.run(
+            _command(*line.split()),
+            env=_environment(path),
             stdout=pipe,
             stderr=subprocess.PIPE,
             text=True,
@@ -101,8 +100,25 @@ def test_closed_pipe_exits_0_silently(server: ApiServerThread) -> None:
             check=False,
         )
 
-    assert done.returncode == 0
-    assert done.stderr == ""
+
+@pytest.mark.parametrize("line", ["status", "status -w", "events -f --since 1000w"])
+def test_closed_pipe_exits_0_silently(server: ApiServerThread, line: str) -> None:
+    done = _run_without_reader(server.path, line)
+
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_closed_stdout_keeps_the_exit_code(tmp_path: Path) -> None:
+    done = _run_without_reader(tmp_path / "nobody.sock", "status --check")
+
+    assert done.returncode == 3
+
+
+def test_closed_stdout_does_not_cancel_a_change(server: ApiServerThread) -> None:
+    done = _run_without_reader(server.path, "resource delete vip --yes")
+
+    assert done.returncode == 0, done.stderr
+    assert "vip" not in _run(server.path, "resource", "list", "-o", "name").stdout
 
 
 def test_closed_stderr_keeps_the_exit_code(server: ApiServerThread) -> None:

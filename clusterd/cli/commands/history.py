@@ -233,6 +233,8 @@ def events(
                 session.print_json_line(EventDocument, {"event": entry})
             else:
                 session.print_lines(render_entry(entry, time.localtime, width))
+            if not session.has_reader:
+                break
 
 
 @click.command(cls=Command)

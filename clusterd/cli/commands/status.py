@@ -128,10 +128,11 @@ def _watch(
             return tuple(line(each) for each in format_error(error.fault).splitlines())
         return render_status(document, replace(layout, width=session.width))
 
-    if not session.is_interactive:
-        while True:  # In a pipe, print each refresh after the previous one.
-            _show(session, filter_status(session.status(), names), layout)
-            time.sleep(seconds)
+    while not session.is_interactive:  # In a pipe, each refresh follows the last.
+        _show(session, filter_status(session.status(), names), layout)
+        if not session.has_reader:
+            return Exit.DONE
+        time.sleep(seconds)
     from clusterd.cli.live_screen import watch  # noqa: PLC0415  # Only for -w.
 
     watch(render, seconds, is_colored=session.is_colored)

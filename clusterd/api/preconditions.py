@@ -7,7 +7,7 @@ from clusterd.api.protocol import Exit
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource
-from clusterd.net.addresses import links_of
+from clusterd.net.addresses import canonical_link, links_of
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.resource_state import in_standby
@@ -92,7 +92,7 @@ def require_distinct_addresses(
     """Raise RequestRefusedError if a node would get a link that another one has."""
     owners: dict[str, NodeName] = {}
     for name, address in {**current, **wanted}.items():
-        for link in links_of(address):
+        for link in map(canonical_link, links_of(address)):
             other = owners.setdefault(link, name)
             if other != name and wanted.keys() & {name, other}:
                 text = f"{other} and {name} would both have the address {link}"

@@ -4,6 +4,7 @@ A member's address is a comma-separated list with one `host:port` per link, in o
 preference.
 """
 
+import contextlib
 import ipaddress
 
 from clusterd.model.integers import clamped_int
@@ -36,7 +37,8 @@ def complete_address(text: str) -> str:
     brackets.
     """
     found = [_complete(each.strip()) for each in text.split(",")]
-    twice = next((each for each in found if found.count(each) > 1), None)
+    links = [canonical_link(each) for each in found]
+    twice = next((each for each in links if links.count(each) > 1), None)
     if twice is not None:
         raise NetworkError(
             f"address {twice} is given twice",
@@ -61,6 +63,15 @@ def _complete(text: str) -> str:
 def links_of(address: str) -> tuple[str, ...]:
     """Return each `host:port` of a member's address, in order of preference."""
     return tuple(each.strip() for each in address.split(","))
+
+
+def canonical_link(link: str) -> str:
+    """Return the one spelling of `host:port` by which links can be compared."""
+    host, port = split_address(link)
+    with contextlib.suppress(ValueError):
+        ip = ipaddress.ip_address(host)
+        host = str(getattr(ip, "ipv4_mapped", None) or ip)
+    return format_address(host.lower(), port)
 
 
 def hosts_of(address: str) -> tuple[str, ...]:

@@ -407,10 +407,11 @@ def test_dry_run_of_a_token_command_names_what_it_would_do(site):
     assert revoke.stdout == f"Would revoke join token {token}.\n"
 
 
-def test_link_of_another_node_is_refused(site):
+@pytest.mark.parametrize("link", ["192.0.2.77", "[::ffff:192.0.2.77]:7447"])
+def test_link_of_another_node_is_refused(site, link):
     site.run("node link add n1 192.0.2.77 --yes")
 
-    refused = site.run("node link add n2 192.0.2.77 --yes")
+    refused = site.run(f"node link add n2 {link} --yes")
 
     assert refused.code == 1
     assert "n1 and n2 would both have the address 192.0.2.77" in refused.stderr

@@ -123,13 +123,16 @@ class TimeBudget:
 class BudgetedServer(ApiServer):
     """A server whose requests pause while they are over its budget."""
 
+    _default_budget: Budget
+
     def __init__(
         self,
         backend: Backend,
-        on_error: Callable[[str, BaseException], None] | None,
-        log: Callable[[Note], None] | None,
-        budget: Budget,
+        on_error: Callable[[str, BaseException], None] | None = None,
+        log: Callable[[Note], None] | None = None,
+        budget: Budget | None = None,
     ) -> None:
+        budget = budget or self._default_budget
         limited = BudgetedBackend(backend, budget)
         self._budget = limited.loop
         super().__init__(cast("Backend", limited), on_error, log, budget.workers)

@@ -8,14 +8,12 @@ import asyncio
 import hashlib
 import socket
 import ssl
-from collections.abc import Callable, Coroutine
+from collections.abc import Coroutine
 
 from clusterd.api.authorization import Caller
-from clusterd.api.backend import Backend
 from clusterd.api.budget import CONNECTION_OVERHEAD, Budget, BudgetedServer
 from clusterd.api.errors import forbidden
 from clusterd.api.protocol import REQUEST_BYTES
-from clusterd.model.note import Note
 from clusterd.net.listener import Listener
 
 HANDSHAKE_SECONDS = 5.0
@@ -23,22 +21,15 @@ HANDSHAKES_MAX = 32
 """Limit on concurrent TLS handshakes: unauthenticated work in the event loop."""
 ACCEPT_INTERVAL = 0.005
 SHUTDOWN_SECONDS = 1.0
-REMOTE_BUDGET = Budget(loop_share=0.25, loop_burst=0.1)
+TLS_BUDGET = Budget(loop_share=0.25, loop_burst=0.1)
 """Larger than that of the web socket, because `clusterctl` waits only for a second."""
 
 
 class TlsServer(BudgetedServer):
     """Serves users whose certificate was issued by the cluster CA, within a budget."""
 
-    def __init__(
-        self,
-        backend: Backend,
-        on_error: Callable[[str, BaseException], None] | None = None,
-        log: Callable[[Note], None] | None = None,
-        budget: Budget = REMOTE_BUDGET,
-    ) -> None:
-        super().__init__(backend, on_error, log, budget)
-        self._listener: Listener | None = None
+    _default_budget = TLS_BUDGET
+    _listener: Listener | None = None
 
     async def start(self, host: str, port: int, context: ssl.SSLContext) -> None:
         """Listen; `context` must require client certificates. Raises OSError."""

@@ -8,14 +8,12 @@ every connection counts against a budget, whatever it sends.
 import asyncio
 import socket
 import time
-from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from clusterd.api.arguments import WITH_STATE
 from clusterd.api.authorization import Caller, token_digest
-from clusterd.api.backend import Backend
 from clusterd.api.budget import CONNECTION_OVERHEAD, Budget, BudgetedServer
 from clusterd.api.errors import forbidden, unauthenticated, usage_error
 from clusterd.api.handlers import METHODS
@@ -49,19 +47,11 @@ class WebServer(BudgetedServer):
     _requests_max = WEB_REQUESTS_MAX
     _request_bytes = WEB_REQUEST_BYTES
     _lingers = False
-
-    def __init__(
-        self,
-        backend: Backend,
-        on_error: Callable[[str, BaseException], None] | None = None,
-        log: Callable[[Note], None] | None = None,
-        budget: Budget = WEB_BUDGET,
-    ) -> None:
-        super().__init__(backend, on_error, log, budget)
-        self._acceptor: asyncio.Task[None] | None = None
-        self._listening: socket.socket | None = None
-        self._next_refusal_audit = 0.0
-        self._unlogged_refusals = 0
+    _default_budget = WEB_BUDGET
+    _acceptor: asyncio.Task[None] | None = None
+    _listening: socket.socket | None = None
+    _next_refusal_audit = 0.0
+    _unlogged_refusals = 0
 
     def start(self, path: Path) -> None:
         """Listen on `path`. Raises OSError.

@@ -121,6 +121,16 @@ def frames_from_bytes(data: bytes) -> list[Frame]:
     return [_from_wire(wire), *map(_from_wire, wire.following)]
 
 
+def hello_from_wire(wire: peers_pb2.Hello) -> Hello:
+    """Decode the first frame of a stream."""
+    return Hello(
+        node=NodeName(wire.node),
+        instance=wire.instance,
+        protocol_min=wire.protocol_min,
+        protocol_max=wire.protocol_max,
+    )
+
+
 def _from_wire(wire: peers_pb2.Frame) -> Frame:
     match wire.WhichOneof("kind"):
         case "renew":
@@ -134,12 +144,7 @@ def _from_wire(wire: peers_pb2.Frame) -> Frame:
         case "pong":
             return Pong(wire.pong.stamp)
         case "hello":
-            return Hello(
-                node=NodeName(wire.hello.node),
-                instance=wire.hello.instance,
-                protocol_min=wire.hello.protocol_min,
-                protocol_max=wire.hello.protocol_max,
-            )
+            return hello_from_wire(wire.hello)
         case "welcome":
             node, instance = NodeName(wire.welcome.node), wire.welcome.instance
             return Welcome(node=node, instance=instance, protocol=wire.welcome.protocol)

@@ -13,7 +13,7 @@ from clusterd.model.names import NodeName
 from clusterd.node.remote.messages import ToRemote, ToVoter, View
 from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError
-from clusterd.wire.frame import Hello, Ping, Pong, Welcome
+from clusterd.wire.frame import Hello, Ping, Pong, Welcome, hello_from_wire
 from clusterd.wire.heartbeat import (
     ack_from_wire,
     ack_to_wire,
@@ -93,12 +93,7 @@ def remote_frame_from_bytes(data: bytes) -> FromRemote:
         case "ping":
             return Ping(wire.ping.stamp)
         case "hello":
-            return Hello(
-                node=NodeName(wire.hello.node),
-                instance=wire.hello.instance,
-                protocol_min=wire.hello.protocol_min,
-                protocol_max=wire.hello.protocol_max,
-            )
+            return hello_from_wire(wire.hello)
         case _:
             return _numbered_from_wire(wire)
 

@@ -82,7 +82,8 @@ def _check_root(document: Document) -> None:
             Code.CIB_ROOT, "the `<cib>` has no `<configuration>`", line_of(root)
         )
     else:
-        _check_version(document)
+        _check_feature_set(document)
+        _check_schema(document)
     document.diagnostics.raise_if_errors()
 
 
@@ -235,12 +236,6 @@ def _read(
     return document.packer.history(history, name) if name else None
 
 
-def _check_version(document: Document) -> None:
-    """Record an error if the CIB is newer than supported."""
-    _check_feature_set(document)
-    _check_schema(document)
-
-
 def _is_legacy_schema(document: Document) -> bool:
     """Return whether the CIB uses schema 1.x or 2.x."""
     found = _SCHEMA.match(document.root.get("validate-with", ""))
@@ -258,29 +253,25 @@ def _check_feature_set(document: Document) -> None:
         return
     if (_number(found[1]), _number(found[2] or "0")) > FEATURE_SET:
         newest = ".".join(map(str, FEATURE_SET))
-        document.diagnostics.error(
-            Code.CIB_NEWER,
-            f"the CIB has feature set {written}; the newest supported is {newest}",
-            line_of(document.root),
-            mark=f'"{written}"',
-            hint="upgrade clusterd; this release could misread the CIB's newer"
-            " features",
-        )
+        _reject_newer(document, f"has feature set {written}", written, newest)
 
 
 def _check_schema(document: Document) -> None:
     written = document.root.get("validate-with", "")
     found = _SCHEMA.match(written)
     if found is not None and _number(found[1]) > SCHEMA:
-        document.diagnostics.error(
-            Code.CIB_NEWER,
-            f"the CIB uses schema `{written}`; the newest supported is"
-            f" `pacemaker-{SCHEMA}`",
-            line_of(document.root),
-            mark=f'"{written}"',
-            hint="upgrade clusterd; this release could misread the CIB's newer"
-            " features",
-        )
+        newest = f"`pacemaker-{SCHEMA}`"
+        _reject_newer(document, f"uses schema `{written}`", written, newest)
+
+
+def _reject_newer(document: Document, what: str, written: str, newest: str) -> None:
+    document.diagnostics.error(
+        Code.CIB_NEWER,
+        f"the CIB {what}; the newest supported is {newest}",
+        line_of(document.root),
+        mark=f'"{written}"',
+        hint="upgrade clusterd; this release could misread the CIB's newer features",
+    )
 
 
 def _number(digits: str) -> int:

@@ -175,20 +175,8 @@ def digests(
     """
     key = (resource.id, task, interval_ms)
     cached = node.digests.get(key)
-    if not isinstance(cached, Digests):
-        cached = _compute(w, resource, node, task, interval_ms, history_op)
-        node.digests[key] = cached
-    return cached
-
-
-def _compute(
-    w: World,
-    resource: Resource,
-    node: Node,
-    task: str,
-    interval_ms: int,
-    history_op: HistoryOp | None,
-) -> Digests:
+    if isinstance(cached, Digests):
+        return cached
     own = _resource_attributes(w, resource, node)
     op = find_op(resource, task, interval_ms, include_disabled=True)
     extra: dict[str, str] = {}
@@ -200,12 +188,13 @@ def _compute(
     if interval_ms > 0:
         meta = op_meta(w, resource, task, interval_ms, op)
         everything[_TIMEOUT] = meta["timeout"]
-    return Digests(
+    node.digests[key] = found = Digests(
         main=xml_digest(everything),
         secure=_secure(resource, everything, hashable(own), history_op),
         restart=_restart(w, everything, history_op),
         own_attributes=bool(extra),
     )
+    return found
 
 
 def _resource_attributes(w: World, resource: Resource, node: Node) -> dict[str, str]:

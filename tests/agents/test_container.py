@@ -16,7 +16,8 @@ from tests.agents.image import IMAGE, LIMITS, find_runtime, make_archive, podman
 from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, PATH, Resource
 
-pytestmark = pytest.mark.process
+# Only this tier uses the Podman store, because the process tier runs at the same time.
+pytestmark = pytest.mark.lab
 
 
 @pytest.fixture(scope="module")
@@ -82,7 +83,6 @@ def test_foreign_container_with_the_same_name_is_never_touched(
     assert (stopped.code, is_left) == (0, True)
 
 
-@pytest.mark.lab
 def test_address_follows_the_container(container: Resource) -> None:
     address = "192.0.2.10"
     with two_machines() as (here, there):

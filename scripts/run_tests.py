@@ -4,7 +4,7 @@ usage: scripts/test [--lab | --all] [--long [--restart]] [PYTEST ARGUMENTS]
 
   (default)  the fast tier on all cores, then the smoke tier
   --lab      the process tier and the lab tier, side by side if run as root
-  --all      all tiers; the fast one runs meanwhile, on idle CPU time only
+  --all      the fast tier, then the lab tier beside the smoke and process tiers
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
 
@@ -45,7 +45,6 @@ TESTS_FAILED = 1
 """Exit status of pytest. A higher one means that the run itself broke off."""
 NO_TESTS = 5
 """Exit status of pytest if it ran nothing, as when an earlier run did everything."""
-REAL_TIERS = ("process", "lab")
 RESULTS = Path(".test-results")
 OWN_OPTIONS = ("--lab", "--all", "--restart")
 OWN_PID_NAMESPACE = (
@@ -120,8 +119,6 @@ class Stage:
                 stdout=output,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,
-                # There are no threads here.
-                preexec_fn=_use_idle_priority if name == "fast" else None,  # noqa: PLW1509
             )
 
     def interrupt(self) -> None:
@@ -170,19 +167,20 @@ def main(arguments: Sequence[str]) -> int:
 
     # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
     signal.signal(signal.SIGINT, interrupt)
-    # Tests with real processes mostly wait, which leaves time for the other tiers.
-    overlaps = "lab" in stages and not stops_early
-    # Long tests include scale tests and OpenStack, which need both cores.
-    side_by_side = overlaps and "--long" not in arguments and _has_pid_namespaces()
+    # Tests with real processes mostly wait, so two tiers fit. The fast tier and long
+    # tests need all cores; at a lower priority, their requests would time out.
+    overlaps = "lab" in stages and not stops_early and "--long" not in arguments
+    prefix = OWN_PID_NAMESPACE if overlaps and _has_pid_namespaces() else ()
     results = []
     for stage in stages:
-        prefix = OWN_PID_NAMESPACE if side_by_side and stage in REAL_TIERS else ()
-        if (stage == "fast" and overlaps) or (stage == "process" and side_by_side):
-            background[stage] = Stage(
-                stage, forwarded, journals, is_background=True, prefix=prefix
+        if prefix and stage != "fast" and not background:
+            background["lab"] = Stage(
+                "lab", forwarded, journals, is_background=True, prefix=prefix
             )
+        if stage in background:
             continue
-        result = Stage(stage, forwarded, journals, prefix=prefix).wait()
+        own = prefix if background else ()
+        result = Stage(stage, forwarded, journals, prefix=own).wait()
         results.append(result)
         if result.status not in (0, TESTS_FAILED) or (result.status and stops_early):
             break
@@ -238,9 +236,9 @@ def _stages(arguments: Sequence[str]) -> list[str]:
     ):
         return [SELECTION]
     if "--lab" in arguments:
-        return [*REAL_TIERS]
+        return ["process", "lab"]
     if "--all" in arguments or "--long" in arguments:
-        return ["fast", "smoke", *REAL_TIERS]
+        return ["fast", "smoke", "process", "lab"]
     return ["fast", "smoke"]
 
 
@@ -262,14 +260,6 @@ def _pytest_options(stage: str, arguments: Sequence[str]) -> list[str]:
         # A test that hangs fails after faulthandler_timeout; the others go on.
         options += ["-o", "faulthandler_exit_on_timeout=true"]
     return options
-
-
-def _use_idle_priority() -> None:
-    """Let this process and its children run only when a core has nothing else to do."""
-    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
-    # With autogroups, the kernel divides CPU time between sessions first; see sched(7).
-    with contextlib.suppress(OSError):
-        Path("/proc/self/autogroup").write_text("19")
 
 
 def _summarize(stages: Sequence[str], results: Sequence[StageResult]) -> None:

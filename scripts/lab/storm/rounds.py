@@ -199,7 +199,7 @@ class RoundRunner:
     def _blocked(self, step: Step) -> str | None:
         """Return the resource whose node was lost before it came under a lease."""
         with contextlib.suppress(ApiError):
-            waits = self.site.read("status")["waits"] if step.leases else ()
+            waits = self.site.read("status").get("waits", ()) if step.leases else ()
             if any(each["kind"] == "confirmation" for each in waits):
                 return step.leases
         return None

@@ -4,7 +4,7 @@ usage: scripts/test [--lab | --all] [--long [--restart]] [PYTEST ARGUMENTS]
 
   (default)  the fast tier on all cores, then the smoke tier
   --lab      the process tier and the lab tier, side by side if run as root
-  --all      the fast tier, then the lab tier beside the smoke and process tiers
+  --all      the fast and smoke tiers, then those of --lab
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
 
@@ -173,7 +173,9 @@ def main(arguments: Sequence[str]) -> int:
     prefix = OWN_PID_NAMESPACE if overlaps and _has_pid_namespaces() else ()
     results = []
     for stage in stages:
-        if prefix and stage != "fast" and not background:
+        # Only here: the smoke tier reads the kernel log, which has the PIDs of the
+        # initial namespace, and from there it would see the lab tier's processes.
+        if prefix and stage == "process":
             background["lab"] = Stage(
                 "lab", forwarded, journals, is_background=True, prefix=prefix
             )

@@ -154,7 +154,8 @@ def test_member_starts_once_each_local_fault_is_corrected_as_the_error_says(
 
 def _append_unknown_command(path: Path) -> None:
     log = open_log(path)
-    last = log.restored.entries[-1]
+    # A membership change is followed by a snapshot, which may cover every entry.
+    last = (log.restored.snapshot, *log.restored.entries)[-1]
     data = b'{"request":"","command":{"@":"FromTheFuture"}}'
     entry = Entry(index=last.index + 1, term=last.term, data=data)
     log.store.save(

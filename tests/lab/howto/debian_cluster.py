@@ -21,6 +21,23 @@ from tests.lab.howto.page import TIMEOUT, shell
 
 WATCH_SECONDS = 5.0
 """Longer than a lease, so that an address that is not renewed is missed."""
+COROSYNC_UP = "until crm_mon -1 | grep -q 'Online: . n1 n2 n3 '; do sleep 1; done"
+_COROSYNC = """\
+totem {{
+  version: 2
+  cluster_name: prod
+  crypto_cipher: none
+  crypto_hash: none
+}}
+nodelist {{
+{nodes}}}
+quorum {{
+  provider: corosync_votequorum
+}}
+"""
+_COROSYNC_NODE = (
+    "  node {{\n    ring0_addr: {0}\n    name: {1}\n    nodeid: {2}\n  }}\n"
+)
 
 
 @dataclass(frozen=True)
@@ -43,18 +60,27 @@ class SwitchTraffic(Traffic):
         self._process.communicate()
 
 
-class DebianCluster:
+class DebianHosts:
+    """The booted hosts."""
+
+    def __init__(self, rack):
+        self.rack = rack
+        self.hosts = {e.name: Entry(e.name, e.login_command) for e in rack.hosts}
+
+    def on_all(self, script, names=()):
+        """Run a script on all hosts at once, or on those with these names."""
+        hosts = [self.hosts[each] for each in names or self.hosts]
+        with ThreadPoolExecutor() as pool:
+            return list(pool.map(lambda each: shell(each, script), hosts))
+
+
+class DebianCluster(DebianHosts):
     """The hosts, a client that requests the VIP every 10 ms, and the VIP's holders."""
 
     def __init__(self, rack, traffic, holders):
-        self.rack, self.traffic, self.holders = rack, traffic, holders
-        self.hosts = {e.name: Entry(e.name, e.login_command) for e in rack.hosts}
+        super().__init__(rack)
+        self.traffic, self.holders = traffic, holders
         self._since = boot_now()
-
-    def on_all(self, script):
-        """Run a script on all hosts at once."""
-        with ThreadPoolExecutor() as pool:
-            return list(pool.map(lambda e: shell(e, script), self.hosts.values()))
 
     def begin_measurement(self):
         """Wait until one host serves the client, and count from then on."""
@@ -110,27 +136,48 @@ class DebianCluster:
 
 
 @contextlib.contextmanager
-def debian_cluster(directory, packages=()):
+def debian_hosts(directory, packages=()):
     """Boot the hosts. They have no mirror, but `packages` are in their apt cache."""
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
     visible = [e for e in (ROOT, sys.prefix, sys.base_prefix) if e != "/usr"]
-    with contextlib.ExitStack() as stack:
-        rack = stack.enter_context(Rack(directory, hosts=3, read_only=visible))
+    with Rack(directory, hosts=3, read_only=visible) as rack:
         _write_image(rack.shared, packages)
-        holders = AddressObserver(VIP)
-        stack.callback(holders.stop)
         for host in rack.hosts:
             host.power_on()
-            holders.watch(host.name, host.pid)
         for host in rack.hosts:
             host.await_boot()
         # A bridge without its own MAC address changes it when a port is removed.
         call(*rack.on_switch, "ip", "link", "set", "br0", "address", "02:0:0:0:0:64")
         call(*rack.on_switch, "ip", "address", "add", f"{NETWORK}.200/24", "dev", "br0")
+        yield DebianHosts(rack)
+
+
+@contextlib.contextmanager
+def debian_cluster(directory, packages=()):
+    """Boot the hosts, and observe the VIP."""
+    with contextlib.ExitStack() as stack:
+        rack = stack.enter_context(debian_hosts(directory, packages)).rack
+        holders = AddressObserver(VIP)
+        stack.callback(holders.stop)
+        for host in rack.hosts:
+            holders.watch(host.name, host.pid)
         traffic = SwitchTraffic(Entry("client", lambda: rack.on_switch), VIP, 80)
         stack.callback(traffic.stop)
         yield DebianCluster(rack, traffic, holders)
+
+
+def corosync_setup(hosts):
+    """Return the script that makes a host a node of an empty Pacemaker cluster."""
+    nodes = "".join(
+        _COROSYNC_NODE.format(each.address, each.name, number)
+        for number, each in enumerate(hosts.rack.hosts, start=1)
+    )
+    return (
+        "systemctl stop pacemaker corosync\nrm -f /var/lib/pacemaker/cib/*\n"
+        f"echo '{_COROSYNC.format(nodes=nodes)}' >/etc/corosync/corosync.conf\n"
+        "systemctl enable --now corosync pacemaker"
+    )
 
 
 def form_cluster(cluster):

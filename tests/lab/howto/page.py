@@ -29,6 +29,12 @@ def section(page, title=""):
     return text.split(f"\n## {title}\n")[1].split("\n## ")[0] if title else text
 
 
+def scripts(text):
+    """Return the hosts and the script of each `sh` block."""
+    steps = (each for each in _STEP.finditer(text) if each["kind"] == "sh")
+    return [(each["title"].split(), each["body"]) for each in steps]
+
+
 def shell(host, script):
     """Run a script in /srv of a host, without a terminal; return its output."""
     done = subprocess.run(

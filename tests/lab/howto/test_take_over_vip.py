@@ -9,7 +9,12 @@ import pytest
 from scripts.lab.cluster import ROOT
 from scripts.lab.rack import wait_until
 from scripts.lab.topology import VIP
-from tests.lab.howto.debian_cluster import debian_cluster, form_cluster
+from tests.lab.howto.debian_cluster import (
+    COROSYNC_UP,
+    corosync_setup,
+    debian_cluster,
+    form_cluster,
+)
 from tests.lab.howto.page import TIMEOUT, follow, section, shell
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.usefixtures("systemd")]
@@ -25,20 +30,6 @@ vrrp_instance web {{
     }}
 }}
 """
-COROSYNC = """\
-totem {{
-  version: 2
-  cluster_name: prod
-  crypto_cipher: none
-  crypto_hash: none
-}}
-nodelist {{
-{nodes}}}
-quorum {{
-  provider: corosync_votequorum
-}}
-"""
-NODE = "  node {{\n    ring0_addr: {0}\n    name: {1}\n    nodeid: {2}\n  }}\n"
 RESOURCE = f"""\
 <primitive id="vip" class="ocf" provider="heartbeat" type="IPaddr2">
   <instance_attributes id="vip-params">
@@ -102,18 +93,10 @@ def _start_keepalived(cluster):
 def test_address_of_pacemaker_is_taken_over_in_place(tmp_path):
     packages = ["pacemaker", "pacemaker-cli-utils", "resource-agents"]
     with _web_servers(tmp_path, packages) as cluster:
-        nodes = "".join(
-            NODE.format(each.address, each.name, number)
-            for number, each in enumerate(cluster.rack.hosts, start=1)
-        )
-        cluster.on_all(
-            "systemctl stop pacemaker corosync\nrm -f /var/lib/pacemaker/cib/*\n"
-            + _write("/etc/corosync/corosync.conf", COROSYNC.format(nodes=nodes))
-            + "systemctl enable --now corosync pacemaker"
-        )
+        cluster.on_all(corosync_setup(cluster))
         shell(
             cluster.hosts["n1"],
-            "until crm_mon -1 | grep -q 'Online: . n1 n2 n3 '; do sleep 1; done\n"
+            f"{COROSYNC_UP}\n"
             "crm_attribute --name stonith-enabled --update false\n"
             f"cibadmin --create --scope resources --xml-text {shlex.quote(RESOURCE)}",
         )

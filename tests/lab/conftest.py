@@ -1,4 +1,4 @@
-"""Skip the how-tos that need systemd on a machine that cannot boot it."""
+"""Skip the tests that need systemd on a machine that cannot boot it."""
 
 import pytest
 

@@ -28,11 +28,25 @@ from clusterd.model.configuration import Configuration, NodeKind
 from clusterd.model.constraint import RuledLocation
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.inheritance import possible_params
-from clusterd.model.membership import Member, MemberState, Proof
+from clusterd.model.membership import (
+    TWO_NODES,
+    TWO_NODES_HINT,
+    Member,
+    MemberState,
+    Proof,
+)
 from clusterd.model.names import NodeName, ResourceName, short_name
 from clusterd.model.patterns import STEPS_MAX, NamePattern, compile_pattern
+from clusterd.model.promotion import unmonitored_roles
 from clusterd.model.remote_placement import RemotePlacement, labels_of
-from clusterd.model.resource import Bundle, Clone, Group, Primitive, names_within
+from clusterd.model.resource import (
+    Bundle,
+    Clone,
+    Group,
+    Primitive,
+    names_within,
+    primitives_of,
+)
 from clusterd.model.rule_matching import resource_pattern
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
@@ -40,6 +54,7 @@ from clusterd.policy.remotes.hosting import coupling_resources
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.views.failover import lacks_tiebreaker
 
 COUPLED_REMOTES_MAX = 32
 """Remote members in the main plan above which `config apply` warns."""
@@ -143,6 +158,21 @@ def check_agent_names(loaded: Loaded, text: str, file: str, log_format: int) -> 
         if each.agent.type.count(":") > 1
     ]
     return add_diagnostics(loaded, text, file, Code.BAD_VALUE, errors, _FINALIZE_HINT)
+
+
+def check_properties(loaded: Loaded, text: str, file: str, log_format: int) -> Loaded:
+    """Reject a cluster property that a member may be too old for."""
+    new = loaded.configuration
+    if (
+        new is None
+        or new.properties.trust_vm_watchdog is None
+        or log_format >= FORMAT_3
+    ):
+        return loaded
+    message = "`trust-vm-watchdog` cannot be set before the upgrade is finalized"
+    return add_diagnostics(
+        loaded, text, file, Code.BAD_VALUE, [message], _FINALIZE_HINT
+    )
 
 
 def check_script_paths(
@@ -278,6 +308,14 @@ def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:
     return _warn(loaded, _unsupported_features(loaded.configuration), text, file)
 
 
+def warn_two_nodes(loaded: Loaded, text: str, file: str, state: Replicated) -> Loaded:
+    """Warn if the loss of either node would end quorum."""
+    new = loaded.configuration
+    if new is None or not lacks_tiebreaker(replace(state, configuration=new)):
+        return loaded
+    return _warn(loaded, [TWO_NODES], text, file, TWO_NODES_HINT)
+
+
 def warn_large_main_plan(
     loaded: Loaded, text: str, file: str, state: Replicated
 ) -> Loaded:
@@ -387,6 +425,12 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
             yield f"`{top.name}` can be simulated, but not run yet: {why}"
         if not isinstance(top, Clone):
             continue
+        for each in primitives_of(top) if top.promotable else ():
+            for role in unmonitored_roles(each):
+                yield (
+                    f"`{each.name}` has no monitor with `role: {role.value}`, so the"
+                    " failure of such an instance is not detected"
+                )
         if top.globally_unique is False and top.maximum_per_node > 1:
             yield f"`{top.name}`: `max-per-node` is ignored; one instance runs per node"
 

@@ -14,7 +14,7 @@ from clusterd.model.reason import Placement
 from clusterd.model.resource import Clone
 from clusterd.model.status import Move
 from clusterd.model.transition import Transition
-from clusterd.state.activity import instance_primitives
+from clusterd.state.activity import instance_primitives, promoted_nodes
 from clusterd.state.apply import apply
 from clusterd.state.command import Command, Proposal
 from clusterd.state.prediction import state_after
@@ -38,6 +38,9 @@ def move_destination(move: Move, transition: Transition, state: Replicated) -> N
     placement = _placement(move.resource, transition, state)
     if move.is_promotion:
         node = _promotion_target(move.resource, transition, state)
+        clone = state.configuration.top_of(move.resource)
+        if isinstance(clone, Clone) and move.node in promoted_nodes(clone, state):
+            node = node or move.node  # A former primary that was promoted by hand.
     else:
         node = placement.node if placement else None
     if node is not None and node != move.source and move.node in (None, node):
@@ -68,14 +71,13 @@ def state_after_move(
     """Return the state after `transition` has completed the move to `node`.
 
     Agents give the promoted instance a higher promotion score, so a switchover also
-    exchanges the scores.
+    exchanges the scores. `policy.live.promotions` covers the time until they do.
     """
     after = state_after(state, transition)
-    if not move.is_promotion:
+    if not move.is_promotion or move.source is None:
         return after
     clone = state.configuration.top_of(move.resource)
     assert isinstance(clone, Clone), "only clones have roles"
-    assert move.source is not None, "a switchover has a source"
     demoted = [clone.child.name, *instance_primitives(move.source, clone, state)]
     promoted = [clone.child.name, *instance_primitives(node, clone, after)]
     swaps: dict[tuple[NodeName, str], tuple[NodeName, str]] = {}

@@ -32,6 +32,7 @@ def scheduler_state(state: Replicated) -> Replicated:
         history=state.history,
         fencings=state.fencings,
         format=state.format,
+        is_upgraded=state.is_upgraded,
         balancers=state.balancers,
         timing=state.timing,
     )

@@ -67,12 +67,14 @@ def run_change(
     summarize: Callable[[], str] = str,
     *,
     goal: dict[str, Json] | None = None,
+    verify: Callable[[], None] | None = None,
 ) -> int:
     """Request a change and return the exit code. Raises ApiError, click.Abort.
 
     `undo` is the command that reverts it. `summarize` returns a final message, which is
     printed once the cluster has settled. With a `goal` of the `wait` method, that is
-    awaited instead, even if nothing had to be changed.
+    awaited instead, even if nothing had to be changed. `verify` raises ApiError if the
+    change has not had its effect after a wait without failures.
     """
     args = {**args, "request_id": options["request_id"]}
     if options["dry_run"]:
@@ -92,6 +94,8 @@ def run_change(
             waited = wait_after_change(session, response["index"], options, goal)
     except KeyboardInterrupt:
         return report_interrupt()
+    if verify is not None and waited is not None and waited.exit_code == Exit.DONE:
+        verify()
     code = _report_result(session, response, waited, undo)
     if waited is not None and not session.is_data_output:
         summary = summarize()

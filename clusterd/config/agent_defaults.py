@@ -1,12 +1,19 @@
 """Default operation timeouts and intervals, taken from agent metadata."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice
 from clusterd.model.configuration import OperationDefaults
 from clusterd.model.inheritance import possible_timeouts
-from clusterd.model.resource import OperationSpec
+from clusterd.model.promotion import is_promotable, unmonitored_roles
+from clusterd.model.resource import (
+    OperationSpec,
+    Primitive,
+    Resource,
+    Role,
+    map_primitives,
+)
 
 DEFAULT_MONITOR_INTERVAL = 10.0
 """Seconds; used if neither the configuration nor the agent gives an interval."""
@@ -72,6 +79,40 @@ def apply_agent_defaults(
     return tuple(specs)
 
 
+def with_role_monitors(
+    resource: Resource,
+    metadata: Mapping[str, AgentMetadata],
+    defaults: OperationDefaults,
+) -> Resource:
+    """Give the primitives of a promotable clone or bundle a monitor for each role."""
+
+    def complete(primitive: Primitive) -> Primitive:
+        known = metadata.get(str(primitive.agent))
+        for role in unmonitored_roles(primitive) if known else ():
+            spec = _role_monitor(primitive, role, known.operations, defaults)
+            primitive = replace(primitive, operations=(*primitive.operations, spec))
+        return primitive
+
+    return map_primitives(resource, complete) if is_promotable(resource) else resource
+
+
+def _role_monitor(
+    primitive: Primitive,
+    role: Role,
+    advice: Sequence[OperationAdvice],
+    defaults: OperationDefaults,
+) -> OperationSpec:
+    spec = OperationSpec(name="monitor", role=role, timeout=0.0)
+    omitted = WrittenOperation(spec=spec, interval=None, timeout=None, depth=0)
+    chosen = _closest_advice(omitted, advice)
+    interval = _interval("monitor", chosen)
+    # The scheduler ignores monitors that have the same interval (ACT-51).
+    while any(each.interval == interval for each in primitive.operations):
+        interval += 1.0
+    spec = replace(spec, interval=interval)
+    return _with_timeout(spec, chosen, primitive.agent, defaults)
+
+
 def as_written(written: WrittenOperation) -> OperationSpec:
     """Return the operation without defaults; omitted times become 0."""
     return replace(
@@ -122,8 +163,7 @@ def _basic_advice(
 ) -> OperationAdvice | None:
     """Return the advertised action for depth 0 and the default role.
 
-    Deeper checks are expensive and promoted-role checks need a promotable clone, so
-    both must be configured explicitly.
+    Deeper checks are expensive, so they must be configured explicitly.
     """
     for role in (None, "started", "unpromoted"):
         for each in advice:

@@ -7,6 +7,7 @@ from types import MappingProxyType
 from typing import Any
 
 from clusterd.config.agent_checks import check_agents
+from clusterd.config.agent_defaults import with_role_monitors
 from clusterd.config.cluster_nodes import DECLARED_ONLY, ClusterNodes
 from clusterd.config.collectives import CollectiveReader
 from clusterd.config.constraint_checks import check_constraints
@@ -155,7 +156,11 @@ def _configuration(
     symbols.guests.update(_remote_nodes(primitives))
     balancers = LoadBalancerReader(root, symbols, read_entry)
     generated = balancers.generate_resources()
-    resources = (*CollectiveReader(root, symbols, primitives).read(), *generated)
+    declared = (
+        with_role_monitors(each, advice or {}, operation_defaults)
+        for each in CollectiveReader(root, symbols, primitives).read()
+    )
+    resources = (*declared, *generated)
     load_balancers, implied = balancers.resolve(Configuration(resources=resources))
     defaults, default_rules = read_defaults(root)
     configuration = Configuration(

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import cache
 
 from clusterd.membership.machine import MembershipMachine
+from clusterd.membership.peers import Peer
 from clusterd.model.helper import Helper
 from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
 from clusterd.model.names import NodeName
@@ -18,6 +19,7 @@ from clusterd.model.transition import Action
 from clusterd.safety.lease import Voters, has_majority, released_at
 from clusterd.safety.timing import Timing, remote_timing
 from clusterd.state.command import Admit, Clear, Command, Evict, Release, StartFencing
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.held_resources import (
     effective_watchdog,
     held_resources,
@@ -249,24 +251,18 @@ def _released_session(context: Context, member: Member) -> int:
     """Return the newest session that `member` reports as released; 0 for none."""
     if member.is_witness:
         return member.session  # A witness has no guard and no resources.
-    if member.name == context.node:
-        return context.membership.released
-    return context.membership.peers.get(member.name).released
+    return _report_of(context, member).released
 
 
 def has_rebooted(context: Context, member: Member) -> bool:
     """Tell whether `member` has rebooted since its admission."""
-    own = member.name == context.node
-    peer = context.membership.peers.get(member.name)
-    boot = context.membership.boot if own else peer.boot
+    boot = _report_of(context, member).boot
     return bool(boot) and machine_boot_id(boot) != machine_boot_id(member.boot)
 
 
 def _forfeited_session(context: Context, member: Member) -> int:
     """Return the newest session that `member` reports as given up."""
-    if member.name == context.node:
-        return context.membership.forfeited
-    return context.membership.peers.get(member.name).forfeited
+    return _report_of(context, member).forfeited
 
 
 def release_times(
@@ -346,7 +342,8 @@ def check_runner_restart(context: Context, member: Member) -> Admit | None:
     """Readmit an online member whose runner restarted, so that it is probed.
 
     Also record a watchdog that was not yet known at admission. Otherwise the node could
-    be admitted after its lease ended, just before the watchdog resets it.
+    be admitted after its lease ended, just before the watchdog resets it. The same goes
+    for its caveat, which is unknown after an upgrade.
     """
     if member.name == context.node:
         boot = context.membership.boot
@@ -358,9 +355,26 @@ def check_runner_restart(context: Context, member: Member) -> Admit | None:
     admit = _admit(context, member, boot)
     if boot != member.boot:
         return admit
-    if admit.watchdog and not member.watchdog:
-        return replace(admit, has_filter=member.has_filter)
-    return None
+    if not has_unrecorded_watchdog(context, member):
+        return None
+    watchdog = member.watchdog or admit.watchdog
+    return replace(admit, has_filter=member.has_filter, watchdog=watchdog)
+
+
+def has_unrecorded_watchdog(context: Context, member: Member) -> bool:
+    """Tell whether a member reports more about its watchdog than the log has."""
+    report = _report_of(context, member)
+    if bool(report.watchdog) != bool(member.watchdog):
+        return bool(report.watchdog)  # One that loses its watchdog ends its session.
+    is_new = report.watchdog_caveat is not None and member.watchdog_caveat is None
+    return is_new and context.state.format >= FORMAT_3
+
+
+def _report_of(context: Context, member: Member) -> MembershipMachine | Peer:
+    """Return what a member last reported about itself."""
+    membership = context.membership
+    own = member.name == context.node
+    return membership if own else membership.peers.get(member.name)
 
 
 def fence_online_node(context: Context, action: Action) -> StartFencing | None:
@@ -378,15 +392,16 @@ def fence_online_node(context: Context, action: Action) -> StartFencing | None:
 
 
 def _admit(context: Context, member: Member, boot: str) -> Admit:
-    own = member.name == context.node
-    peer = context.membership.peers.get(member.name)
+    report = _report_of(context, member)
+    has_caveats = context.state.format >= FORMAT_3
     return Admit(
         node=member.name,
         boot=boot,
         wall=context.wall,
-        version=context.membership.version if own else peer.version,
-        has_filter=context.membership.has_filter if own else peer.has_filter,
-        watchdog=context.membership.watchdog if own else peer.watchdog,
+        version=report.version,
+        has_filter=report.has_filter,
+        watchdog=report.watchdog,
+        watchdog_caveat=report.watchdog_caveat if has_caveats else None,
     )
 
 

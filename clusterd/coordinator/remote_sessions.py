@@ -7,7 +7,11 @@ member at every heartbeat, but in a sweep of small steps that skips the healthy 
 import math
 from collections import deque
 
-from clusterd.coordinator.membership import Context, due_command
+from clusterd.coordinator.membership import (
+    Context,
+    due_command,
+    has_unrecorded_watchdog,
+)
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.state.command import Admit, ChangeSessions, Clear, Evict, Release
@@ -102,5 +106,5 @@ def _is_suspect(context: Context, member: Member) -> bool:
         or peer.forfeited >= member.session
         or peer.stale_since is not None
         or peer.boot != member.boot
-        or (bool(peer.watchdog) and not member.watchdog)
+        or has_unrecorded_watchdog(context, member)
     )

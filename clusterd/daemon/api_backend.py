@@ -6,6 +6,7 @@
 import asyncio
 import os
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import TypeVar
@@ -57,7 +58,7 @@ from clusterd.host.secret_files import (
 )
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
-from clusterd.model.membership import Member
+from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.transition import Transition
 from clusterd.net.addresses import join_service_address
@@ -80,6 +81,9 @@ R = TypeVar("R")
 
 SCRAPE_PROXY_TIMEOUT = 2.0
 """Seconds that a Prometheus scrape waits for HAProxy."""
+ADMISSION_WAIT = 3.0
+"""Seconds that `join` waits to be online, so that the next command sees the node."""
+_ADMISSION_POLL = 0.05
 
 
 def _enforcement(facts: Facts, own: Member | None) -> str:
@@ -293,8 +297,20 @@ class DaemonBackend:
         return await self._lifecycle.bootstrap(options)
 
     async def cluster_join(self, options: JoinOptions) -> ClusterMembership:
-        """Join the cluster that issued the token."""
-        return await self._lifecycle.join(options)
+        """Join the cluster that issued the token, and wait briefly to be online."""
+        joined = await self._lifecycle.join(options)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(ADMISSION_WAIT):
+                while not self._is_admitted():  # noqa: ASYNC110
+                    await asyncio.sleep(_ADMISSION_POLL)
+        return joined
+
+    def _is_admitted(self) -> bool:
+        live = self.live()
+        own = self.state().member(live.node)
+        if own is None or own.state is not MemberState.ONLINE or not live.has_quorum:
+            return False
+        return own.is_witness or live.lease_valid
 
     async def cluster_recover(self, author: str) -> Reply:
         """Remove all other members after a permanent loss of quorum."""

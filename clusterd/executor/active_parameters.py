@@ -8,6 +8,7 @@ because the resource may no longer be cloned.
 from dataclasses import replace
 
 from clusterd.model.names import InstanceName, ResourceName, history_name
+from clusterd.model.result import NOTICED
 from clusterd.model.status import Operation
 
 _SETS_PARAMETERS = (
@@ -29,29 +30,34 @@ class ActiveParameters:
 
     def __init__(self) -> None:
         self._last: dict[ResourceName, Operation] = {}
+        self._start_ids: dict[ResourceName, str] = {}
+        """The state accepts an event's result only under the id of the start."""
 
     def record(self, operation: Operation) -> None:
         """Record an operation that is being run.
 
         A failed start counts too: whatever it left behind has its parameters.
         """
+        name, identity = history_name(operation.instance), operation.operation_id
         is_probe = operation.operation == "monitor" and not operation.interval
-        if operation.operation in _SETS_PARAMETERS and not is_probe:
-            self._last[history_name(operation.instance)] = operation
-        elif operation.operation == "demote":
-            self._demote(operation.instance)
-
-    def _demote(self, instance: InstanceName) -> None:
-        """Keep the parameters, but no longer expect the promoted role."""
-        last = self._last.get(history_name(instance))
-        if last is not None:
-            self._last[history_name(instance)] = replace(
-                last, operation="start", expected=0
+        is_check = operation.verifies or identity.endswith(f"@{NOTICED}")
+        if operation.finds_evidence and not is_check:
+            self._start_ids[name] = identity
+        start_id = self._start_ids.get(name, identity)
+        if operation.operation == "promote":
+            self._last[name] = replace(operation, operation_id=start_id)
+        elif operation.operation in _SETS_PARAMETERS and not is_probe:
+            self._last[name] = operation
+        elif operation.operation == "demote" and (last := self._last.get(name)):
+            # Keep the parameters, but no longer expect the promoted role.
+            self._last[name] = replace(
+                last, operation_id=start_id, operation="start", expected=0
             )
 
     def forget(self, instance: InstanceName) -> None:
         """Forget a resource that has stopped."""
         self._last.pop(history_name(instance), None)
+        self._start_ids.pop(history_name(instance), None)
 
     def apply_to(self, operation: Operation) -> Operation:
         """Give a stop the instance name, agent and parameters that are in use."""
@@ -75,7 +81,7 @@ class ActiveParameters:
         promoted = last.operation == "promote" or last.expected == _PROMOTED
         return replace(
             last,
-            operation_id=f"{last.operation_id}@noticed",
+            operation_id=f"{last.operation_id}@{NOTICED}",
             operation="monitor",
             interval=0.0,
             timeout=EVENT_MONITOR_TIMEOUT,

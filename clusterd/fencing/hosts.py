@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 
 _SEPARATORS = re.compile(r"[,;\s]+")
 _MAP_SEPARATORS = re.compile(r"[;\s]+")
@@ -33,6 +34,15 @@ def parse_host_map(text: str) -> Mapping[str, str]:
             raise HostMapError(f"`{parts[0]}` is listed twice")
         found[name] = parts[1]
     return found
+
+
+def may_target(params: Mapping[str, str], node: str) -> bool:
+    """Tell whether a device's static list has `node`, or it has no such list."""
+    listed = parse_host_list(params.get("pcmk_host_list", ""))
+    with suppress(HostMapError):
+        listed = listed.union(parse_host_map(params.get("pcmk_host_map", "")))
+    is_static = params.get("pcmk_host_check", "static-list") == "static-list"
+    return not (listed and is_static) or node.lower() in listed
 
 
 def parse_listing(text: str) -> frozenset[str]:

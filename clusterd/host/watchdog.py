@@ -9,8 +9,10 @@ import contextlib
 import errno
 import fcntl
 import os
+import re
 import stat
 import struct
+from functools import cache
 from pathlib import Path
 
 # linux/watchdog.h: _IOWR("W", 6, int) and _IOR("W", 7, int).
@@ -20,6 +22,32 @@ _GET_SUPPORT = 0x80285700  # _IOR("W", 0, struct watchdog_info)
 _INFO = struct.Struct("=II32s")
 _MAGIC_CLOSE = 0x0100
 _INT = struct.Struct("=i")
+_VIRTUAL_PRODUCT = re.compile("QEMU|KVM|VMware|OpenStack|VirtualMachine|Parallels")
+_HEAD = 8192
+"""Characters to read: all of /proc/cpuinfo is slow on a large machine."""
+
+
+@cache
+def is_virtual_machine() -> bool:
+    """Tell whether a hypervisor can pause this machine, and its watchdog with it.
+
+    x86 has a CPU flag for that. Elsewhere the firmware tables name the hypervisor.
+    """
+    return (
+        "hypervisor" in _read("/proc/cpuinfo").partition("\n\n")[0].split()
+        or bool(_read("/sys/hypervisor/type"))
+        or Path("/proc/device-tree/hypervisor").exists()
+        or "dummy-virt" in _read("/proc/device-tree/compatible")
+        or bool(_VIRTUAL_PRODUCT.search(_read("/sys/class/dmi/id/modalias")))
+    )
+
+
+def _read(path: str) -> str:
+    try:
+        with Path(path).open(encoding="ascii", errors="replace") as file:
+            return file.read(_HEAD)
+    except OSError:
+        return ""
 
 
 class Watchdog:

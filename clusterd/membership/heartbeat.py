@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from clusterd.model.helper import Helper
+from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
 
 
@@ -80,6 +81,7 @@ class Renew:
     """Its guard can filter addresses to the millisecond (`safety.timing`)."""
     watchdog: float = 0.0
     """The timeout of the watchdog its guard feeds, in seconds; 0: none."""
+    watchdog_caveat: WatchdogCaveat | None = None
     version: str = ""
     saved: Saved | None = None
     raft_id: int = 0

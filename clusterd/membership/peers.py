@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from clusterd.membership.heartbeat import Refusal, Renew, Saved
 from clusterd.model.helper import Helper
+from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
 
 
@@ -37,6 +38,7 @@ class Peer:
     version: str = ""
     has_filter: bool = False
     watchdog: float = 0.0
+    watchdog_caveat: WatchdogCaveat | None = None
     heard: Mapping[NodeName, float] = field(default_factory=dict)
     refusals: tuple[Refusal, ...] = ()
     saved: Saved | None = None
@@ -109,6 +111,7 @@ class Peers:
         peer.version = renew.version
         peer.has_filter = renew.has_filter
         peer.watchdog = renew.watchdog
+        peer.watchdog_caveat = renew.watchdog_caveat
         peer.raft_id = renew.raft_id
         peer.overdue = renew.overdue
         return peer

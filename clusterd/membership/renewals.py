@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck, Saved
 from clusterd.model.helper import Helper
+from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
 
 MAX_TRACKED_RENEWALS = 100
@@ -45,6 +46,7 @@ class Renewals:
         self.released = 0
         self.has_filter = False
         self.watchdog = 0.0
+        self.watchdog_caveat: WatchdogCaveat | None = None
         self.saved: Saved | None = None
         self.stalled: tuple[NodeName, ...] = ()
         self.has_stale_view = False
@@ -127,6 +129,7 @@ class Renewals:
             released=self.released,
             has_filter=self.has_filter,
             watchdog=self.watchdog,
+            watchdog_caveat=self.watchdog_caveat,
             version=self._identity.version,
             saved=self.saved,
             raft_id=self._identity.raft_id,

@@ -102,6 +102,8 @@ class Properties:
     rules: tuple[Ruled, ...] = ()
     failure_retry: bool | None = None
     """See `backoff.retries_enabled` (log format 2)."""
+    trust_vm_watchdog: bool | None = None
+    """See `held_resources.trusted_watchdog` (log format 3)."""
 
     @property
     def default_fence_action(self) -> FenceAction:

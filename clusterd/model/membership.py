@@ -42,6 +42,15 @@ class Proof(Enum):
     """An operator confirmed that it is off (`node confirm-off`)."""
 
 
+class WatchdogCaveat(Enum):
+    """Why a node that was started with `--watchdog` may not be reset."""
+
+    VIRTUAL = "virtual"
+    """It is a virtual machine, and its watchdog stops while it is paused."""
+    UNUSABLE = "unusable"
+    """The guard could not open the device."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Member:
     """One node of the cluster.
@@ -80,6 +89,8 @@ class Member:
     """
     key_digest: str = ""
     """The SHA-256 of the public key that it joined with; empty before log format 2."""
+    watchdog_caveat: WatchdogCaveat | None = None
+    """Log format 3."""
 
     @property
     def kind(self) -> MemberKind:
@@ -92,3 +103,10 @@ class Member:
 def machine_boot_id(boot: str) -> str:
     """Return the part of `boot` that changes only when the machine reboots."""
     return boot.partition(".")[0]
+
+
+TWO_NODES = (
+    "if one of the two nodes fails, the other has no quorum and nothing fails over"
+)
+"""The consequence of two voters without a fence device."""
+TWO_NODES_HINT = "add a witness or a fence device; see docs/howto/two-nodes.md"

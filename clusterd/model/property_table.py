@@ -176,6 +176,15 @@ PROPERTY_TABLE = (
         description="Whether the nodes have a watchdog and can reset themselves.",
     ),
     PropertySpec(
+        key="trust-vm-watchdog",
+        pacemaker_names=(),
+        type=PropertyType.BOOLEAN,
+        unset="false; in a cluster created before 0.3.0, true for nodes without a fence"
+        " device",
+        description="Count the watchdog of a virtual machine as fencing. It stops while"
+        " the machine is paused, so shared storage may then be mounted twice.",
+    ),
+    PropertySpec(
         key="concurrent-fencing",
         pacemaker_names=("concurrent-fencing",),
         type=PropertyType.BOOLEAN,

@@ -1,7 +1,7 @@
 """Resource definitions: primitives, groups, clones and bundles."""
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import TypeAlias
 
@@ -300,6 +300,25 @@ def primitives_of(resource: Resource) -> Iterator[Primitive]:
         case Bundle(child=child):
             if child is not None:
                 yield child
+
+
+def map_primitives(
+    resource: Resource, change: Callable[[Primitive], Primitive]
+) -> Resource:
+    """Return the resource with `change` applied to each primitive inside it."""
+    match resource:
+        case Primitive():
+            return change(resource)
+        case Group(members=members):
+            return replace(resource, members=tuple(map(change, members)))
+        case Clone(child=child, copies=copies):
+            inner = map_primitives(child, change)
+            assert isinstance(inner, Primitive | Group), (
+                "mapping preserves the resource type"
+            )
+            return replace(resource, child=inner, copies=tuple(map(change, copies)))
+        case Bundle(child=child):
+            return replace(resource, child=child and change(child))
 
 
 def names_within(resource: Resource) -> frozenset[ResourceName]:

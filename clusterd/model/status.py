@@ -10,6 +10,7 @@ from clusterd.model.attribute import NodeAttribute
 from clusterd.model.cib import CibConstraint, Expression
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.promotion import Promotion
 from clusterd.model.protection import Protection
 from clusterd.model.removed import RemovedPrimitive
 from clusterd.model.result import FailCount, OperationResult
@@ -71,6 +72,8 @@ class Move:
     author: str = ""
     message: str = ""
     since_wall: float = 0.0
+    accepts_outdated: bool = False
+    """`node` is promoted although it is a former primary (log format 3)."""
 
 
 _CLONE_META = (
@@ -223,6 +226,8 @@ class Status:
     """Sorted by clone (log format 2)."""
     removed: tuple[RemovedPrimitive, ...] = ()
     """Those that were active at the last configuration change (log format 3)."""
+    promotions: tuple[Promotion, ...] = ()
+    """In the order of the configuration (log format 3)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""
@@ -240,6 +245,10 @@ class Status:
         """Return the fail count of primitive `name` on `node`, or None."""
         found = self.fail_counts_on(node)
         return next((e for e in found if history_name(e.instance) == name), None)
+
+    def promotion_of(self, clone: ResourceName) -> Promotion | None:
+        """Return the last promotion of a clone with one primary, or None."""
+        return next((each for each in self.promotions if each.clone == clone), None)
 
     def histories_on(self, node: NodeName) -> list[NodeHistory]:
         """Return the operation histories of `node`."""

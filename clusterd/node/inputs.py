@@ -9,6 +9,7 @@ from clusterd.fencing import inputs as fencing
 from clusterd.fencing.traits import AgentTraits
 from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.model.agent import AgentName
+from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import SyncResult
 from clusterd.model.transition import Transition
@@ -115,6 +116,7 @@ class GuardAttached:
     has_filter: bool
     forfeited: int
     watchdog: float = 0.0
+    watchdog_caveat: WatchdogCaveat | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -109,6 +109,7 @@ class ResourceHost:
             case GuardAttached():
                 self._renewals.has_filter = event.has_filter
                 self._renewals.watchdog = event.watchdog
+                self._renewals.watchdog_caveat = event.watchdog_caveat
                 self.lease.on_guard_attached(event, self._state().member(self._name))
             case GuardStalled():
                 # Kernel lease timers are no longer renewed: give up the session so that

@@ -248,7 +248,9 @@ class Computer:
             on_agent=self._on_agent,
         )
         self.proxy = Proxy(host)
-        watchdog = Watchdog(loop, self.clock, env.watchdog, self._reset)
+        watchdog = Watchdog(
+            loop, self.clock, env.watchdog, self._reset, is_virtual=env.is_virtual
+        )
         guard = self.guard = Guard(host, watchdog, env.guard)
         guard.on_death = partial(self._replace_guard, guard)
         self.runner = self._new_runner(host, guard)

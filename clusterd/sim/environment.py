@@ -116,6 +116,7 @@ class Environment:
     detector: type[HangDetector]
     kinds: Mapping[ResourceName, Kind]
     watchdog: int
-    """As in `scenario`."""
+    is_virtual: bool
+    """Both as in `scenario`."""
     observer: Observer
     on_answer: Callable[[Respond], None]

@@ -6,7 +6,8 @@ Two cases of "What is not covered" in docs/explanation/leases.md are simulated:
 
 The guard is frozen, or dead together with its daemon. This exempts class `process`, and
 class `stop` on a node without a watchdog, until the guard has had time to catch up. A
-paused machine without a packet filter also keeps its addresses.
+paused machine without a packet filter also keeps its addresses, and a paused virtual
+machine has no watchdog.
 
 A stop fails on a node without a watchdog. This exempts that one activation of a
 resource of class `stop`, if the node was released by time and not by its own report.

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import cast
 
 from clusterd.host.guard_protocol import Attach, Enforcement, JsonObject, Lease
+from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.protection import StopStep
 from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
@@ -70,6 +71,9 @@ class GuardLink:
                 has_filter=event["enforcement"] == Enforcement.NFT.value,
                 forfeited=cast("int", event["forfeited"]),
                 watchdog=cast("float", event["watchdog"]),
+                watchdog_caveat=WatchdogCaveat.VIRTUAL
+                if event["watchdog"] and self._guard.watchdog.is_virtual
+                else None,
             )
             daemon.feed(attached)
         elif event["event"] == "released":

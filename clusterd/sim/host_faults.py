@@ -36,7 +36,7 @@ def freeze_runner(computer: Computer) -> Heal:
 
 
 def freeze_machine(computer: Computer) -> Heal:
-    """Freeze a whole machine, like a paused VM; its clocks keep counting.
+    """Freeze a whole machine. Its clocks keep counting, and a hardware watchdog too.
 
     After it resumes, its processes are active again until it notices that the lease has
     expired, and so are its addresses unless it has a packet filter.
@@ -48,6 +48,9 @@ def freeze_machine(computer: Computer) -> Heal:
     exemptions = [computer.exempt_guard()]
     if not computer.has_filter:
         exemptions.append(computer.exempt(Release.KERNEL))
+    if guard.watchdog.is_virtual:
+        exemptions.append(computer.exempt(Release.STOP))
+        guard.watchdog.pause()
     processes = (host.kernel, guard.process, runner.process)
     for each in processes:
         each.freeze()
@@ -59,6 +62,8 @@ def freeze_machine(computer: Computer) -> Heal:
     def thaw() -> None:
         for each in processes:
             each.thaw()
+        if guard.watchdog.is_virtual:
+            guard.watchdog.resume()
         computer.truth.resume_node(name, cause)
         if daemon is not None and daemon is computer.daemon:
             computer.resume()

@@ -63,6 +63,7 @@ def _with_watchdog(enforcer: type[LeaseEnforcer], kind: Kind) -> Product:
         kinds = {scenario.kinds[name] for name in scenario.apps}
         return (
             bool(scenario.watchdog)
+            and not scenario.is_virtual
             and _relies_on_lease(scenario)
             and kinds - {Kind.PROCESS} == {kind}
         )
@@ -131,6 +132,16 @@ MUTANTS: Final = {
     "guard-oversleeps": _in_guard(GuardBuild(enforcer=guard.Oversleeps), Kind.PROCESS),
     "guard-feeds-on": _with_watchdog(guard.FeedsOn, Kind.MOUNT),
     "guard-speaks-too-soon": _with_watchdog(guard.SpeaksTooSoon, Kind.ROUTE),
+    "trusts-virtual-watchdog": Product(
+        build=node.TrustsVirtualWatchdog,
+        theme=Theme.LEASES,
+        focus=Focus.PAUSED_HOLDER,
+        needs=lambda e: (
+            e.is_virtual
+            and _relies_on_lease(e)
+            and Kind.MOUNT in (e.kinds[name] for name in e.apps)
+        ),
+    ),
     # Changes of the timing profile.
     "switches-timing-at-once": _in_timing_change(node.SwitchesTimingAtOnce),
     "confirms-timing-at-once": _in_timing_change(node.ConfirmsTimingAtOnce),

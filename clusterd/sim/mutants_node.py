@@ -144,6 +144,16 @@ class IgnoresEvidence(NodeMachine):
         return super().handle(event, now, wall)
 
 
+class TrustsVirtualWatchdog(NodeMachine):
+    """A virtual machine reports its watchdog as that of a physical one."""
+
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
+        """Drop the caveat from the guard's report."""
+        if isinstance(event, GuardAttached):
+            event = replace(event, watchdog_caveat=None)
+        return super().handle(event, now, wall)
+
+
 class DoublesLease(NodeMachine):
     """The holder treats its lease as twice as long as it is."""
 

@@ -178,6 +178,12 @@ class Nemesis:
         if focus is Focus.DYING_APP:
             victim.kill_service(app)
             return Fault(text=f"{app} on {victim.name} dies")
+        if focus is Focus.PAUSED_HOLDER:
+            return Fault(
+                text=f"{victim.name} is paused",
+                heal=freeze_machine(victim),
+                at_least=3.0 * (scenario.timing.lease + scenario.watchdog) + 5.0,
+            )
         others = [each.name for each in computers if each is not victim]
         faults = LeaseFaults(scenario, targets.network, victim, others, self._rng)
         return faults.bad_teardown(targets.agents)

@@ -294,6 +294,7 @@ class Run:
             detector=self._product.detector,
             kinds=scenario.kinds,
             watchdog=scenario.watchdog,
+            is_virtual=scenario.is_virtual,
             observer=self._checkers,
             on_answer=self._workload.answered,
         )
@@ -387,7 +388,8 @@ def _describe(scenario: Scenario) -> str:
         f"{f' and {scenario.faster.name}' if scenario.faster else ''},"
         f" {'with' if scenario.has_filter else 'no'} filter, {len(scenario.apps)} apps,"
         f" snapshot every {scenario.snapshot_every}, without quorum"
-        f" {scenario.policy.value}, watchdog {scenario.watchdog} s,"
+        f" {scenario.policy.value}, watchdog {scenario.watchdog} s"
+        f"{' (virtual)' * scenario.is_virtual},"
         f" format {scenario.format}"
         f"{', combined faults' if scenario.has_combinations else ''}"
         f"{', a load balancer' if scenario.has_balancer else ''}"

@@ -49,7 +49,7 @@ from clusterd.sim.promotable_clone import (
     with_promoted,
 )
 from clusterd.sim.rng import SeededRandom
-from clusterd.state.formats import FORMAT, FORMAT_1, FORMAT_2
+from clusterd.state.formats import FORMAT, FORMAT_1, FORMAT_2, FORMAT_3
 
 
 class Theme(Enum):
@@ -79,6 +79,7 @@ class Focus(Enum):
     HUNG_PLANNER = "hung planner"
     HUNG_RUNNER = "hung runner"
     HUNG_GUARD = "hung guard"
+    PAUSED_HOLDER = "paused holder"
 
 
 STOP_TIMEOUTS = (1.0, 4.0, 8.0)
@@ -179,6 +180,8 @@ class Scenario:
     policy: NoQuorumPolicy = NoQuorumPolicy.STOP
     watchdog: int = 0
     """The watchdog timeout in seconds; 0 for none."""
+    is_virtual: bool = False
+    """The watchdog stops while its machine is paused."""
     format: int = FORMAT
     """The initial log format (`state.formats`).
 
@@ -327,6 +330,9 @@ def _draw_full_members(seed: int, nodes: int, theme: Theme | None) -> Scenario:
             )
         ),
         watchdog=timing.watchdog if has_watchdog else 0,
+        is_virtual=has_watchdog
+        and log_format >= FORMAT_3
+        and SeededRandom(seed, "virtual").chance(0.3),
         format=log_format,
         witness=votes.pick(names[1:]) if has_witness else None,
         faster=faster if log_format >= FORMAT_2 else None,

@@ -7,19 +7,42 @@ from clusterd.sim.event_loop import EventLoop
 
 
 class Watchdog:
-    """Implements `WatchdogDevice`. It keeps counting while the machine is paused."""
+    """Implements `WatchdogDevice`. That of a virtual machine is paused with it."""
 
     def __init__(
-        self, loop: EventLoop, clock: Clock, timeout: int, reset: Callable[[], None]
+        self,
+        loop: EventLoop,
+        clock: Clock,
+        timeout: int,
+        reset: Callable[[], None],
+        *,
+        is_virtual: bool = False,
     ) -> None:
         """`timeout` is in seconds; 0 stands for a machine without a watchdog."""
         self.timeout = timeout
+        self.is_virtual = is_virtual
         self._loop = loop
         self._clock = clock
         self._reset = reset
         self._expires: float | None = None
         """Real time; None while it is disarmed."""
         self._has_timer = False
+        self._pauses = 0
+        self._paused_at = 0.0
+
+    def pause(self) -> None:
+        """Stop counting; calls nest."""
+        if not self._pauses:
+            self._paused_at = self._loop.now
+        self._pauses += 1
+
+    def resume(self) -> None:
+        """Undo one `pause`."""
+        self._pauses -= 1
+        if not self._pauses and self._expires is not None:
+            self._expires += self._loop.now - self._paused_at
+            if not self._has_timer:
+                self._check()
 
     def open(self) -> "Watchdog | None":
         """Arm the device, which also feeds it; None if there is none."""
@@ -43,7 +66,7 @@ class Watchdog:
 
     def _check(self) -> None:
         self._has_timer = False
-        if self._expires is None:
+        if self._expires is None or self._pauses:
             return
         if self._loop.now >= self._expires:
             self._reset()

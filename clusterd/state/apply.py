@@ -21,6 +21,7 @@ from clusterd.state.formats import finalize
 from clusterd.state.load_balancers.commands import report_proxy, set_drain
 from clusterd.state.load_balancers.update import update_balancers
 from clusterd.state.operations import intend
+from clusterd.state.promotions import track_promotions
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.restart import restart
@@ -49,7 +50,7 @@ def apply(
     if state.destroyed_by:
         return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
-    changed = update_balancers(state, changed, proposal.command)
+    changed = update_balancers(state, track_promotions(changed), proposal.command)
     changed = complete_timing_change(changed, proposal.command)
     if proposal.request:
         changed = cache_reply(changed, proposal.request, reply)

@@ -14,7 +14,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.history import Decision
 from clusterd.model.managed_file import FileVersion
-from clusterd.model.membership import MemberKind, Proof
+from clusterd.model.membership import MemberKind, Proof, WatchdogCaveat
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import FailCount, OperationResult
@@ -350,6 +350,8 @@ class Admit:
     version: str = ""
     has_filter: bool = False
     watchdog: float = 0.0
+    watchdog_caveat: WatchdogCaveat | None = None
+    """Log format 3."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -27,6 +27,7 @@ from clusterd.state.formats import FORMAT_2, FORMAT_3, uses_release_stop
 from clusterd.state.history import accept, entry
 from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers import api_records
+from clusterd.state.promotions import accept_outdated
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
 from clusterd.state.removed import remember_removed
 from clusterd.state.replicated import ConfigVersion, Replicated
@@ -251,6 +252,8 @@ def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply
         cause=move.message,
     )
     changed = replace(state, status=replace(state.status, moves=(*kept, move)))
+    if move.accepts_outdated:
+        changed = accept_outdated(changed, move.resource, move.node)
     return accept(changed, event)
 
 

@@ -4,12 +4,11 @@ An older daemon stops at a field it does not know. A new field therefore belongs
 next format, and keeps its default until an operator finalizes the upgrade.
 """
 
-from collections.abc import Callable
 from dataclasses import replace
 
 from clusterd.model.configuration import Configuration, OperationDefaults
 from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS, possible_timeouts
-from clusterd.model.resource import Bundle, Clone, Group, Primitive, Release, Resource
+from clusterd.model.resource import Clone, Primitive, Release, Resource, map_primitives
 from clusterd.state.command import Finalize
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
@@ -43,6 +42,8 @@ def with_format(state: Replicated, number: int) -> Replicated:
 def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
     """Raise the log format; older versions can no longer read the log."""
     changed = with_format(state, command.format)
+    if state.format < FORMAT_3 <= changed.format:
+        changed = replace(changed, is_upgraded=True)
     text = f"upgrade to {command.version} finalized"
     event = entry("finalized", text, command.wall, author=command.author)
     return accept(changed, event)
@@ -50,6 +51,9 @@ def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
 
 def readable(configuration: Configuration, number: int) -> Configuration:
     """Return the configuration without the fields added after format `number`."""
+    if number < FORMAT_3 and configuration.properties.trust_vm_watchdog is not None:
+        properties = replace(configuration.properties, trust_vm_watchdog=None)
+        configuration = replace(configuration, properties=properties)
     if number >= FORMAT_2:
         return configuration
     resources = configuration.resources
@@ -62,7 +66,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         unique = primitive.unique if number >= FORMAT_1 else ()
         return replace(primitive, unique=unique, declared_release="", private=())
 
-    resources = tuple(_map_primitives(each, downgrade) for each in resources)
+    resources = tuple(map_primitives(each, downgrade) for each in resources)
     properties = replace(configuration.properties, failure_retry=None)
     return replace(
         configuration,
@@ -88,7 +92,7 @@ def with_declarations(old: Configuration, new: Configuration) -> Configuration:
         release, private = same.declared_release, same.private
         return replace(primitive, declared_release=release, private=private)
 
-    resources = tuple(_map_primitives(each, upgrade) for each in old.resources)
+    resources = tuple(map_primitives(each, upgrade) for each in old.resources)
     properties = replace(old.properties, failure_retry=new.properties.failure_retry)
     return replace(old, resources=resources, properties=properties)
 
@@ -119,21 +123,3 @@ def _disable_named_instances(resource: Resource) -> Resource:
     if isinstance(resource, Clone) and resource.copies:
         return replace(resource, copies=(), maximum=0)
     return resource
-
-
-def _map_primitives(
-    resource: Resource, change: Callable[[Primitive], Primitive]
-) -> Resource:
-    match resource:
-        case Primitive():
-            return change(resource)
-        case Group(members=members):
-            return replace(resource, members=tuple(map(change, members)))
-        case Clone(child=child, copies=copies):
-            inner = _map_primitives(child, change)
-            assert isinstance(inner, Primitive | Group), (
-                "mapping preserves the resource type"
-            )
-            return replace(resource, child=inner, copies=tuple(map(change, copies)))
-        case Bundle(child=child):
-            return replace(resource, child=child and change(child))

@@ -7,9 +7,10 @@ The node uses these functions to instruct its guard, and the coordinator uses th
 decide how long a failover waits. Sharing them keeps both sides in agreement.
 """
 
+from clusterd.fencing.hosts import may_target
 from clusterd.model.activity import may_be_active
 from clusterd.model.exclusive import is_unleased, release_in_force
-from clusterd.model.membership import Member
+from clusterd.model.membership import Member, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import GuardRule, Protection, StopStep, Suspension
 from clusterd.model.remote_placement import resources_on
@@ -151,6 +152,27 @@ def release_bound(state: Replicated, member: Member, release: Release) -> float 
 
 def effective_watchdog(state: Replicated, member: Member) -> float:
     """Return the member's watchdog timeout if it covers all its resources, or 0."""
-    if not member.watchdog or unleased_resources(state, member.name):
-        return 0.0
-    return member.watchdog
+    watchdog = trusted_watchdog(state, member)
+    return 0.0 if not watchdog or unleased_resources(state, member.name) else watchdog
+
+
+def trusted_watchdog(state: Replicated, member: Member) -> float:
+    """Return the member's watchdog timeout if a reset by it counts as fencing, or 0.
+
+    That of a virtual machine needs the operator's consent. An upgraded cluster has
+    relied on it before, and goes on doing so where it has no fence device.
+    """
+    if member.watchdog_caveat is not WatchdogCaveat.VIRTUAL:
+        return member.watchdog
+    is_trusted = state.configuration.properties.trust_vm_watchdog
+    if is_trusted is None:
+        is_trusted = state.is_upgraded and not has_fence_device(state, member.name)
+    return member.watchdog if is_trusted else 0.0
+
+
+def has_fence_device(state: Replicated, node: NodeName) -> bool:
+    """Tell whether fencing is enabled, and some device may be able to fence `node`."""
+    configuration = state.configuration
+    return configuration.has_fencing and any(
+        may_target(each.params, node) for each in configuration.fence_devices()
+    )

@@ -165,6 +165,7 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
         version=command.version,
         has_filter=command.has_filter,
         watchdog=command.watchdog,
+        watchdog_caveat=command.watchdog_caveat,
     )
     changed = state.with_member(admitted)
     changed = _reset_node_history(
@@ -192,6 +193,7 @@ def _readmit_online(
         boot=command.boot,
         has_filter=command.has_filter,
         watchdog=command.watchdog,
+        watchdog_caveat=command.watchdog_caveat,
     )
     state = state.with_member(updated)
     if member.boot == command.boot:

@@ -20,6 +20,7 @@ from clusterd.state.activity import active_elsewhere, promoted_elsewhere
 from clusterd.state.command import Intend
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.history import append_history, entry
+from clusterd.state.promotions import is_outdated
 from clusterd.state.protection import after_dispatch
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
@@ -106,6 +107,8 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
         return None
     if state.awaits_confirmation:
         return "the restore from a backup is not confirmed"
+    if operation.operation == "promote" and is_outdated(state, name, member.name):
+        return f"{member.name} is a former primary whose data may be outdated"
     return _check_exclusive(state, operation)
 
 

@@ -9,6 +9,7 @@ from clusterd.model.transition import Action, ActionKind, Transition
 from clusterd.state.command import Forget, Intend, Record, Release
 from clusterd.state.membership import release
 from clusterd.state.operations import intend
+from clusterd.state.promotions import track_promotions
 from clusterd.state.replicated import Replicated
 from clusterd.state.results import forget, record
 
@@ -33,7 +34,7 @@ def state_after(state: Replicated, transition: Transition) -> Replicated:
             state = _succeed(state, operation)
     for action in transition.actions:
         state = _execute(state, action)
-    return replace(state, index=state.index + 1)
+    return replace(track_promotions(state), index=state.index + 1)
 
 
 def _execute(state: Replicated, action: Action) -> Replicated:

@@ -98,6 +98,8 @@ class Replicated:
     excludes_format_2: bool = False
     """Set from format 3 on. Version 0.2.0 does not check `format`, but stops at this
     field instead of applying the log by its own rules."""
+    is_upgraded: bool = False
+    """The cluster is older than log format 3, and keeps the defaults that it had."""
 
     @property
     def awaits_confirmation(self) -> bool:

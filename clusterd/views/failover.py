@@ -5,8 +5,9 @@ from dataclasses import dataclass
 
 from clusterd.model.constraint import Colocation
 from clusterd.model.exclusive import release_in_force
-from clusterd.model.membership import MemberState
+from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT, MemberState
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.promotion import has_one_primary
 from clusterd.model.resource import (
     Clone,
     Primitive,
@@ -18,19 +19,25 @@ from clusterd.model.resource import (
 from clusterd.model.result import ExitCode
 from clusterd.model.score import INFINITY
 from clusterd.model.status import HoldKind
+from clusterd.state.activity import promoted_nodes
 from clusterd.state.documents import ProtectionDocument, ResourceDocument
 from clusterd.state.held_resources import held_resources, release_bound
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
-from clusterd.state.replicated import Replicated
+from clusterd.state.promotions import active_instances
+from clusterd.state.replicated import Replicated, voting
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.bans import is_banned
+from clusterd.views.promotion import promotion_obstacles
 
 NEEDS_FENCING = (
     "a lost node must be fenced before the resource can fail over, but there is no"
-    " fence device or watchdog"
+    " fence device or usable watchdog"
 )
-
+_FENCING_HINT = (
+    "add a fence device, or set the meta attribute `release: fence` to accept manual"
+    " failover"
+)
 _WAITS = {
     Release.STOP: "its stop timeout has passed",
     Release.FENCE: "the watchdog has reset the node",
@@ -83,16 +90,31 @@ def failover_conditions(state: Replicated) -> dict[tuple[str, str], str]:
     }
 
 
+def lacks_tiebreaker(state: Replicated) -> bool:
+    """Tell whether resources depend on two voters that cannot fence each other."""
+    configuration, voters = state.configuration, voting(state.full_members)
+    return (
+        len(voters) == 2
+        and len(state.hosts) > 1
+        and bool(configuration.resources)
+        and not configuration.has_fencing
+    )
+
+
 def failover_obstacles(
     state: Replicated,
     documents: Sequence[ResourceDocument],
     protection: Sequence[ProtectionDocument],
 ) -> Iterator[Obstacle]:
-    """Yield an obstacle for each started primitive or group that has one.
+    """Yield an obstacle for each started resource that has one.
+
+    Of clones, only the promoted role of those with one primary fails over.
 
     A resource that the operator has confined to its node (by bans, pins, standby or a
     one-node cluster) has none.
     """
+    if lacks_tiebreaker(state) and state.configuration.properties.fencing is not False:
+        yield Obstacle(resource="the cluster", cause=TWO_NODES, hint=TWO_NODES_HINT)
     unfenced = _unfenced(state, protection)
     has_errors = any(
         each.last_failure and each.last_failure.code in _HARD_ERRORS
@@ -101,9 +123,11 @@ def failover_obstacles(
     for resource, document in zip(
         state.configuration.resources, documents, strict=True
     ):
+        needs_fencing = not unfenced.isdisjoint(names_within(resource))
+        if isinstance(resource, Clone) and document["state"] != "unmanaged":
+            yield from _of_clone(resource, state, needs_fencing=needs_fencing)
         if isinstance(resource, Clone) or document["state"] != "started":
             continue
-        needs_fencing = not unfenced.isdisjoint(names_within(resource))
         if not document["expected"] or not (has_errors or needs_fencing):
             continue
         together = _with_primaries(resource, state)
@@ -113,11 +137,23 @@ def failover_obstacles(
             hint = f"clusterctl explain {name}"
             yield Obstacle(resource=name, cause=cause, hint=hint)
         elif targets and needs_fencing:
-            hint = (
-                "add a fence device, or set the meta attribute `release: fence` to"
-                " accept manual failover"
-            )
-            yield Obstacle(resource=name, cause=NEEDS_FENCING, hint=hint)
+            yield Obstacle(resource=name, cause=NEEDS_FENCING, hint=_FENCING_HINT)
+
+
+def _of_clone(
+    clone: Clone, state: Replicated, *, needs_fencing: bool
+) -> Iterator[Obstacle]:
+    if not has_one_primary(clone) or not (primaries := promoted_nodes(clone, state)):
+        return
+    running = active_instances(state, clone)
+    if not running.keys() & primaries:
+        return
+    replicas = [e for e in _targets([clone], primaries, state) if e in running]
+    if cause := promotion_obstacles(state, clone, replicas):
+        hint = "check the replication; the agent's monitor sets the promotion scores"
+        yield Obstacle(resource=clone.name, cause=cause, hint=hint)
+    elif replicas and needs_fencing:
+        yield Obstacle(resource=clone.name, cause=NEEDS_FENCING, hint=_FENCING_HINT)
 
 
 def _unfenced(state: Replicated, protection: Sequence[ProtectionDocument]) -> set[str]:

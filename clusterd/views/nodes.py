@@ -102,7 +102,9 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
             plural_hint=listing,
         )
     planned = ""
-    if member.state is MemberState.OFFLINE and member.proof is Proof.RELEASED:
+    # A witness holds nothing, so it counts as released however it has ended.
+    is_reported = member.proof is Proof.RELEASED and not member.is_witness
+    if member.state is MemberState.OFFLINE and is_reported:
         planned = "it shut down cleanly"
     elif member.state is MemberState.OFFLINE and is_drained_for_reboot(
         state.status, name
@@ -111,7 +113,7 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
     return _NodeProblem(
         member=member,
         kind="node-down",
-        severity="warning" if planned else "error",
+        severity="warning" if planned or member.is_witness else "error",
         text=f"node {name} is {word}",
         plural=f"{{}} are {word}",
         cause=planned or member.reason,

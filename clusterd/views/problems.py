@@ -20,6 +20,7 @@ from clusterd.state.held_resources import leased_resources, unleased_resources
 from clusterd.state.hosts import hosts_of
 from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
 from clusterd.state.name_lists import abbreviate
+from clusterd.state.promotions import active_instances
 from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
@@ -34,6 +35,12 @@ from clusterd.views.failures import (
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
 from clusterd.views.problem_document import problem
+from clusterd.views.promotion import (
+    outdated_hint,
+    promotion_obstacles,
+    unmonitored_problems,
+)
+from clusterd.views.protection import watchdog_problems
 from clusterd.views.resources import lacks_promoted, presence_by_node
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
@@ -78,13 +85,17 @@ def problems(
         *_refused_reloads(state),
     ]
     found += _other_failures(state, failed, tuple(found))
-    found += [*_rollout_problems(state), *_degraded(state)]
+    found += [
+        *_rollout_problems(state),
+        *_degraded(state),
+        *unmonitored_problems(state),
+    ]
     for each in failover_obstacles(state, resources, protection):
         name, text = each.resource, f"{each.resource} cannot fail over"
         found.append(
             problem("no-failover", "warning", name, text, each.cause, each.hint)
         )
-    found += balancer_problems(state)
+    found += [*watchdog_problems(state, protection), *balancer_problems(state)]
     if local.is_last_known:  # The suggested commands need quorum.
         found = [{**e, "text": f"last known: {e['text']}", "next": ""} for e in found]
     found = [*_quorum_problems(state, local), *_unreleased(local), *found]
@@ -207,8 +218,8 @@ def _resources(
     for resource in state.configuration.resources:
         document = by_name[resource.name]
         yield from _multiply_active(resource, state)
-        if lacks_promoted(resource, document, state):
-            yield _not_promoted(resource, document, failed)
+        if isinstance(resource, Clone) and lacks_promoted(resource, document, state):
+            yield _not_promoted(resource, document, state, failed)
         if document["state"] == "unmanaged":
             if document["running"] < document["expected"]:
                 yield _down_in_maintenance(resource, document, state)
@@ -266,11 +277,14 @@ def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
 
 
 def _not_promoted(
-    resource: Resource, document: ResourceDocument, failed: Failed
+    clone: Clone, document: ResourceDocument, state: Replicated, failed: Failed
 ) -> ProblemDocument:
-    name, cause = resource.name, describe_failures(_failures_of(resource, failed))
+    name, failures = clone.name, describe_failures(_failures_of(clone, failed))
+    obstacles = promotion_obstacles(state, clone, active_instances(state, clone))
+    cause = "; ".join(filter(None, (obstacles, failures)))
     severity: Severity = "warning" if document["state"] == "unmanaged" else "error"
-    text, hint = f"{name} has no promoted instance", f"clusterctl explain {name}"
+    text = f"{name} has no promoted instance"
+    hint = (obstacles and outdated_hint(state, clone)) or f"clusterctl explain {name}"
     return problem("resource-not-promoted", severity, name, text, cause, hint)
 
 

@@ -1,7 +1,7 @@
 """Describe what keeps a resource from running on two nodes, and its failover delay."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import cache
 
 from clusterd.model.exclusive import (
@@ -9,8 +9,8 @@ from clusterd.model.exclusive import (
     lease_loss_policies,
     release_setting,
 )
-from clusterd.model.membership import Member
-from clusterd.model.names import ResourceName, history_name
+from clusterd.model.membership import Member, MemberState, WatchdogCaveat
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, StopStep, Suspension
 from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release
@@ -18,13 +18,25 @@ from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing
 from clusterd.state.activity import is_active
-from clusterd.state.documents import ProtectionBasis, ProtectionDocument
+from clusterd.state.documents import (
+    ProblemDocument,
+    ProtectionBasis,
+    ProtectionDocument,
+)
 from clusterd.state.formats import FORMAT_2
-from clusterd.state.held_resources import held_resources, release_bound
+from clusterd.state.held_resources import (
+    has_fence_device,
+    held_resources,
+    release_bound,
+    trusted_watchdog,
+)
 from clusterd.state.hosts import hosts_of
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
+from clusterd.views.bans import Bans
+from clusterd.views.problem_document import problem
 
 _MECHANISMS = {
     Release.KERNEL: "the kernel removes the address if its node loses quorum",
@@ -33,6 +45,10 @@ _MECHANISMS = {
     Release.FENCE: "only fencing or a watchdog reset reliably stops it",
 }
 _WATCHDOG = "`clusterd --watchdog`"
+_VM_WATCHDOG = "the watchdog of a virtual machine stops while the machine is paused"
+_VM_WATCHDOG_HINT = (
+    "add a fence device, or accept the risk with the property `trust-vm-watchdog: true`"
+)
 
 
 def protection_documents(state: Replicated, timing: str) -> list[ProtectionDocument]:
@@ -53,6 +69,41 @@ def protection_documents(state: Replicated, timing: str) -> list[ProtectionDocum
     for alike in by_node.values():
         _add_ordering(state, alike)
     return documents
+
+
+def watchdog_problems(
+    state: Replicated, protection: Sequence[ProtectionDocument]
+) -> Iterator[ProblemDocument]:
+    """Report the watchdogs that do not protect as their operator expects."""
+    online = [each for each in state.members if each.state is MemberState.ONLINE]
+    unusable = (e for e in online if e.watchdog_caveat is WatchdogCaveat.UNUSABLE)
+    if nodes := abbreviate([each.name for each in unusable]):
+        text = f"the watchdog is not in use on {nodes}, despite --watchdog"
+        cause = "the device cannot be opened; `journalctl -u clusterd` has the error"
+        hint = "load its driver, or unset RuntimeWatchdogSec in systemd; then reboot"
+        yield problem("watchdog-unusable", "warning", "watchdog", text, cause, hint)
+    virtual = {e.name: e for e in online if is_unaccepted_watchdog(state, e)}
+    for each in protection:
+        member = virtual.get(NodeName(each["node"] or ""))
+        is_leased = each["basis"] not in ("maintenance", "unleased")
+        if member is None or each["release"] != Release.FENCE.value or not is_leased:
+            continue
+        name = each["resource"]
+        text = f"{name} does not fail over from {member.name} by its watchdog"
+        if trusted_watchdog(state, member):
+            text = f"{name} may run twice if {member.name} is paused"
+        yield problem(
+            "watchdog-virtual", "warning", name, text, _VM_WATCHDOG, _VM_WATCHDOG_HINT
+        )
+
+
+def is_unaccepted_watchdog(state: Replicated, member: Member) -> bool:
+    """Tell whether a VM has only its watchdog, and the operator has not decided."""
+    return (
+        member.watchdog_caveat is WatchdogCaveat.VIRTUAL
+        and state.configuration.properties.trust_vm_watchdog is None
+        and not has_fence_device(state, member.name)
+    )
 
 
 def _add_ordering(state: Replicated, documents: list[ProtectionDocument]) -> None:
@@ -142,20 +193,27 @@ class _View:
         basis = self._basis(name, loss_policy, None)
         release = Release.STOP if basis == "pending" else loss_policy.proof
         assert release is not None, "only exclusive resources are described"
+        hosts, top = hosts_of(state, name), state.configuration.top_of(name)
+        bans = None if top is None else Bans(top, state)
+        allowed = [each for each in hosts if not (bans and bans.covers(each.name))]
+        # What a node that has never been online is capable of is not known yet.
+        known = [each for each in allowed if each.state is not MemberState.PENDING]
         member = max(
-            hosts_of(state, name) or state.hosts,
+            known or allowed or hosts or state.hosts,
             key=lambda m: (
-                release is Release.FENCE and not m.watchdog,
+                release is Release.FENCE and not trusted_watchdog(state, m),
                 m.is_remote,
                 not m.watchdog,
                 m.watchdog,
                 not m.has_filter,
             ),
         )
+        is_fence = release is Release.FENCE
+        watchdog = trusted_watchdog(state, member) if is_fence else member.watchdog
         bound = BOUNDS.of(
             release,
             has_filter=member.has_filter,
-            watchdog=member.watchdog if loss_policy.is_leased else 0.0,
+            watchdog=watchdog if loss_policy.is_leased else 0.0,
             stop=stop_plan(state.configuration).get(name, StopStep()).within,
         )
         return self._document(name, release, basis, bound, member)
@@ -248,6 +306,10 @@ class _View:
                 )
             case Release.FENCE if self._has_fencing:
                 return ""
+            case Release.FENCE if is_unaccepted_watchdog(self._state, member):
+                return f"{_VM_WATCHDOG}; {_VM_WATCHDOG_HINT}"
+            case Release.FENCE if member.watchdog_caveat is WatchdogCaveat.VIRTUAL:
+                return f"add a fence device: {_VM_WATCHDOG}"
             case Release.FENCE if member.watchdog:
                 return "a fence device speeds up failover"
             case Release.FENCE:

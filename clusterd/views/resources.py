@@ -20,6 +20,7 @@ from clusterd.model.resource import (
 from clusterd.model.status import HoldKind
 from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.documents import ReleaseName, ResourceDocument, ResourceStateName
+from clusterd.state.held_resources import trusted_watchdog
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import LISTED_IN_FULL
 from clusterd.state.replicated import Replicated
@@ -366,7 +367,7 @@ def _release(primitive: Primitive, state: Replicated) -> ReleaseName:
         release = release_in_force(configuration, name, history)
     if (
         release is Release.FENCE
-        and all(each.watchdog for each in hosts)
+        and all(trusted_watchdog(state, each) for each in hosts)
         and not is_unleased(configuration, name, history)
     ):
         return "node"

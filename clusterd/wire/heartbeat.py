@@ -7,8 +7,11 @@ from collections.abc import Sequence
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck, Saved
 from clusterd.model.helper import Helper
+from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
 from clusterd.wire.v1 import peers_pb2
+
+_CAVEATS = {each.value: each for each in WatchdogCaveat}
 
 
 def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
@@ -26,6 +29,7 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         released=renew.released,
         has_filter=renew.has_filter,
         watchdog=renew.watchdog,
+        watchdog_caveat=renew.watchdog_caveat.value if renew.watchdog_caveat else "",
         version=renew.version,
         saved=_saved_to_wire(renew.saved),
         raft_id=renew.raft_id,
@@ -51,6 +55,7 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         released=wire.released,
         has_filter=wire.has_filter,
         watchdog=wire.watchdog,
+        watchdog_caveat=_CAVEATS.get(wire.watchdog_caveat),
         version=wire.version,
         saved=_saved_from_wire(wire.saved) if wire.HasField("saved") else None,
         raft_id=wire.raft_id,

@@ -11,7 +11,7 @@ import pytest
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.host.agent_metadata import load_agent_metadata
-from clusterd.model.agent import AgentMetadata, AgentName
+from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice
 from clusterd.node.machine import NodeMachine
 from clusterd.sim.run import Product, run_scenario
 from clusterd.sim.scenario import Theme, draw
@@ -130,7 +130,10 @@ def shipped_metadata(tmp_path_factory):
 def test_configuration_fits_the_released_format(release, file, shipped_metadata):
     text = file.read_text()
     named = load(text, file=file.name, metadata=None).agents
-    foreign = {str(name): AgentMetadata(name=name) for name in named}
+    roles = tuple(
+        OperationAdvice(name=e, timeout=20.0) for e in ("promote", "demote", "notify")
+    )
+    foreign = {str(name): AgentMetadata(name=name, operations=roles) for name in named}
     loaded = load(text, file=file.name, metadata=foreign | shipped_metadata)
     assert loaded.configuration is not None, loaded.diagnostics
 

@@ -1,12 +1,13 @@
-"""Real daemons: the status reports a missing agent and a lost quorum."""
+"""Real daemons: the status after a join, with a missing agent and without quorum."""
 
 import signal
 
 import pytest
 
 from tests.process.local_daemon import machines
+from tests.process.remote_cluster import request
 
-pytestmark = [pytest.mark.process, pytest.mark.long]
+pytestmark = pytest.mark.process
 
 AGENT = """\
 case "$1" in
@@ -22,6 +23,7 @@ monitor) [ -e "$0.running" ] || exit 7;;
 esac"""
 
 
+@pytest.mark.long
 def test_non_voter_reports_a_missing_agent_and_then_the_lost_quorum() -> None:
     with machines("n1", "n2") as (voter, other):
         voter.agent("App", AGENT)
@@ -46,3 +48,14 @@ def test_non_voter_reports_a_missing_agent_and_then_the_lost_quorum() -> None:
         check = other.ctl("status", "--check")
         assert check.stdout.startswith("CLUSTER CRITICAL: no quorum")
         assert "clusterd_status_last_known 1.0" in other.must("metrics").stdout
+
+
+def test_node_is_online_when_its_join_returns() -> None:
+    with machines("n1", "n2", "c1") as (first, second, remote):
+        first.bootstrap()
+
+        for node, options in ((second, ()), (remote, ("--remote",))):
+            assert node.join(first.token(*options)).returncode == 0
+
+            status = request(node, "status")
+            assert (status["health"], status["problems"]) == ("OK", [])

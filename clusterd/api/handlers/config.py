@@ -13,11 +13,13 @@ from clusterd.api.config_checks import (
     check_fencing,
     check_load_balancers,
     check_patterns,
+    check_properties,
     check_script_paths,
     warn_large_main_plan,
     warn_misdeclared_remotes,
     warn_non_members,
     warn_overridden_labels,
+    warn_two_nodes,
     warn_unselected_remotes,
     warn_unsupported,
     with_live_clones,
@@ -334,6 +336,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     if backend.state().cluster:  # A new cluster begins with the current log format.
         log_format = backend.state().format
         checked = check_load_balancers(checked, text, file, log_format)
+        checked = check_properties(checked, text, file, log_format)
         may_look = context.caller.role.includes(Role.ADMIN)
         checked = check_script_paths(checked, text, file, log_format, may_look=may_look)
     checked = warn_non_members(checked, text, file, nodes)
@@ -342,6 +345,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = warn_misdeclared_remotes(checked, text, file, backend.state())
     checked = warn_unselected_remotes(checked, text, file, backend.state())
     checked = warn_overridden_labels(checked, text, file, backend.state())
+    checked = warn_two_nodes(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)
 
 

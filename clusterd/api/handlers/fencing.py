@@ -41,6 +41,7 @@ from clusterd.state.fencing_documents import (
     MembershipDocument,
     TargetDocument,
 )
+from clusterd.state.held_resources import trusted_watchdog
 from clusterd.state.membership import is_releasable
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import suspended_nodes
@@ -263,7 +264,7 @@ def _device_document(device: Device, state: Replicated) -> FenceDeviceDocument:
 
 def _target_document(view: TargetView, state: Replicated) -> TargetDocument:
     chain, member = view.chain, state.member(view.target)
-    watchdog = 0.0 if member is None else member.watchdog
+    watchdog = 0.0 if member is None else trusted_watchdog(state, member)
     reset = BOUNDS.of(ReleaseKind.FENCE, has_filter=False, watchdog=watchdog)
     is_served = reset is not None and not chain.tiers
     return {

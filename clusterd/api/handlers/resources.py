@@ -9,6 +9,7 @@ from typing import Literal, cast
 from clusterd.api.arguments import (
     AnyText,
     Deferred,
+    Texts,
     expiry,
     known_member,
     known_node,
@@ -22,6 +23,7 @@ from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.errors import (
     RequestRefusedError,
     not_finalized,
+    not_safe,
     request_error,
     usage_error,
 )
@@ -58,6 +60,7 @@ from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.restart import can_reload
 from clusterd.views.agents import agent_document
 from clusterd.views.load_balancers import describe_wait
+from clusterd.views.promotion import score_obstacle
 from clusterd.views.relations import relation_documents
 from clusterd.views.resources import resource_document
 from clusterd.wire.peer_calls import KILL_AGENT
@@ -116,10 +119,13 @@ def move(
     resource: AnyText,
     node: str | None = None,
     message: str = "",
+    override: Texts = (),
 ) -> Change:
     """Move a resource, or the promoted role of a clone, without leaving a constraint.
 
-    Refused with `E-NOT-STAY` if the scheduler would move it back.
+    Refused with `E-NOT-STAY` if the scheduler would move it back, and with `E-NOT-SAFE`
+    if `node` is a former primary that may lack data, unless `override` lists
+    `outdated`.
     """
     name = known_resource(resource, state)
     target = None if node is None else known_node(node, state)
@@ -128,7 +134,7 @@ def move(
     if isinstance(top, Clone):
         top = next((each for each in top.copies if each.name == name), top)
     if isinstance(top, Clone) and top.promotable:
-        return _move_promoted_role(state, by, top, target, message)
+        return _move_promoted_role(state, by, top, target, message, override)
     if isinstance(top, Clone):
         raise _not_movable(
             f"{name} is a clone: it runs on every eligible node and cannot be moved",
@@ -166,12 +172,27 @@ def move(
 
 
 def _move_promoted_role(
-    state: Replicated, by: Author, clone: Clone, target: NodeName | None, message: str
+    state: Replicated,
+    by: Author,
+    clone: Clone,
+    target: NodeName | None,
+    message: str,
+    override: Texts,
 ) -> Change:
     promoted = promoted_nodes(clone, state)
-    if target in promoted:
+    last = state.status.promotion_of(clone.name)
+    is_outdated = last is not None and target in last.outdated
+    if last is not None and is_outdated:
+        if "outdated" not in override:
+            raise not_safe(
+                f"{target} is a former primary of {clone.name}, and may lack the"
+                f" changes that were made on {last.node} since",
+                "to promote it and lose those changes, add --override outdated",
+            )
+        promoted = [each for each in promoted if each != target]
+    elif target in promoted:
         return Change(summary=(f"{clone.name} is already promoted on {target}",))
-    if len(promoted) != 1:
+    if len(promoted) > 1 or not (promoted or is_outdated):
         where = ", ".join(promoted) or "no node"
         raise _not_movable(
             f"cannot move {clone.name}: exactly one instance must be promoted, but it"
@@ -180,16 +201,23 @@ def _move_promoted_role(
         )
     if target is not None:
         _require_available(target, state)
+        if why := score_obstacle(state, clone, target):
+            text = f"{clone.name} cannot be promoted on {target}: {why}"
+            raise request_error("E-NO-TARGET", text, f"clusterctl explain {clone.name}")
+    source = next(iter(promoted), None)
     started = Move(
         resource=clone.name,
         node=target,
-        source=promoted[0],
+        source=source,
         is_promotion=True,
+        accepts_outdated=is_outdated,
         author=by.name,
         message=one_line(message),
         since_wall=by.wall,
     )
-    summary = f"{clone.name}  promoted on {promoted[0]} → {target or 'elsewhere'}"
+    summary = (
+        f"{clone.name}  promoted on {source or 'no node'} → {target or 'elsewhere'}"
+    )
     return Change(commands=(StartMove(move=started),), summary=(summary,))
 
 

@@ -5,9 +5,9 @@ from typing import Unpack
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.cli.changes import ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, run_change, wants_wait
 from clusterd.cli.click_types import Command
-from clusterd.cli.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import (
     change_command,
     complete_nodes,
@@ -125,12 +125,17 @@ def unpin(
 @click.argument("resource", shell_complete=complete_resources)
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @message_option
+@click.option(
+    "--override", type=click.Choice(["outdated"]), multiple=True,
+    help="Promote a former primary, and lose the changes made on its successors.",
+)  # fmt: skip
 @change_command
 def move(
     session: Session,
     resource: str,
     node: str | None,
     message: str,
+    override: tuple[str, ...],
     **options: Unpack[ChangeOptions],
 ) -> int:
     """Move RESOURCE to NODE, or to the best other node.
@@ -144,5 +149,32 @@ def move(
       clusterctl move vip node2 --dry-run  preview the move
       clusterctl move db-clone node2       promote the instance on node2
     """
-    args = {"resource": resource, "node": node, "message": message}
-    return run_change(session, "move", args, options)
+    args: dict[str, Json] = {"resource": resource, "node": node, "message": message}
+    if override:
+        args["override"] = list(override)
+    is_checked = wants_wait(session, options) and not options["dry_run"]
+    before = _promoted_on(session, resource) if is_checked and not node else []
+
+    def verify() -> None:
+        after = _promoted_on(session, resource)
+        if after and (after == before or (node and node not in after)):
+            raise api_error(
+                "E-NOT-STAY",
+                f"the move did not last: {resource} is promoted on {', '.join(after)}",
+                f"clusterctl explain {resource}",
+            )
+
+    return run_change(session, "move", args, options, verify=verify)
+
+
+def _promoted_on(session: Session, name: str) -> list[str]:
+    """Return the nodes on which a clone is promoted."""
+    return [
+        node
+        for clone in session.status()["resources"]
+        if name
+        in (clone["name"], *(e["name"].partition(":")[0] for e in clone["members"]))
+        for each in clone["members"]
+        if each["role"] == "promoted"
+        for node in each["nodes"]
+    ]

@@ -21,6 +21,7 @@ from clusterd.model.configuration import (
     NoQuorumPolicy,
 )
 from clusterd.model.constraint import Constraint, RuledLocation
+from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT
 from clusterd.model.resource import (
     Bundle,
     Clone,
@@ -274,7 +275,10 @@ class _Adapter:
             self.report.review(self._line("no-quorum-policy"), text)
 
     def report_nodes(self, configuration: Configuration) -> None:
-        members = (e for e in configuration.nodes if e.kind is NodeKind.MEMBER)
+        members = [e for e in configuration.nodes if e.kind is NodeKind.MEMBER]
+        if len(members) == 2 and not configuration.has_fencing:
+            text = f"{TWO_NODES}: {TWO_NODES_HINT}"
+            self.report.review(self._line(members[0].name), text)
         for each in members:
             if "." in each.name:
                 text = (

@@ -28,7 +28,8 @@ from clusterd.host.guard_client import GuardClient
 from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
 from clusterd.host.tool_directory import write_tool_directory
-from clusterd.model.membership import Member
+from clusterd.host.watchdog import is_virtual_machine
+from clusterd.model.membership import Member, WatchdogCaveat
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.status import Operation
@@ -89,6 +90,7 @@ class BaseEngine(ABC, Generic[M_co]):
         )
         write_tool_directory(paths.tools, paths.api_socket)
         self._runner = RunnerClient(runner_settings, self._on_runner, log)
+        self._wants_watchdog = paths.watchdog is not None
         self._guard = GuardClient(
             paths.guard,
             on_attached=self._on_guard,
@@ -323,8 +325,16 @@ class BaseEngine(ABC, Generic[M_co]):
             self.runtime.feed(event)
 
     def _on_guard(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
+        caveat = None
+        if watchdog and is_virtual_machine():
+            caveat = WatchdogCaveat.VIRTUAL
+        elif self._wants_watchdog and not watchdog:
+            caveat = WatchdogCaveat.UNUSABLE
         guard = GuardAttached(
-            has_filter=has_filter, forfeited=forfeited, watchdog=watchdog
+            has_filter=has_filter,
+            forfeited=forfeited,
+            watchdog=watchdog,
+            watchdog_caveat=caveat,
         )
         self.runtime.feed(guard)
 

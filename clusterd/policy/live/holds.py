@@ -16,6 +16,7 @@ from clusterd.model.remote_placement import describe_exclusion
 from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.policy.live.promotions import corrections
 from clusterd.policy.live.remote_members import remote_members
 
 
@@ -23,7 +24,8 @@ from clusterd.policy.live.remote_members import remote_members
 class HoldLocation:
     """The location score that represents a ban, pin, shutdown lock or move.
 
-    It also keeps a resource off a remote member that no constraint selects.
+    It also keeps a resource off a remote member that no constraint selects, or
+    corrects a promotion score.
     """
 
     id: str
@@ -47,7 +49,7 @@ def active_holds(state: ClusterState) -> Iterator[Hold]:
 
 
 def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
-    """Yield the location scores of holds, then of moves, then of remote members."""
+    """Yield the location scores of holds, moves, remote members and promotions."""
     for number, hold in enumerate(active_holds(state)):
         for location in _of_hold(number, hold, state):
             yield replace(
@@ -56,6 +58,17 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     found = [_of_move(number, each) for number, each in enumerate(state.status.moves)]
     yield from (each for each in found if each is not None)
     yield from _remote_bans(state)
+    for each in corrections(state):
+        yield HoldLocation(
+            id=f"promotion-{each.node}-{each.clone}",
+            what=each.reason,
+            author="",
+            resource=each.clone,
+            node=each.node,
+            score=each.score,
+            is_promotion=True,
+            is_hold=False,
+        )
 
 
 def _remote_bans(state: ClusterState) -> Iterator[HoldLocation]:

@@ -62,7 +62,7 @@ class Pong(_message.Message):
     def __init__(self, stamp: _Optional[float] = ...) -> None: ...
 
 class Renew(_message.Message):
-    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue")
+    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat")
     class HeardEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -89,6 +89,7 @@ class Renew(_message.Message):
     STALLED_FIELD_NUMBER: _ClassVar[int]
     HAS_STALE_VIEW_FIELD_NUMBER: _ClassVar[int]
     OVERDUE_FIELD_NUMBER: _ClassVar[int]
+    WATCHDOG_CAVEAT_FIELD_NUMBER: _ClassVar[int]
     sender: str
     session: int
     sequence: int
@@ -108,7 +109,8 @@ class Renew(_message.Message):
     stalled: _containers.RepeatedScalarFieldContainer[str]
     has_stale_view: bool
     overdue: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ...) -> None: ...
+    watchdog_caveat: str
+    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ...) -> None: ...
 
 class Saved(_message.Message):
     __slots__ = ("raft_id", "term", "vote", "last_term", "last_index")

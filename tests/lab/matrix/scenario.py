@@ -222,9 +222,10 @@ class Scenario:
 
     def _configure(self, kinds):
         timeouts = {"start": {"timeout": "30s"}, "stop": {"timeout": STOP_TIMEOUT}}
+        # The three nodes share this machine's cores, and it may be a virtual one.
+        properties = {"node-action-limit": 3, "trust-vm-watchdog": True}
         configuration = {
-            # The three nodes share this machine's cores.
-            "cluster": {"name": "matrix", "properties": {"node-action-limit": 3}},
+            "cluster": {"name": "matrix", "properties": properties},
             "nodes": {host.name: {} for host in self.rack.hosts},
             "defaults": {"stickiness": 1000},
             "resources": {

@@ -412,6 +412,9 @@ ELSEWHERE = {
     "unit/node/test_failure_recovery.py::test_final_start_failure": """
         properties.failure-retry
     """,
+    "unit/node/test_virtual_watchdog.py::test_failover_relies": """
+        properties.trust-vm-watchdog
+    """,
     "unit/node/test_load_balancer_placement.py::test_address_runs": "root.load-balancers",
     "unit/api/test_lbaas.py::test_addresses_are_allotted": "root.load-balancer-api",
     "unit/state/test_enrolment.py::test_name_declared_as_remote": "node.kind",

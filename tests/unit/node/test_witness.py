@@ -4,8 +4,10 @@ import pytest
 
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
+from clusterd.node.facts import local_view
 from clusterd.state.command import IssueToken, SetVote
 from clusterd.state.reply import Accepted
+from clusterd.views.nodes import node_problems
 from tests.unit.node.harness import N1, N2, WALL, World, one_vip
 
 W = NodeName("w")
@@ -95,3 +97,16 @@ def test_leadership_is_not_transferred_to_the_witness() -> None:
     assert {before, world.leader()} == {N1, N2}
     (voters,) = world.machine(world.leader())._driver.voters
     assert world.machine(before).settings.raft_id not in voters
+
+
+def test_lost_witness_is_not_reported_as_shut_down() -> None:
+    world = _two_and_a_witness()
+
+    world.kill(W)
+    world.run(5.0)
+
+    machine = world.machine(N1)
+    local = local_view(machine.facts(world.now), machine.state, machine.settings)
+    (found,) = node_problems(machine.state, local)
+    assert (found["kind"], found["severity"]) == ("node-down", "warning")
+    assert found["cause"].startswith("no heartbeat")

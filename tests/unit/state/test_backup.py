@@ -31,8 +31,8 @@ SAVED = {
 }
 NOT_SAVED = {
     Replicated: "index coordinator term next_raft_id tokens history fencings done named"
-    " destroyed_by timing restored user_tokens excludes_format_2",
-    Status: "history fail_counts moves rollouts removed",
+    " destroyed_by timing restored user_tokens excludes_format_2 is_upgraded",
+    Status: "history fail_counts moves rollouts removed promotions",
     BalancerState: "revision version instances addresses writers reports removed",
     User: "fingerprint expires_wall",
 }

@@ -127,11 +127,13 @@ def test_clone_whose_only_instance_is_stopping_has_failed() -> None:
     [("", "FAILED"), (", meta: {target-role: unpromoted}", "OK")],
 )
 def test_promotable_clone_needs_a_promoted_instance(settings: str, health: str) -> None:
+    monitors = "[{interval: 5s}, {interval: 6s, role: promoted}]"
     text = CLONE % f", promotable: true{settings}"
-    backend = FakeBackend.with_nodes("n1", "n2", text=text)
+    text = text.replace("App'", f"App', operations: {{monitor: {monitors}}}")
+    backend = FakeBackend.with_nodes("n1", "n2", "n3", text=text)
     before = _status(backend)["health"]
 
-    backend.rate("app", n1=10)
+    backend.rate("app", n1=10, n2=5)
 
     assert (before, _status(backend)["health"]) == (health, "OK")
 

@@ -157,5 +157,5 @@ def test_resource_that_needs_a_missing_fence_device_cannot_fail_over():
     (problem,) = status(running(Release.FENCE))["problems"]
 
     assert problem["text"] == "db cannot fail over"
-    assert "no fence device or watchdog" in problem["cause"]
+    assert "no fence device or usable watchdog" in problem["cause"]
     assert status(running(Release.STOP))["health"] == "OK"

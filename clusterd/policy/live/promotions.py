@@ -1,0 +1,77 @@
+"""Correct promotion scores by what the log knows about a clone's last promotion."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from clusterd.model.activity import may_be_promoted
+from clusterd.model.attribute import NodeAttribute
+from clusterd.model.cluster import ClusterState
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.promotion import Promotion, promotion_score, score_attributes
+from clusterd.model.resource import Clone, primitives_of
+from clusterd.model.score import INFINITY
+from clusterd.model.status import Status
+
+
+class Correction(NamedTuple):
+    """A score that is added to the promotion score of a clone on a node."""
+
+    clone: ResourceName
+    node: NodeName
+    score: int
+    reason: str
+
+
+def corrections(state: ClusterState) -> Iterator[Correction]:
+    """Yield the bans of former primaries and the preferences for the last one."""
+    members = {each.name for each in state.members} if state.status.promotions else ()
+    for last in state.status.promotions:
+        clone = state.configuration.top_of(last.clone)
+        if not isinstance(clone, Clone):
+            continue  # It is planned separately.
+        for node in last.outdated:
+            if node in members:
+                reason = f"former primary; {last.node} was promoted after it"
+                yield Correction(last.clone, node, -INFINITY, reason)
+        if last.node in members and (score := _preference(state.status, clone, last)):
+            yield Correction(last.clone, last.node, score, "promoted last")
+
+
+def _preference(status: Status, clone: Clone, last: Promotion) -> int:
+    """Return what the last primary needs to win ties and to outlast stale scores.
+
+    It never makes an instance promotable that its agent does not want promoted.
+    """
+    own = promotion_score(clone, status.attributes_on(last.node))
+    if own is None or own < 0:
+        return 0
+    promoted = {
+        node
+        for each in primitives_of(clone)
+        for node in status.nodes_with(each.name)
+        if (history := status.of(node, each.name)) and not history.needs_probe
+        if may_be_promoted(history)
+    }
+    if last.node in promoted:  # The scheduler prefers it among equals.
+        return max(0, _stale_score(status, clone, last, own) - own)
+    others = {e.node for e in score_attributes(clone, status.attributes)} - {last.node}
+    scores = (promotion_score(clone, status.attributes_on(each)) for each in others)
+    return int(not promoted and own == max(scores, default=None, key=lambda e: e or 0))
+
+
+def _stale_score(status: Status, clone: Clone, last: Promotion, own: int) -> int:
+    """Return the highest score that has not been updated since the promotion.
+
+    Such scores count again once the primary's own score has been lowered.
+    """
+    before: dict[NodeName, list[NodeAttribute]] = {}
+    for each in last.scores:
+        before.setdefault(each.node, []).append(each)
+    if own < (promotion_score(clone, before.pop(last.node, ())) or 0):
+        return 0
+    stale = (
+        promotion_score(clone, old) or 0
+        for node, old in before.items()
+        if score_attributes(clone, status.attributes_on(node)) == tuple(old)
+    )
+    return max(stale, default=0)

@@ -1,0 +1,129 @@
+"""Record which instance of a clone was promoted last, and which ones are outdated.
+
+A former primary lacks what its successor has acknowledged, and its agent cannot know
+that: its data and its promotion score are from the time when it was the primary.
+"""
+
+from dataclasses import replace
+
+from clusterd.model.activity import may_be_promoted
+from clusterd.model.attribute import NodeAttribute
+from clusterd.model.configuration import Configuration
+from clusterd.model.identity_cache import IdentityCache
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.promotion import (
+    Promotion,
+    has_one_primary,
+    promotion_score,
+    score_attributes,
+)
+from clusterd.model.resource import Clone, primitives_of
+from clusterd.model.status import NodeHistory
+from clusterd.state.activity import instance_primitives, is_active, is_promoted
+from clusterd.state.formats import FORMAT_3
+from clusterd.state.replicated import Replicated
+
+_Instance = list[NodeHistory]
+"""The histories of the primitives of one active instance."""
+
+
+def track_promotions(state: Replicated) -> Replicated:
+    """Bring `Status.promotions` up to date with the results and the configuration."""
+    if state.format < FORMAT_3:
+        return state
+    found = (_updated(state, each) for each in _tracked(state.configuration))
+    return _with_promotions(state, tuple(filter(None, found)))
+
+
+def is_outdated(state: Replicated, resource: ResourceName, node: NodeName) -> bool:
+    """Tell whether only an operator may promote the clone of `resource` on `node`."""
+    top = state.configuration.top_of(resource)
+    last = top and state.status.promotion_of(top.name)
+    return last is not None and node in last.outdated
+
+
+def accept_outdated(
+    state: Replicated, clone: ResourceName, node: NodeName | None
+) -> Replicated:
+    """Let the scheduler promote a former primary, as an operator has requested."""
+    promotions = tuple(
+        replace(each, outdated=tuple(e for e in each.outdated if e != node))
+        if each.clone == clone
+        else each
+        for each in state.status.promotions
+    )
+    return _with_promotions(state, promotions)
+
+
+def active_instances(state: Replicated, clone: Clone) -> dict[NodeName, _Instance]:
+    """Return the instances that are known to be active on online nodes."""
+    status = state.status
+    found = {}
+    for node in sorted(
+        {n for e in primitives_of(clone) for n in status.nodes_with(e.name)}
+    ):
+        member = state.member(node)
+        parts = [status.of(node, e) for e in instance_primitives(node, clone, state)]
+        is_online = member is not None and member.state is MemberState.ONLINE
+        if is_online and parts and all(map(is_active, parts)):
+            found[node] = [each for each in parts if each is not None]
+    return found
+
+
+@IdentityCache
+def _tracked(configuration: Configuration) -> list[Clone]:
+    clones = (each for each in configuration.resources if isinstance(each, Clone))
+    return list(filter(has_one_primary, clones))
+
+
+def _with_promotions(state: Replicated, new: tuple[Promotion, ...]) -> Replicated:
+    if new == state.status.promotions:
+        return state
+    return replace(state, status=replace(state.status, promotions=new))
+
+
+def _updated(state: Replicated, clone: Clone) -> Promotion | None:
+    last = state.status.promotion_of(clone.name)
+    instances = active_instances(state, clone)
+    # An outdated instance that a probe finds promoted is no successor: it is demoted.
+    primaries = [
+        node
+        for node, parts in instances.items()
+        if all(map(is_promoted, parts)) and not (last and node in last.outdated)
+    ]
+    if not primaries:
+        return last
+    if last is None or last.node not in primaries:
+        last = Promotion(
+            clone=clone.name,
+            node=primaries[0],
+            outdated=() if last is None else (*last.outdated, last.node),
+            scores=_higher_scores(state, clone, primaries[0]),
+        )
+    if not last.outdated or not _is_healthy(instances[last.node]):
+        return last
+    replicas = {node for node, parts in instances.items() if _is_replica(parts)}
+    return replace(last, outdated=tuple(e for e in last.outdated if e not in replicas))
+
+
+def _is_healthy(parts: _Instance) -> bool:
+    return all(each.failure is None and not each.pending for each in parts)
+
+
+def _is_replica(parts: _Instance) -> bool:
+    return _is_healthy(parts) and not any(map(may_be_promoted, parts))
+
+
+def _higher_scores(
+    state: Replicated, clone: Clone, primary: NodeName
+) -> tuple[NodeAttribute, ...]:
+    """Return the scores above the new primary's, with its own; empty if none is."""
+    status = state.status
+    attributes = score_attributes(clone, status.attributes)
+    scores = {
+        node: promotion_score(clone, status.attributes_on(node)) or 0
+        for node in {each.node for each in attributes}
+    }
+    higher = {node for node, score in scores.items() if score > scores.get(primary, 0)}
+    return tuple(e for e in attributes if higher and e.node in (primary, *higher))

@@ -1,0 +1,90 @@
+"""Tell why an instance of a promotable clone cannot be promoted or is not monitored."""
+
+from collections.abc import Iterable, Iterator
+
+from clusterd.model.constraint import Colocation, SetColocation
+from clusterd.model.locations import location_targets
+from clusterd.model.names import NodeName
+from clusterd.model.promotion import promotion_score, unmonitored_roles
+from clusterd.model.resource import Clone, Role, names_within, primitives_of
+from clusterd.state.documents import ProblemDocument
+from clusterd.state.name_lists import abbreviate
+from clusterd.state.promotions import active_instances, is_outdated
+from clusterd.state.replicated import Replicated
+from clusterd.views.problem_document import problem
+
+
+def score_obstacle(state: Replicated, clone: Clone, node: NodeName) -> str:
+    """Say why the agent's score rules out a promotion on `node`; empty if it does not.
+
+    If the configuration provides scores, only the scheduler can tell.
+    """
+    score = promotion_score(clone, state.status.attributes_on(node))
+    if (score is not None and score >= 0) or _has_configured_scores(state, clone):
+        return ""
+    return "no promotion score" if score is None else f"promotion score {score}"
+
+
+def promotion_obstacles(
+    state: Replicated, clone: Clone, nodes: Iterable[NodeName]
+) -> str:
+    """Say why no instance on `nodes` can be promoted; empty if one can."""
+    found: dict[str, list[str]] = {}
+    for node in nodes:
+        why = score_obstacle(state, clone, node)
+        if is_outdated(state, clone.name, node):
+            why = "a former primary that may lack data"
+        if not why:
+            return ""
+        found.setdefault(why, []).append(node)
+    return "; ".join(f"{abbreviate(where)}: {why}" for why, where in found.items())
+
+
+def outdated_hint(state: Replicated, clone: Clone) -> str:
+    """Say how to get a primary if a former one is running; empty if none is."""
+    last = state.status.promotion_of(clone.name)
+    running = active_instances(state, clone)
+    if last is None or not (nodes := [e for e in last.outdated if e in running]):
+        return ""
+    return (
+        f"bring back the instance on {last.node}, which was promoted last; to lose its"
+        f" changes instead: clusterctl move {clone.name} {nodes[-1]}"
+        " --override outdated"
+    )
+
+
+def unmonitored_problems(state: Replicated) -> Iterator[ProblemDocument]:
+    """Yield a warning for each running promotable clone with an unmonitored role."""
+    for clone in state.configuration.resources:
+        if not isinstance(clone, Clone) or not clone.promotable:
+            continue
+        found = (role for e in primitives_of(clone) for role in unmonitored_roles(e))
+        roles = " and ".join(sorted({each.value for each in found}))
+        if roles and active_instances(state, clone):
+            text = f"failures of {roles} instances of {clone.name} are not detected"
+            cause = "it has no monitor with that `role`"
+            hint = "add one: clusterctl config edit"
+            yield problem(
+                "resource-unmonitored", "warning", clone.name, text, cause, hint
+            )
+
+
+def _has_configured_scores(state: Replicated, clone: Clone) -> bool:
+    configuration, names = state.configuration, names_within(clone)
+    attributes = {f"master-{each}" for each in names}
+    for node in configuration.nodes:
+        if any(attributes & e.attributes.keys() for e in (node, *node.rules)):
+            return True
+    for each in configuration.constraints:
+        if isinstance(each, Colocation) and each.score > 0:
+            if each.resource in names and each.role is Role.PROMOTED:
+                return True
+        elif isinstance(each, SetColocation) and any(
+            e.role is Role.PROMOTED and names.intersection(e.members) for e in each.sets
+        ):
+            return True
+    return any(
+        (each.top, each.role) == (clone.name, Role.PROMOTED)
+        and (each.score > 0 or each.score_attribute)
+        for each in location_targets(configuration)
+    )

@@ -1,0 +1,366 @@
+"""Promotable clones: every role is monitored, and no outdated instance is promoted."""
+
+from dataclasses import replace
+
+import pytest
+
+from clusterd.api.change import Author
+from clusterd.api.errors import RequestRefusedError
+from clusterd.api.handlers.resources import move
+from clusterd.executor.inputs import Noticed
+from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.membership import MemberState, Proof
+from clusterd.model.status import Operation
+from clusterd.node.facts import local_view
+from clusterd.state.command import Release, SetAttributes
+from clusterd.state.operations import rejection_reason
+from clusterd.state.reply import Accepted
+from clusterd.views.status import status_document
+from tests.unit.node.configured import apply, calls, loaded
+from tests.unit.node.harness import N1, N2, N3, WALL, three
+
+DB = """\
+resources: {db: {agent: test:Echo, meta: {release: process}OPERATIONS}}
+clones: {dbs: {resource: db, promotable: true}}
+"""
+PLAIN = DB.replace("OPERATIONS", "")
+GROUP = """\
+resources:
+  db: {agent: test:Echo, meta: {release: process}}
+  helper: {agent: test:Echo, meta: {release: process}}
+groups: {both: {members: [db, helper]}}
+clones: {dbs: {resource: both, promotable: true}}
+"""
+
+
+def alive(world):
+    return next(n for n, each in world.computers.items() if each.machine is not None)
+
+
+def rate(world, **scores):
+    """Set permanent scores, which outlast a power cut, as `pgsqlms` does."""
+    changes = tuple(
+        AttributeChange(
+            node=node,
+            name="master-db",
+            kind=AttributeKind.PERMANENT,
+            value=None if score is None else str(score),
+        )
+        for node, score in scores.items()
+    )
+    world.request(alive(world), SetAttributes(changes=changes, wall=world.now))
+    world.run(2.0)
+
+
+def database(text=PLAIN, **scores):
+    world = three()
+    rate(world, **scores)
+    apply(world, text)
+    return world
+
+
+def primaries(world):
+    return [node for node, each in world.computers.items() if each.promoted]
+
+
+def power_off(world, *nodes):
+    for node in nodes:
+        world.kill(node)
+        computer = world.computers[node]
+        for each in (computer.active, computer.promoted, computer.results):
+            each.clear()
+        computer.boots += 1
+
+
+def boot(world, *nodes):
+    for node in nodes:
+        world.start(node)
+    world.run(15.0)
+
+
+def problems(world):
+    machine = world.machine(alive(world))
+    local = local_view(machine.facts(world.now), machine.state, machine.settings)
+    found = status_document(machine.state, local, WALL)["problems"]
+    return {each["kind"]: each for each in found}
+
+
+def request_move(world, node, **options):
+    here = alive(world)
+    by = Author("alice", WALL)
+    change = move(world.state(here), by, resource="dbs", node=node, **options)
+    assert isinstance(world.request(here, change.commands[0]), Accepted)
+    world.run(5.0)
+
+
+def failed_over(text=PLAIN):
+    """Return a cluster in which n2 has replaced n1, which is still off."""
+    world = database(text, n1=1001, n2=1000, n3=990)
+    assert primaries(world) == [N1]
+    power_off(world, N1)
+    world.until(lambda: primaries(world) == [N2], within=20.0)
+    rate(world, n2=1001, n3=1000)
+    return world
+
+
+def without_a_current_instance():
+    """Return a cluster in which only the former primary n1 has a score."""
+    world = failed_over()
+    rate(world, n3=-1000)
+    power_off(world, N2, N3)
+    boot(world, N1, N3)
+    return world
+
+
+def monitors(text):
+    operations = loaded(text).primitive("db").operations
+    return [
+        (each.role and each.role.value, each.interval, each.enabled)
+        for each in operations
+        if each.name == "monitor"
+    ]
+
+
+@pytest.mark.parametrize(
+    ("written", "expected"),
+    [
+        ("", [(None, 10, True), ("promoted", 11, True)]),
+        ("{interval: 5s}", [(None, 5, True), ("promoted", 10, True)]),
+        ("{role: promoted}", [("promoted", 10, True), ("unpromoted", 11, True)]),
+        (
+            "[{}, {interval: 3s, role: promoted, enabled: false}]",
+            [(None, 10, True), ("promoted", 3, False)],
+        ),
+    ],
+)
+def test_each_role_gets_a_monitor_with_its_own_interval(written, expected):
+    operations = f", operations: {{monitor: {written}}}" if written else ""
+
+    assert monitors(DB.replace("OPERATIONS", operations)) == expected
+
+
+def test_clone_without_roles_gets_one_monitor():
+    assert monitors(PLAIN.replace(", promotable: true", "")) == [(None, 10, True)]
+
+
+@pytest.mark.parametrize("text", [PLAIN, GROUP], ids=["primitive", "group"])
+def test_dead_primary_is_recovered_without_configured_monitors(text):
+    world = database(text, n1=10, n2=5, n3=5)
+    world.computers[N1].active.clear()
+    world.computers[N1].promoted.clear()
+
+    world.run(15.0)
+
+    assert primaries(world) == [N1]
+    assert "failed earlier" in problems(world)["earlier-failure"]["text"]
+
+
+UNMONITORED = "cluster: {properties: {advice: false}}\n" + PLAIN
+
+
+def test_status_reports_a_role_without_a_monitor():
+    found = problems(database(UNMONITORED, n1=10, n2=5, n3=5))
+
+    assert list(found) == ["resource-unmonitored"]
+
+
+@pytest.mark.parametrize("was_demoted", [False, True])
+def test_process_exit_is_checked_without_a_monitor(was_demoted):
+    world = database(UNMONITORED, n1=10, n2=5, n3=5)
+    if was_demoted:
+        rate(world, n2=20)
+    computer = world.computers[N1]
+    instance = computer.active.pop()
+    computer.promoted.clear()
+
+    world.feed(N1, Noticed(instance=instance, what="its last process exited"))
+    world.run(2.0)
+
+    assert computer.active == {instance}
+    assert world.state(N1).status.fail_count(N1, "db").count == 1
+
+
+@pytest.mark.parametrize("text", [PLAIN, GROUP], ids=["primitive", "group"])
+def test_last_primary_is_promoted_after_a_power_cut_of_all_nodes(text):
+    world = failed_over(text)
+    power_off(world, N2, N3)
+    world.computers[N1].executed.clear()
+
+    boot(world, N1, N2, N3)
+
+    assert primaries(world) == [N2]
+    assert world.computers[N1].runs_of("promote") == []
+    assert problems(world) == {}
+
+
+def test_last_primary_wins_a_tie_with_a_replica():
+    world = database(n1=5, n2=5, n3=10)
+    rate(world, n3=5)
+    power_off(world, N1, N2, N3)
+
+    boot(world, N1, N2, N3)
+
+    assert primaries(world) == [N3]
+
+
+def test_last_primary_is_not_promoted_against_its_agent():
+    world = database(n1=10)
+
+    rate(world, n1=-1, n2=-1)
+
+    assert primaries(world) == []
+
+
+def test_replica_of_the_last_primary_is_promoted_before_a_former_primary():
+    world = failed_over()
+    power_off(world, N2, N3)
+
+    boot(world, N1, N3)
+
+    assert primaries(world) == [N3]
+
+
+def test_former_primary_waits_for_its_successor_and_status_says_so():
+    world = without_a_current_instance()
+
+    found = problems(world)["resource-not-promoted"]
+    assert primaries(world) == []
+    assert found["cause"] == (
+        "n1: a former primary that may lack data; n3: promotion score -1000"
+    )
+    assert found["next"].startswith("bring back the instance on n2")
+    assert found["next"].endswith("clusterctl move dbs n1 --override outdated")
+    boot(world, N2)
+    assert primaries(world) == [N2]
+
+
+def test_confirming_that_the_successor_is_off_promotes_no_former_primary():
+    world = without_a_current_instance()
+    lost = world.state(N1).member(N2)
+
+    world.request(N1, Release(node=N2, session=lost.session, proof=Proof.CONFIRMED))
+    world.run(5.0)
+
+    assert world.state(N1).member(N2).state is MemberState.OFFLINE
+    assert primaries(world) == []
+
+
+def test_operator_promotes_a_former_primary_only_with_an_override():
+    world = without_a_current_instance()
+
+    with pytest.raises(RequestRefusedError, match="changes that were made on n2"):
+        request_move(world, N1)
+    request_move(world, N1, override=("outdated",))
+
+    assert primaries(world) == [N1]
+    assert world.state(N1).status.promotion_of("dbs").outdated == (N2,)
+
+
+def test_log_rejects_the_promotion_of_a_former_primary():
+    state = without_a_current_instance().state(N1)
+    promote = Operation(
+        operation_id="9.9",
+        node=N1,
+        session=state.member(N1).session,
+        instance="db:0",
+        operation="promote",
+    )
+
+    assert "former primary" in rejection_reason(state, promote)
+    on_n3 = replace(promote, node=N3, session=state.member(N3).session)
+    assert rejection_reason(state, on_n3) is None
+
+
+def test_former_primary_that_starts_itself_as_a_primary_is_demoted():
+    world = failed_over()
+    rate(world, n3=-1000)
+    power_off(world, N2, N3)
+    instances = {f"db:{number}" for number in range(3)}
+    world.computers[N1].active |= instances
+    world.computers[N1].promoted |= instances
+
+    boot(world, N1, N3)
+
+    assert [node for node, _ in calls(world, "demote")] == [N1]
+    assert world.state(N1).status.promotion_of("dbs").node == N2
+
+
+def test_former_primary_may_be_promoted_after_it_has_run_as_a_replica():
+    world = failed_over()
+    boot(world, N1)
+    assert primaries(world) == [N2]
+
+    power_off(world, N2)
+
+    world.until(lambda: primaries(world) == [N1], within=20.0)
+
+
+def test_former_primary_that_cannot_start_stays_outdated():
+    world = failed_over()
+    world.computers[N1].failing.add("start")
+
+    boot(world, N1)
+
+    assert world.state(N1).status.promotion_of("dbs").outdated == (N1,)
+
+
+@pytest.mark.parametrize("target", [N2, N3])
+def test_moved_role_stays_although_the_agent_keeps_its_scores(target):
+    world = database(n1=1000, n2=10, n3=1)
+
+    request_move(world, target)
+    world.run(15.0)
+
+    assert primaries(world) == [target]
+    assert [node for node, _ in calls(world, "promote")].count(N1) == 1
+
+
+@pytest.mark.parametrize("scores", [{"n1": 999}, {"n2": 1}], ids=["other", "own"])
+def test_scores_count_again_once_the_agent_has_updated_them(scores):
+    world = database(n1=1000, n2=10, n3=1)
+    request_move(world, N2)
+
+    rate(world, **scores)
+
+    assert primaries(world) == [N1]
+
+
+@pytest.mark.parametrize(
+    ("score", "why"), [(None, "no promotion score"), (-1000, "promotion score -1000")]
+)
+def test_move_to_an_instance_that_the_agent_rejects_is_refused(score, why):
+    world = database(n1=10, n2=score, n3=5)
+
+    with pytest.raises(RequestRefusedError, match=f"on n2: {why}"):
+        request_move(world, N2)
+
+
+def test_status_reports_that_no_replica_can_be_promoted():
+    world = database(n1=1001, n2=-1000)
+
+    found = problems(world)["no-failover"]
+    assert found["cause"] == "n2: promotion score -1000; n3: no promotion score"
+    rate(world, n3=0)
+    assert problems(world) == {}
+
+
+def test_scores_from_constraints_count_as_a_failover_target():
+    locations = "".join(
+        f"    - {{resource: dbs, role: promoted, node: {node}, score: {score}}}\n"
+        for node, score in (("n1", 20), ("n2", 10))
+    )
+    nodes = "nodes: {n1: {}, n2: {}}\n"
+    world = database(f"{PLAIN}{nodes}constraints:\n  location:\n{locations}")
+
+    assert problems(world) == {}
+    request_move(world, N2)
+    assert N2 in [node for node, _ in calls(world, "promote")]
+
+
+def test_deleted_clone_leaves_no_record():
+    world = database(n1=10)
+    assert world.state(N2).status.promotion_of("dbs").node == N1
+
+    apply(world, "resources: {}\n")
+
+    assert world.state(N2).status.promotions == ()

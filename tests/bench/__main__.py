@@ -9,6 +9,7 @@ from scripts.lab.cluster import ROOT, Cluster
 from scripts.lab.topology import lab
 from tests.bench import (
     commits,
+    databases,
     executor,
     failover,
     fleet,
@@ -42,23 +43,21 @@ BENCHMARKS = {
         status,
     )
 }
+WITH_OPTIONS = {
+    "databases": databases,
+    "failover": failover,
+    "load-balancer": load_balancer,
+    "policy": policy,
+    "remotes": remotes,
+}
 SECONDS = 20.0
 CALLS = 20
 
 
 def main(arguments: list[str]) -> None:
     """Run the selected benchmark, or the default set, and print the results."""
-    if arguments[:1] == ["policy"]:
-        policy.main(arguments[1:])
-        return
-    if arguments[:1] == ["failover"]:
-        failover.main(arguments[1:])
-        return
-    if arguments[:1] == ["load-balancer"]:
-        load_balancer.main(arguments[1:])
-        return
-    if arguments[:1] == ["remotes"]:
-        remotes.main(arguments[1:])
+    if arguments and arguments[0] in WITH_OPTIONS:
+        WITH_OPTIONS[arguments[0]].main(arguments[1:])
         return
     if other := _selected_benchmark(arguments):
         BENCHMARKS[other].main()
@@ -91,6 +90,7 @@ def _selected_benchmark(arguments: list[str]) -> str | None:
     for name, module in BENCHMARKS.items():
         about = module.__doc__ or ""
         kinds.add_parser(name, help=about.partition("\n")[0], description=about)
+    kinds.add_parser("databases", help="Measure databases with their real agents.")
     kinds.add_parser("policy", help="Compare the scheduler with `crm_simulate`.")
     kinds.add_parser("load-balancer", help="Measure a declared load balancer.")
     kinds.add_parser("remotes", help="Measure voters with many remote members.")

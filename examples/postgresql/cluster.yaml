@@ -1,0 +1,25 @@
+# PostgreSQL with streaming replication, and an address that follows the primary.
+# Set up the servers first: docs/howto/run-postgresql.md
+
+resources:
+  postgres:
+    agent: ocf:heartbeat:pgsqlms
+    params:
+      bindir: /usr/lib/postgresql/15/bin
+      pgdata: /etc/postgresql/15/main
+      datadir: /var/lib/postgresql/15/main
+      pghost: /var/run/postgresql
+  db-ip:
+    agent: clusterd:VIP
+    params: {ip: 203.0.113.10}
+
+clones:
+  db: {resource: postgres, promotable: true, notify: true}
+
+constraints:
+  colocation:
+    - {resource: db-ip, with: db, with-role: promoted}
+  order:
+    # The replicas connect to the address, so it stays until the demotion has ended.
+    - {first: db, first-action: promote, then: db-ip, then-action: start, symmetrical: false}
+    - {first: db, first-action: demote, then: db-ip, then-action: stop, symmetrical: false}

@@ -1,0 +1,54 @@
+"""Measure outage, lost writes and manual steps of databases with their real agents."""
+
+import argparse
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+
+from scripts.lab.host import LabError
+from tests.lab.databases.kinds import KINDS
+from tests.lab.databases.managers import MANAGERS
+from tests.lab.databases.site import FAULTS, running_site
+
+
+def main(arguments: list[str]) -> None:
+    """Run each selected fault on each selected database and manager."""
+    parser = argparse.ArgumentParser("scripts/bench databases", description=__doc__)
+    parser.add_argument("-n", type=int, default=3, help="runs of each fault")
+    parser.add_argument("--only", nargs="+", choices=KINDS, default=list(KINDS))
+    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
+    parser.add_argument("--managers", nargs="+", choices=MANAGERS, default=["clusterd"])
+    options = parser.parse_args(arguments)
+    for kind in options.only:
+        for manager in options.managers:
+            left = [each for each in options.faults for _ in range(options.n)]
+            while left:
+                _run(kind, manager, left)
+
+
+def _run(kind: str, manager: str, left: list[str]) -> None:
+    """Take faults from `left` until one leaves the cluster unusable."""
+    directory = Path(tempfile.mkdtemp(prefix="clusterd-databases-"))
+    label = f"{kind:14} {manager:10}"
+    with running_site(directory, KINDS[kind], MANAGERS[manager]()) as site:
+        while left:
+            fault = left.pop(0)
+            try:
+                FAULTS[fault](site)
+                site.repair()
+                outage, lost, rebuilt = site.result()
+            except (LabError, AssertionError) as error:
+                notes = "\n".join(getattr(error, "__notes__", ()))
+                _print(
+                    f"{label} {fault:18} FAILED: {error}; logs: {directory}\n{notes}"
+                )
+                return
+            figures = f"outage {outage:5.1f} s  lost {lost:4}  rebuilt {rebuilt}"
+            _print(f"{label} {fault:18} {figures}")
+    shutil.rmtree(directory)
+
+
+def _print(line: str) -> None:
+    sys.stdout.write(line + "\n")
+    sys.stdout.flush()

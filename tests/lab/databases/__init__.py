@@ -1,0 +1,1 @@
+"""Replicated databases with their real agents, under faults and a writing client."""

@@ -1,0 +1,213 @@
+"""Three hosts with a database and a writing client, and the faults to measure.
+
+What the client saw, and which server follows which, is found without the manager.
+"""
+
+import contextlib
+import subprocess
+import sys
+import time
+from itertools import pairwise
+from pathlib import Path
+from typing import NamedTuple
+
+from scripts.lab.host import LabError
+from scripts.lab.rack import call, wait_until
+from scripts.lab.topology import VIP
+from tests.lab.howto.debian_cluster import debian_hosts
+from tests.lab.howto.page import TIMEOUT, shell
+
+WRITER = Path(__file__).with_name("writer.py")
+WRITES = 40
+"""Acknowledgements in a row after which the database counts as serving."""
+REJOIN_SECONDS = 45.0
+"""How long a server gets to follow the primary by itself, before it is rebuilt."""
+
+
+class Result(NamedTuple):
+    outage: float
+    """The longest time between two acknowledgements, in seconds."""
+    lost: int
+    """Acknowledged writes that the database no longer has."""
+    rebuilt: int
+    """Servers that an operator had to bring back."""
+
+
+class Site:
+    def __init__(self, hosts, kind, manager):
+        self.hosts, self.kind, self.manager = hosts, kind, manager
+        self._log = hosts.rack.directory / "acknowledged"
+        self._writer = None
+        self._since, self._rebuilt = 0.0, 0
+
+    def start_writing(self):
+        """Wait until the servers replicate, and start the client."""
+        self.await_whole()
+        shell(self.entry(self.primary()), self.kind.create)
+        command = [sys.executable, WRITER, self.kind.protocol, VIP]
+        with self._log.open("w") as log:
+            enter = self.hosts.rack.on_switch
+            self._writer = subprocess.Popen([*enter, *command], stdout=log)
+        self.await_service()
+        self._since = time.monotonic()
+
+    def close(self):
+        if self._writer is not None:
+            self._writer.kill()
+            self._writer.wait()
+
+    def entry(self, host):
+        return self.hosts.hosts[host.name]
+
+    def primary(self):
+        """Return the one live host that has the address, or None."""
+        alive = (each for each in self.hosts.rack.hosts if each.pid is not None)
+        found = [e for e in alive if f" {VIP}/" in self._output(e, "ip -4 -o address")]
+        return found[0] if len(found) == 1 else None
+
+    def others(self, host):
+        return [each for each in self.hosts.rack.hosts if each is not host]
+
+    def await_service(self):
+        since = time.monotonic()
+        self._wait("acknowledged writes", lambda: len(self._writes(since)) >= WRITES)
+
+    def await_whole(self):
+        """Wait until both replicas follow the primary, and it could fail over."""
+        self._wait(
+            "two replicas",
+            lambda: self._is_whole() and self.manager.is_ready(self.hosts.hosts["n1"]),
+        )
+
+    def repair(self):
+        """Rebuild the servers that do not come back as replicas."""
+        with contextlib.suppress(LabError):
+            wait_until("two replicas", self._is_whole, REJOIN_SECONDS, 1.0)
+        for host in self.others(self.primary()):
+            if not self._follows(host):
+                self.manager.rebuild(self.entry(host), self.kind.rebuild)
+                self._rebuilt += 1
+        self.await_whole()
+
+    def result(self):
+        """Return what has happened since the previous call."""
+        self.await_service()
+        writes = self._writes(self._since)
+        stored = call(*self.hosts.rack.on_switch, "sh", "-c", self.kind.read).split()
+        result = Result(
+            outage=max(b - a for a, b in pairwise([self._since, *writes.values()])),
+            lost=len(writes.keys() - set(stored)),
+            rebuilt=self._rebuilt,
+        )
+        self._since, self._rebuilt = max(writes.values()), 0
+        return result
+
+    def boot(self, *hosts):
+        for host in hosts:
+            host.power_on()
+        for host in hosts:
+            host.await_boot()
+
+    def _writes(self, since):
+        lines = (each.split() for each in self._log.read_text().split("\n")[:-1])
+        return {number: float(at) for at, number in lines if float(at) > since}
+
+    def _is_whole(self):
+        primary = self.primary()
+        return (
+            primary is not None
+            and self._output(primary, self.kind.followers) == "2"
+            and all(map(self._follows, self.others(primary)))
+        )
+
+    def _follows(self, host):
+        return self._output(host, f"{self.kind.is_follower} && echo yes") == "yes"
+
+    def _output(self, host, script):
+        try:
+            return host.run("sh", "-c", script, timeout=10.0).strip()
+        except (LabError, subprocess.TimeoutExpired):
+            return ""
+
+    def _wait(self, what, condition):
+        try:
+            wait_until(what, condition, TIMEOUT, 0.5)
+        except LabError as error:
+            alive = next(each for each in self.hosts.rack.hosts if each.pid is not None)
+            error.add_note(self.manager.describe(self.entry(alive)))
+            raise
+
+
+def move(site):
+    primary = site.primary()
+    target = site.others(primary)[0]
+    site.manager.move(site.entry(primary), site.kind.moves, target.name)
+    site.await_service()
+    assert site.primary() is target
+
+
+def reboot(site):
+    primary = site.primary()
+    boots = len(primary.resets)
+    with contextlib.suppress(LabError):  # The reboot may end the command.
+        primary.run("systemctl", "reboot")
+    wait_until("the reboot", lambda: len(primary.resets) > boots, TIMEOUT)
+    primary.await_boot()
+    site.await_service()
+
+
+def power_cut(site):
+    primary = site.primary()
+    primary.power_off()
+    site.await_service()
+    site.boot(primary)
+
+
+def isolation(site):
+    primary = site.primary()
+    primary.cut_off()
+    site.await_service()
+    primary.reconnect()
+
+
+def process_killed(site):
+    site.primary().run("pkill", "-KILL", "-x", site.kind.process)
+    site.await_service()
+
+
+def primary_then_site(site):
+    """Cut the primary's power, and that of the rest once its successor has writes."""
+    primary = site.primary()
+    primary.power_off()
+    site.await_service()
+    for host in site.others(primary):
+        host.power_off()
+    site.boot(*site.hosts.rack.hosts)
+    site.await_service()
+
+
+FAULTS = {
+    each.__name__.replace("_", "-"): each
+    for each in (move, reboot, power_cut, isolation, process_killed, primary_then_site)
+}
+
+
+@contextlib.contextmanager
+def empty_site(directory, kind, manager):
+    """Boot the hosts; nothing is set up yet."""
+    with debian_hosts(directory, [*kind.packages, *manager.packages]) as hosts:
+        names = "".join(f"{each.address} {each.name}\n" for each in hosts.rack.hosts)
+        hosts.on_all(f"echo '127.0.0.1 localhost\n{names}' >/etc/hosts")
+        with contextlib.closing(Site(hosts, kind, manager)) as site:
+            yield site
+
+
+@contextlib.contextmanager
+def running_site(directory, kind, manager):
+    """Provide a database that replicates, and to which the client writes."""
+    with empty_site(directory, kind, manager) as site:
+        for names, script in kind.setup:
+            site.hosts.on_all(script, names)
+        manager.start(site.hosts, kind.configuration)
+        site.start_writing()
+        yield site

@@ -1,0 +1,61 @@
+"""Each agent's database survives the loss of its primary, with the writes it must."""
+
+import pytest
+
+from tests.lab.databases import site as faults
+from tests.lab.databases.kinds import ALLOW_WRITER, EXAMPLE, KINDS, PAGE
+from tests.lab.databases.managers import Clusterd
+from tests.lab.databases.site import empty_site, running_site
+from tests.lab.howto.debian_cluster import form_cluster
+from tests.lab.howto.page import follow, section, shell
+
+pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("systemd")]
+
+
+def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
+    with empty_site(tmp_path, KINDS["pgsqlms"], Clusterd()) as site:
+        hosts = site.hosts
+        form_cluster(hosts)
+        hosts.on_all(ALLOW_WRITER)
+
+        def moved():
+            site.await_whole()
+            assert (site.primary().name, site.result().lost) == ("n2", 0)
+
+        def rejoined():
+            site.await_whole()
+            assert site.result().lost == 0
+
+        def site_fails():
+            former = site.primary()
+            faults.primary_then_site(site)
+            assert site.primary() is not former
+            assert site.result().lost == 0
+
+        hooks = {
+            "copy-example": lambda: shell(hosts.hosts["n1"], f"cp {EXAMPLE} ."),
+            "replicates": site.start_writing,
+            "moved": moved,
+            "primary-fails": lambda: faults.power_cut(site),
+            "rejoined": rejoined,
+            "site-fails": site_fails,
+        }
+        follow(section(PAGE), hosts.hosts, hooks)
+
+
+@pytest.mark.parametrize(
+    ("name", "may_lose"), [("pgsql", 0), ("galera", 0), ("redis", 5), ("mysql", 5)]
+)
+def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_path):
+    """Asynchronous replication may lose the writes that were in transit."""
+    kind = KINDS[name]
+    with running_site(tmp_path, kind, Clusterd()) as site:
+        former = site.primary()
+
+        faults.power_cut(site)
+        if kind.rebuild:
+            site.manager.rebuild(site.entry(former), kind.rebuild)
+        site.await_whole()
+
+        assert site.primary() is not former
+        assert site.result().lost <= may_lose

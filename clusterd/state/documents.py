@@ -38,6 +38,7 @@ ProblemKind = Literal[
     "restore-unconfirmed",
     "certificate",
     "disk-full",
+    "disk-low",
     "link-impaired",
     "lease-lost",
     "node-pending",

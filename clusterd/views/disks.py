@@ -1,52 +1,72 @@
-"""Warn about members whose data directory is on a full file system.
+"""Report members whose data directory is on a full or nearly full file system.
 
 A member reports this in a private node attribute, which the scheduler does not read.
+`clusterctl status`, `cluster health` and the log all use these rules.
 """
+
+from collections.abc import Iterator
+from typing import Literal, TypeAlias
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.names import NodeName
 from clusterd.state.attributes import attributes_of
-from clusterd.state.documents import ProblemDocument
+from clusterd.state.documents import ProblemDocument, ProblemKind, Severity
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
 
 ATTRIBUTE = "clusterd-disk"
+SUBJECT = "disk"
+DiskLevel: TypeAlias = Literal["full", "low", ""]
+"""Empty if there is enough space."""
+
+_FULL_BYTES, _LOW_BYTES = 50 << 20, 500 << 20
+_PROBLEMS: dict[DiskLevel, tuple[ProblemKind, Severity]] = {
+    "full": ("disk-full", "error"),
+    "low": ("disk-low", "warning"),
+}
+_HINT = (
+    "free space or inodes on the file system of the data directory; when clusterd has"
+    " used up its reserve, the node goes offline until there is space"
+)
 
 
-def disk_report(node: NodeName, *, is_full: bool) -> AttributeChange:
+def disk_level(free: int, size: int) -> DiskLevel:
+    """Classify a file system by its free bytes; a small one by its free share."""
+    if free < min(_FULL_BYTES, size // 100):
+        return "full"
+    return "low" if free < min(_LOW_BYTES, size // 10) else ""
+
+
+def disk_report(node: NodeName, level: DiskLevel) -> AttributeChange:
     """Return the change with which `node` reports the state of its disk."""
     return AttributeChange(
-        node=node,
-        name=ATTRIBUTE,
-        kind=AttributeKind.PRIVATE,
-        value="full" if is_full else None,
+        node=node, name=ATTRIBUTE, kind=AttributeKind.PRIVATE, value=level or None
     )
 
 
-def has_full_disk(state: Replicated, node: NodeName) -> bool:
-    """Tell whether `node` has reported a full disk in its current session."""
-    return ATTRIBUTE in attributes_of(state.status, node, AttributeKind.PRIVATE)
+def reported_level(state: Replicated, node: NodeName) -> str:
+    """Return the level that `node` has reported in its current session."""
+    return attributes_of(state.status, node, AttributeKind.PRIVATE).get(ATTRIBUTE, "")
 
 
-def full_disk_text(nodes: str) -> str:
-    """Return the warning for these nodes."""
-    return f"the disk is full on {nodes}; clusterd is using the space that it reserved"
+def disk_text(nodes: str, level: DiskLevel) -> str:
+    """Describe the disks of these nodes."""
+    words = {"full": "is full", "low": "is nearly full", "": "has space again"}
+    return f"the disk {words[level]} on {nodes}"
 
 
-def disk_problems(state: Replicated) -> list[ProblemDocument]:
-    """Return one status problem for all members that report a full disk."""
+def disk_problems(state: Replicated) -> Iterator[ProblemDocument]:
+    """Yield one status problem for all members that report the same level."""
     reports = [
         each
         for each in state.status.attributes
-        if each.name == ATTRIBUTE and each.kind is AttributeKind.PRIVATE and each.value
+        if each.name == ATTRIBUTE and each.kind is AttributeKind.PRIVATE
     ]
-    if not reports:
-        return []
-    text = full_disk_text(abbreviate([each.node for each in reports]))
-    hint = (
-        "free space or inodes on the file system of the data directory; when the"
-        " reserve is used up, the node goes offline until there is space"
-    )
-    since = min(each.since_wall for each in reports)
-    return [problem("disk-full", "warning", "disk", text, "", hint, since)]
+    for level, (kind, severity) in _PROBLEMS.items():
+        if alike := [each for each in reports if each.value == level]:
+            nodes: list[str] = [each.node for each in alike]
+            text = disk_text(abbreviate(nodes), level)
+            since = min(each.since_wall for each in alike)
+            found = problem(kind, severity, SUBJECT, text, "", _HINT, since)
+            yield {**found, "nodes": nodes}

@@ -27,13 +27,13 @@ from clusterd.views.certificates import (
     node_findings,
     user_findings,
 )
+from clusterd.views.disks import disk_level, disk_text, reported_level
 from clusterd.views.failures import restart_loops
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
 
 CLOCK_SKEW_MAX = 1.0
 """Seconds. Safety does not depend on wall clocks, but comparing logs does."""
-DISK_LOW, DISK_FULL = 500 * 2**20, 50 * 2**20
 FINDINGS_LISTED = 5
 """Findings shown for each check in a cluster with remote members."""
 
@@ -316,15 +316,17 @@ def _certificates(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Findi
     yield from user_findings(state, "expired", now)
 
 
-def _disk(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+def _disk(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
-        if each.disk_free < DISK_LOW:
-            verdict: Verdict = "error" if each.disk_free < DISK_FULL else "warning"
-            free = (
-                f"only {each.disk_free // 2**20} MiB free for the Raft log on"
-                f" {each.node}"
-            )
-            yield verdict, free, f"on {each.node}: df -h /var/lib/clusterd"
+        # Only the node's own report accounts for inodes and quotas.
+        reported = reported_level(state, each.node)
+        level = disk_level(each.disk_free, each.disk_size)
+        free, fix = each.disk_free // 2**20, f"on {each.node}: df -h /var/lib/clusterd"
+        if reported == "full" != level:
+            yield "error", disk_text(each.node, "full"), f"{fix}; check inodes and quota"
+        elif level:
+            text = f"only {free} MiB free for the Raft log on {each.node}"
+            yield "error" if level == "full" else "warning", text, fix
 
 
 def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:

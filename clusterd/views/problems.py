@@ -24,6 +24,7 @@ from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
 from clusterd.views.bans import Bans
+from clusterd.views.disks import disk_problems
 from clusterd.views.failover import failover_condition, failover_obstacles
 from clusterd.views.failures import (
     Failure,
@@ -84,7 +85,7 @@ def problems(
         found.append(
             problem("no-failover", "warning", name, text, each.cause, each.hint)
         )
-    found += balancer_problems(state)
+    found += [*balancer_problems(state), *disk_problems(state)]
     if local.is_last_known:  # The suggested commands need quorum.
         found = [{**e, "text": f"last known: {e['text']}", "next": ""} for e in found]
     found = [*_quorum_problems(state, local), *_unreleased(local), *found]

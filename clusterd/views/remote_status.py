@@ -17,7 +17,7 @@ from clusterd.state.documents import (
 )
 from clusterd.state.local_view import REJOIN_HINT, UNKNOWN_CA, LocalView
 from clusterd.state.replicated import Replicated
-from clusterd.views import certificates
+from clusterd.views import certificates, disks
 from clusterd.views.problem_document import problem
 
 
@@ -45,7 +45,8 @@ def as_remote_status(
     if not local.removal:
         failed = {history_name(each.instance) for each in view.status.fail_counts}
         tops = (view.configuration.top_of(each) for each in failed)
-        own = {f"node {local.node}", certificates.SUBJECT, *local.unreleased}
+        own = {f"node {local.node}", certificates.SUBJECT, disks.SUBJECT}
+        own.update(local.unreleased)
         own.update(name for top in tops if top for name in names_within(top))
         problems = [
             *_connection_problems(local),

@@ -39,7 +39,6 @@ from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.certificates import certificate_problems
-from clusterd.views.disks import disk_problems
 from clusterd.views.failures import failed_starts, failure_document, failures
 from clusterd.views.legacy_text import entry_operation, entry_subjects
 from clusterd.views.load_balancers import (
@@ -84,7 +83,6 @@ def _status_document(
         found += certificate_problems(
             replicated, local.node, local.certificates, now_wall
         )
-        found += disk_problems(replicated)
         found.sort(key=lambda each: each["severity"] != "error")
     operations = operation_documents(replicated, now_wall)
     document: StatusDocument = {

@@ -5,6 +5,7 @@ Each data directory is a small tmpfs in the mount namespace of a helper process.
 
 import contextlib
 import os
+import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -132,12 +133,29 @@ def test_disks_that_another_writer_keeps_full_stop_nothing(
             each.fill()
         _set(voter, remote if number % 50 == 0 else voter, "count", str(number))
     voter.wait("the warning", lambda: "full on n1, r1" in str(_disk_warnings(voter)))
+    voter.wait("its own warning", lambda: "full on r1" in str(_disk_warnings(remote)))
     for each in nodes:
         each.free()
     voter.wait("the end of the warning", lambda: not _disk_warnings(voter))
 
     assert [each["session"] for each in request(voter, "state")["members"]] == before
     assert "stopping:" not in voter.log + remote.log
+
+
+def test_nearly_full_disk_is_a_warning_in_status_and_health(
+    nodes: list[SmallDiskDaemon],
+) -> None:
+    voter, remote = nodes
+
+    (remote.disk / "filler").write_bytes(
+        bytes(shutil.disk_usage(remote.disk).free - 500_000)
+    )
+
+    for each in nodes:
+        each.wait("the warning", lambda e=each: bool(_disk_warnings(e)))
+        assert _disk_warnings(each) == ["the disk is nearly full on r1"]
+    checks = request(voter, "health")["checks"]
+    assert [e["verdict"] for e in checks if e["check"] == "disk"] == ["warning"]
 
 
 def test_voter_waits_when_its_reserve_is_used_up_and_loses_no_change(

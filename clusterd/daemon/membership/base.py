@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import shutil
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from pathlib import Path
@@ -19,7 +20,13 @@ from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.state.command import SetAttributes
 from clusterd.state.reply import Reply
-from clusterd.views.disks import disk_report, full_disk_text, has_full_disk
+from clusterd.views.disks import (
+    DiskLevel,
+    disk_level,
+    disk_report,
+    disk_text,
+    reported_level,
+)
 from clusterd.wire.peer_calls import ROTATE_CA
 
 E_co = TypeVar("E_co", bound=AnyEngine, covariant=True)
@@ -83,20 +90,26 @@ class Membership(ABC, Generic[E_co]):
 async def _watch_disk_space(
     engine: AnyEngine, paths: Paths, log: Callable[[Note], None]
 ) -> None:
-    """Keep the disk reserve filled, and tell the cluster while the disk is full."""
-    name, was_full = engine.identity.name, False
+    """Keep the disk reserve filled, and tell the cluster while space is short."""
+    name = engine.identity.name
     reserve = paths.reserve(is_remote=engine.identity.is_remote)
+
+    def measure() -> DiskLevel:
+        if not reserve.refill():
+            return "full"
+        disk = shutil.disk_usage(paths.data)
+        return disk_level(disk.free, disk.total)
+
+    known: DiskLevel = ""
     while True:
         # Other disk errors are reported by the write that they affect.
         with contextlib.suppress(OSError):
-            is_full = not await asyncio.to_thread(reserve.refill)
-            if is_full != was_full:
-                text = full_disk_text(name) if is_full else "the disk has space again"
-                level = Level.WARNING if is_full else Level.NOTICE
-                log(Note(name="disk-space", level=level, text=text))
-            was_full = is_full
-        if was_full != has_full_disk(engine.state(), name):
-            change = disk_report(name, is_full=was_full)
+            if (found := await asyncio.to_thread(measure)) != known:
+                level = Level.WARNING if found else Level.NOTICE
+                log(Note(name="disk-space", level=level, text=disk_text(name, found)))
+            known = found
+        if known != reported_level(engine.state(), name):
+            change = disk_report(name, known)
             command = SetAttributes(changes=(change,), wall=wall_time())
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(engine.propose(command), _COMMIT_TIMEOUT)

@@ -17,6 +17,7 @@ WELL = Vitals(
     version="0.2.0",
     wall=START_WALL,
     disk_free=2**34,
+    disk_size=2**35,
     certificate_ends_wall=START_WALL + 365 * 86_400,
 )
 

@@ -125,6 +125,9 @@ def _add_documentation(stage: Path) -> None:
     documents.mkdir(parents=True)
     shutil.copyfile(TEMPLATES / "copyright", documents / "copyright")
     (documents / "examples").symlink_to(f"/{PREFIX}/share/clusterd/examples")
+    shared = stage / "usr/share/clusterd"
+    shared.mkdir()
+    (shared / "prometheus").symlink_to(f"/{PREFIX}/share/clusterd/prometheus")
 
 
 def _write_control(stage: Path, version: str, architecture: str) -> None:

@@ -119,7 +119,9 @@ class DaemonBackend:
         self._lifecycle = lifecycle
         self._backup_support = DaemonBackupSupport(self, paths)
         self._metrics = Metrics(
-            lambda: lifecycle.any_engine, lifecycle.certificate_ends
+            lambda: lifecycle.any_engine,
+            lifecycle.certificate_ends,
+            lambda: self.live().waiting,
         )
 
     @property

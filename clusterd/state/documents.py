@@ -245,7 +245,8 @@ class ProblemDocument(TypedDict):
 
     Programs should read `kind` and `what`, which docs/reference/problems.md describes;
     more kinds may be added, and daemons before 0.3.0 send none. `nodes` or `resources`
-    is present if the entry stands for the same problem of several.
+    is present if the entry stands for the same problem of several. `last_known` is
+    present if the responding node cannot tell whether the problem still exists.
     """
 
     kind: NotRequired[ProblemKind]
@@ -257,6 +258,7 @@ class ProblemDocument(TypedDict):
     next: str
     nodes: NotRequired[list[str]]
     resources: NotRequired[list[str]]
+    last_known: NotRequired[bool]
 
 
 class OperationDocument(TypedDict):

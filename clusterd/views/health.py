@@ -323,7 +323,11 @@ def _disk(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
         level = disk_level(each.disk_free, each.disk_size)
         free, fix = each.disk_free // 2**20, f"on {each.node}: df -h /var/lib/clusterd"
         if reported == "full" != level:
-            yield "error", disk_text(each.node, "full"), f"{fix}; check inodes and quota"
+            yield (
+                "error",
+                disk_text(each.node, "full"),
+                f"{fix}; check inodes and quota",
+            )
         elif level:
             text = f"only {free} MiB free for the Raft log on {each.node}"
             yield "error" if level == "full" else "warning", text, fix

@@ -87,7 +87,10 @@ def problems(
         )
     found += [*balancer_problems(state), *disk_problems(state)]
     if local.is_last_known:  # The suggested commands need quorum.
-        found = [{**e, "text": f"last known: {e['text']}", "next": ""} for e in found]
+        found = [
+            {**e, "text": f"last known: {e['text']}", "next": "", "last_known": True}
+            for e in found
+        ]
     found = [*_quorum_problems(state, local), *_unreleased(local), *found]
     return sorted(found, key=lambda each: each["severity"] != "error")
 

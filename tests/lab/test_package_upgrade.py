@@ -212,6 +212,12 @@ def test_upgrade_ends_finalized_with_the_new_build_in_every_process(site):
     assert set(limits) == {"infinity\n"}
 
 
+def test_package_contains_the_alert_rules(site):
+    rules = "/usr/share/clusterd/prometheus/clusterd.rules.yaml"
+
+    assert "alert: ClusterError" in shell(site.members[0], f"cat {rules}")
+
+
 def test_reload_applies_the_options_of_the_unit_or_refuses_them(site):
     host = site.members[2]
     host.path(DROP_IN).parent.mkdir(exist_ok=True)

@@ -22,14 +22,23 @@ from clusterd.model.user import User
 from clusterd.state.documents import (
     Health,
     NodeStateName,
+    ProblemDocument,
+    ProblemKind,
     ResourceStateName,
     StatusDocument,
 )
-from clusterd.state.local_view import CertificateEnds
+from clusterd.state.local_view import CertificateEnds, Obstacle
 from clusterd.state.usage import Usage
 from clusterd.views.certificates import UserState, user_state
+from clusterd.views.problem_document import problem
 
 _Samples = Iterable[tuple[Mapping[str, str], float]]
+_OBSTACLES: dict[str, ProblemKind] = {
+    "disk": "disk-full",
+    "links": "link-impaired",
+    "certificates": "certificate",
+}
+"""The kind of problem for each `Obstacle.check`."""
 
 
 class Metrics(Collector):
@@ -39,7 +48,9 @@ class Metrics(Collector):
         self,
         engine: Callable[[], AnyEngine | None],
         certificate_ends: Callable[[], CertificateEnds | None] = lambda: None,
+        obstacle: Callable[[], Obstacle | None] = lambda: None,
     ) -> None:
+        self._obstacle = obstacle
         self._certificate_ends = certificate_ends
         self._status: StatusDocument | None = None
         self._engine = engine
@@ -66,6 +77,9 @@ class Metrics(Collector):
         yield _gauge("quorum", "1 if this node has quorum.", has_quorum)
         if status is not None:
             yield from _cluster_metrics(status)
+        elif (obstacle := self._obstacle()) is not None:
+            kind, what = _OBSTACLES[obstacle.check], obstacle.check
+            yield _problem_metric([problem(kind, "error", what, obstacle.text)], set())
         engine = self._engine()
         if (ends := self._certificate_ends()) is not None:
             users = () if engine is None else engine.state().users
@@ -126,6 +140,25 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     counts = [({"severity": e}, found.count(e)) for e in ("error", "warning")]
     yield metric_family(
         "problems", "Number of problems shown by clusterctl status.", counts
+    )
+    yield _problem_metric(status["problems"], remotes)
+
+
+def _problem_metric(problems: Iterable[ProblemDocument], remotes: set[str]) -> Metric:
+    """Leave out what is only last known: the nodes with quorum know better."""
+    shared = {f"node {each}": "remote members" for each in remotes}
+    found = dict.fromkeys(
+        (each["kind"], each["severity"], shared.get(subject, subject))
+        for each in problems
+        if not each.get("last_known")
+        for subject in each.get("resources")
+        or [f"node {name}" for name in each.get("nodes", ())]
+        or [each["what"]]
+    )
+    return metric_family(
+        "problem",
+        "1 for each current problem shown by clusterctl status.",
+        [({"kind": k, "severity": s, "subject": w}, 1) for k, s, w in found],
     )
 
 

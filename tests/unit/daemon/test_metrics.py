@@ -5,19 +5,23 @@ import re
 from functools import partial
 from pathlib import Path
 
+import pytest
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
 from clusterd.api.peers import proxy_statistics
 from clusterd.daemon.monitoring.metrics import Metrics
 from clusterd.daemon.monitoring.proxy_metrics import proxy_metrics
-from clusterd.state.local_view import CertificateEnds
+from clusterd.state.command import SetAttributes
+from clusterd.state.local_view import CertificateEnds, Obstacle
+from clusterd.views.disks import disk_report
 from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 from tests.fakes.proxy_fleet import EXPIRES_WALL
+from tests.unit.state.remote_fleet import Fleet
 
 RULES = Path(__file__).parents[3] / "packaging/prometheus/clusterd.rules.yaml"
-ENGINE_METRICS = {"clusterd_peer_connected", "clusterd_raft_term"}
+ENGINE_METRICS = {"clusterd_raft_term"}
 BALANCER = """
 load-balancers:
   web:
@@ -107,6 +111,64 @@ def test_every_state_has_a_series_before_and_after_a_failure() -> None:
     assert 'clusterd_resource_running{resource="haproxy-clone"} 2.0' in after
 
 
+def _problems(text: str) -> list[tuple[str, ...]]:
+    return sorted(
+        tuple(each.labels.values())
+        for family in text_string_to_metric_families(text)
+        for each in family.samples
+        if each.name == "clusterd_problem"
+    )
+
+
+def test_each_problem_has_a_series_for_each_of_its_subjects() -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    before = _problems(_text(backend))
+    reports = (disk_report("n1", "low"), disk_report("n2", "low"))
+    backend.commit(SetAttributes(changes=reports))
+    backend.lose("n3")
+    backend.settle()
+
+    assert before == []
+    assert _problems(_text(backend)) == [
+        ("disk-low", "warning", "node n1"),
+        ("disk-low", "warning", "node n2"),
+        ("node-down", "error", "node n3"),
+        ("resource-hosts-offline", "error", "haproxy-clone"),
+    ]
+
+
+def test_node_without_quorum_does_not_report_a_resource_that_may_run_elsewhere() -> (
+    None
+):
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.has_quorum = False
+
+    assert 'clusterd_resource_running{resource="vip"} 0.0' in _text(backend)
+    assert _problems(_text(backend)) == [
+        ("lease-lost", "error", "node n1"),
+        ("no-quorum", "error", "quorum"),
+    ]
+
+
+@pytest.mark.parametrize("lost", [1, 3])
+def test_remote_members_share_one_series(lost: int) -> None:
+    fleet = Fleet(4)
+    fleet.lose(fleet.remotes[:lost])
+
+    text = Metrics(lambda: None).text(status_document(fleet.state, fleet.view(), 30.0))
+
+    assert ("node-down", "error", "remote members") in _problems(text.decode())
+    assert b"c000" not in text
+
+
+def test_daemon_that_waits_for_disk_space_reports_the_problem() -> None:
+    obstacle = Obstacle(cause="disk", check="disk", text="", hint="")
+
+    text = Metrics(lambda: None, obstacle=lambda: obstacle).text(None)
+
+    assert _problems(text.decode()) == [("disk-full", "error", "disk")]
+
+
 def test_alert_rules_use_only_exported_metrics() -> None:
     rules = yaml.safe_load(RULES.read_text())["groups"][0]["rules"]
     recorded = set(
@@ -119,5 +181,5 @@ def test_alert_rules_use_only_exported_metrics() -> None:
         name for each in rules for name in re.findall(r"clusterd_\w+", each["expr"])
     }
 
-    assert len(rules) == len({each["alert"] for each in rules})
+    assert len(rules) == len({each.get("alert") for each in rules})
     assert read <= recorded | ENGINE_METRICS

@@ -4,9 +4,15 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
 
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import primitives_of
-from clusterd.state.documents import HealthCheckDocument, HealthDocument, Verdict
+from clusterd.state.documents import (
+    HealthCheckDocument,
+    HealthDocument,
+    StatusDocument,
+    Verdict,
+)
 from clusterd.state.formats import FORMAT
 from clusterd.state.local_view import (
     NOT_LISTENING,
@@ -77,6 +83,17 @@ def health_document(
         "examined": [each.node for each in vitals],
         "checks": checks,
     }
+
+
+def status_check(status: StatusDocument) -> HealthCheckDocument:
+    """Summarize `clusterctl status`, so that a cluster with a problem is not ready."""
+    if not status["problems"]:
+        return _document("status", "ok", "no problems", "")
+    first, *others = status["problems"]
+    more = f", and {len(others)} more" if others else ""
+    text = f"{status['health']}: {first['text']}{more}"
+    verdict: Verdict = "error" if status["health"] == "FAILED" else "warning"
+    return _document("status", verdict, text, "clusterctl status")
 
 
 def removed_health_document(
@@ -179,14 +196,21 @@ def _clocks(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
 
 def _links(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     remotes = {each.name for each in state.remotes}
+    reached = {each.node for each in vitals}
+    reached.update(peer for e in vitals for peer, error in e.links.items() if not error)
+    away = (MemberState.LOST, MemberState.OFFLINE)
+    gone = {each.name for each in state.members if each.state in away} - reached
     for each in vitals:
         for peer, error in each.links.items():
             if error:
                 text = f"{each.node} cannot reach {peer}: {error}"
-                ports = "open TCP ports 7447 and 7448 between all nodes"
-                is_down = NOT_LISTENING in error.lower()  # So no firewall.
-                start = f"on {peer}: systemctl start clusterd"
-                hint = start if is_down else ports
+                hint = "open TCP ports 7447 and 7448 between all nodes"
+                if peer in gone:
+                    hint = f"clusterctl node show {peer}"
+                elif peer not in reached:
+                    hint = f"check that {peer} is on, and {hint}"
+                if NOT_LISTENING in error.lower():  # So no firewall.
+                    hint = f"on {peer}: systemctl start clusterd"
                 if REFUSED_BY_PEER in error:  # The network is fine.
                     hint = f"on {peer}: journalctl -u clusterd"
                 if UNKNOWN_CA in error and each.node in remotes:
@@ -203,8 +227,14 @@ def _packets(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield "error", text, hint
 
 
+def _hosts(state: Replicated, vitals: Sequence[Vitals]) -> list[Vitals]:
+    """Leave out the witnesses, which run no resources."""
+    witnesses = {each.name for each in state.members if each.is_witness}
+    return [each for each in vitals if each.node not in witnesses]
+
+
 def _agents(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
-    for each in vitals:
+    for each in _hosts(state, vitals):
         for agent in each.missing_agents:
             users = ", ".join(
                 part.name
@@ -333,7 +363,7 @@ def _disk(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield "error" if level == "full" else "warning", text, fix
 
 
-def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+def _timing(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if not each.is_punctual:
             text = f"the daemon on {each.node} has no real-time priority"
@@ -341,6 +371,7 @@ def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
                 f"on {each.node}: start the daemon with the packaged clusterd.service"
             )
             yield "warning", text, hint
+    for each in _hosts(state, vitals):
         if not each.has_filter:
             text = (
                 f"{each.node} cannot use nftables: virtual IPs take longer to fail"
@@ -349,8 +380,8 @@ def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield "warning", text, f"on {each.node}: apt-get install nftables"
 
 
-def _tasks(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
-    for each in vitals:
+def _tasks(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+    for each in _hosts(state, vitals):
         if each.task_limit is not None:
             text = (
                 f"clusterd and all resources on {each.node} share a limit of"

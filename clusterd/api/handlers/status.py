@@ -32,6 +32,7 @@ from clusterd.state.resource_state import all_names
 from clusterd.views.health import (
     health_document,
     removed_health_document,
+    status_check,
     waiting_health_document,
 )
 from clusterd.views.status import history_since
@@ -148,6 +149,8 @@ async def check_health(context: RequestContext) -> HealthDocument:
         "the health checks did not finish",
     )
     document = health_document(backend.state(), found, backend.live().timing)
+    if (state := backend.state()).cluster:
+        document["checks"].append(status_check(await read_status(backend, state)))
     document["checks"] += await old_cluster_checks(backend)
     document["checks"] += build_checks(builds)
     responding = {each.node for each in found if each.vitals is not None}

@@ -285,7 +285,8 @@ def health(session: Session) -> int:
 
     Checks network links, path MTU, clocks, votes, agents, fencing, versions,
     certificates, the disk and timing settings. Also works before the cluster is
-    created. Exits with 2 if there are errors.
+    created. A summary of `status` is included: an error if that is FAILED, and a
+    warning for other problems. Exits with 2 if there are errors.
 
     Use it after setup and before maintenance. For resources and their failures, use
     `status`; for the cluster's name and size, `cluster info`.

@@ -138,3 +138,46 @@ def test_two_nodes_need_a_usable_fence_device(
     checks = health_document(state, [VitalsResponse(node=N2, vitals=WELL)])["checks"]
 
     assert [e["verdict"] for e in checks if e["check"] == "votes"] == [verdict]
+
+
+@pytest.mark.parametrize(
+    ("is_lost", "reached_by_n1", "hint"),
+    [
+        (True, False, "clusterctl node show n3"),
+        (True, True, "open TCP ports"),
+        (False, False, "check that n3 is on, and open TCP ports"),
+    ],
+)
+def test_firewall_is_not_blamed_for_a_node_that_is_lost_to_all(
+    *, is_lost: bool, reached_by_n1: bool, hint: str
+) -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    if is_lost:
+        backend.lose("n3")
+    links = {N2: "no response", N1: "" if reached_by_n1 else "no response"}
+    found = [
+        VitalsResponse(node=node, vitals=replace(WELL, node=node, links={N3: error}))
+        for node, error in links.items()
+    ]
+
+    first = health_document(backend.state(), found)["checks"][0]
+
+    assert first["text"] == "n2 cannot reach n3: no response"
+    assert first["next"].startswith(hint)
+
+
+def test_witness_needs_nothing_that_only_resources_need() -> None:
+    state = FakeBackend.with_nodes("n1", "n3", "n2").state()
+    witness = replace(state.members[-1], is_witness=True)
+    state = replace(state, members=(*state.members[:-1], witness))
+    vitals = replace(
+        WELL,
+        node=witness.name,
+        has_filter=False,
+        missing_agents=("ocf:clusterd:VIP",),
+        task_limit=100,
+    )
+
+    document = health_document(state, [VitalsResponse(node=vitals.node, vitals=vitals)])
+
+    assert [each for each in document["checks"] if each["verdict"] != "ok"] == []

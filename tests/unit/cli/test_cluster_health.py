@@ -1,0 +1,23 @@
+"""`clusterctl cluster health` does not contradict `status`."""
+
+import json
+
+import pytest
+
+from tests.fakes.console import console
+
+
+@pytest.mark.parametrize(
+    ("lost", "health", "verdict"),
+    [((), "OK", "ok"), (("n3",), "DEGRADED", "warning"), (("n1",), "FAILED", "error")],
+)
+def test_health_has_a_check_for_the_status(server, tmp_path, lost, health, verdict):
+    for each in lost:
+        server.backend.lose(each)
+
+    results = console(server.path, tmp_path, "status -o json", "cluster health -o json")
+
+    status, document = (json.loads(each.stdout) for each in results)
+    (check,) = (each for each in document["checks"] if each["check"] == "status")
+    assert (status["health"], check["verdict"]) == (health, verdict)
+    assert all(each["text"] in check["text"] for each in status["problems"][:1])

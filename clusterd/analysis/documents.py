@@ -6,8 +6,8 @@ from typing import NotRequired, TypedDict
 class BreakDocument(TypedDict):
     """An interruption of a resource.
 
-    `seconds` is null if the resource stays stopped, and a lower bound if `measured` is
-    false. For a clone, `staying` of its `copies` instances keep running; if
+    `seconds` is null if the service does not return, and a lower bound if `measured`
+    is false. For a clone, `staying` of its `copies` instances keep running; if
     `promoted`, only promoted instances are counted. `outage`: for a while or for good,
     nothing provides the service.
     """

@@ -52,8 +52,8 @@ def preview_scenario(scenario: LiveScenario) -> OutlookDocument:
 
 
 def _merge(first: BreakDocument, then: BreakDocument) -> BreakDocument:
-    """Return the worse interruption of a clone, or the sum for another resource."""
-    if first["copies"]:
+    """Return the worse interruption of a clone, or the sum of two outages."""
+    if first["staying"] or then["staying"]:
         return min(first, then, key=lambda each: each["staying"])
     if first["seconds"] is None or then["seconds"] is None:
         return then

@@ -29,6 +29,7 @@ from clusterd.policy.explain.hypothetical import Votes
 from clusterd.policy.explain.injected_failures import failing_actions
 from clusterd.policy.explain.timeline import (
     Interruption,
+    Timeline,
     interruptions,
     simulate_execution,
     timeline,
@@ -41,6 +42,7 @@ from clusterd.policy.output.locations import (
 from clusterd.policy.output.result_events import result_events, takes_node_down
 from clusterd.policy.output.summary_line import Line, NodeLine, role_name, texts
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
@@ -171,7 +173,12 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
         interruptions=[]
         if execution.failed
         else [
-            _with_omitted(_interruption(each, describer), each, simulation, done)
+            _interruption(
+                _with_downtime(
+                    _with_omitted(each, simulation, done), times, before, after
+                ),
+                describer,
+            )
             for each in interruptions(times, before, after)
         ],
         stuck=[
@@ -253,30 +260,54 @@ def _interruption(found: Interruption, describer: Describer) -> BreakDocument:
 
 
 def _with_omitted(
-    document: BreakDocument,
-    found: Interruption,
-    simulation: Simulation,
-    done: Sequence[Action],
-) -> BreakDocument:
+    found: Interruption, simulation: Simulation, done: Sequence[Action]
+) -> Interruption:
     """Count a clone's instances on the remote members that the sample represents."""
     state = simulation.result.state
     if state is None or state.scope is None or not found.copies:
-        return document
+        return found
     leaves = set(found.resource.leaves())
     counts = {
         node: state.scope.represented.get(NodeName(node.name), 0)
         for leaf in leaves
+        if leaf.role is Role.PROMOTED or not found.counts_promoted
         for node in leaf.active
     }
-    stopped = {e.node for e in done if e.task == "stop" and e.resource in leaves}
+    downs = (each for each in done if each.task in ("stop", "demote"))
+    stopped = {each.node for each in downs if each.resource in leaves}
     # In a rollout, only the member that is shown restarts now.
     is_rolling = any(each.current for each in state.status.rollouts)
-    staying = sum(n for node, n in counts.items() if is_rolling or node not in stopped)
-    return {
-        **document,
-        "copies": found.copies + sum(counts.values()),
-        "staying": found.staying + staying,
-    }
+    omitted = sum(n for node, n in counts.items() if is_rolling or node not in stopped)
+    staying = found.staying + omitted
+    return replace(
+        found,
+        copies=found.copies + sum(counts.values()),
+        staying=staying,
+        seconds=0.0 if staying else None,
+        is_outage=not staying,
+    )
+
+
+def _with_downtime(
+    found: Interruption, times: Timeline, before: Locations, after: Locations
+) -> Interruption:
+    """Time a clone's outage: from its last serving instance to its first new one."""
+    if not found.copies or found.staying:
+        return found
+    clone = found.resource
+    # A cloned group serves while its last member runs.
+    last = [each.base_id for each in clone.leaves() if each in before][-1]
+    leaves = {e for e in clone.leaves() if e.base_id == last or e.parent is clone}
+    up, down = ("promote", "demote") if found.counts_promoted else ("start", "stop")
+    steps = [(e, span) for e, span in times.items() if e.resource in leaves]
+    kept = {(leaf, node) for leaf in leaves for node in after.get(leaf, ())}
+    ups = [s for e, s in steps if e.task == up and (e.resource, e.node) in kept]
+    if not ups:
+        return found
+    downs = [s.begin for e, s in steps if e.task == down and not e.pseudo]
+    first = min(ups, key=lambda each: each.end)
+    seconds = max(0.0, first.end - max(downs, default=0.0))
+    return replace(found, seconds=seconds, is_known=first.is_known)
 
 
 def _node(node: Node, done: Sequence[Action], after: Locations) -> NodeStateDocument:

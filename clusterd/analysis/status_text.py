@@ -132,17 +132,19 @@ def format_size(count: int) -> str:
 def interruption_text(interruption: BreakDocument) -> str:
     """Return one sentence about an interrupted resource."""
     name, seconds = interruption["resource"], interruption["seconds"]
+    lasting, brief = "stops and is not restarted", "is interrupted"
     if interruption["copies"]:
-        role = "promoted" if interruption["promoted"] else "running"
-        if interruption["outage"]:
-            return f"{name} will have no {role} instance"
         share = f"{interruption['staying']} of {interruption['copies']}"
-        if interruption["promoted"]:
+        if not interruption["outage"] and interruption["promoted"]:
             return f"{name}: {share} promoted instances stay promoted"
-        return f"{name}: {share} instances keep running"
+        if not interruption["outage"]:
+            return f"{name}: {share} instances keep running"
+        role = "promoted" if interruption["promoted"] else "running"
+        lasting = f"is left with no {role} instance"
+        brief = f"temporarily has no {role} instance"
     if seconds is None:
-        return f"{name} stops and is not restarted"
+        return f"{name} {lasting}"
     if not interruption["measured"]:
         least = f"at least {format_seconds(seconds)}" if seconds else "duration unknown"
-        return f"{name} is interrupted ({least})"
-    return f"{name} is interrupted for {format_seconds(seconds)}"
+        return f"{name} {brief} ({least})"
+    return f"{name} {brief} for {format_seconds(seconds)}"

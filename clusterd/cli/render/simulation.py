@@ -95,16 +95,17 @@ def _what(step: StepDocument) -> Cell:
 def _interruption(interruption: BreakDocument) -> tuple[Cell, ...]:
     name, seconds = interruption["resource"], interruption["seconds"]
     staying, total = interruption["staying"], interruption["copies"]
-    if total:
-        share = f"{staying} of {total} instances keep running"
-        complete = Span(f"completely: {share}", Style.BAD)
-        return name, f"partly: {share}" if staying else complete
+    role = "promoted" if interruption["promoted"] else "running"
+    if staying:
+        verb = "stay promoted" if interruption["promoted"] else "keep running"
+        return name, f"partly: {staying} of {total} instances {verb}"
     if seconds is None:
-        return name, Span("not restarted", Style.BAD)
+        text = f"left with no {role} instance" if total else "not restarted"
+        return name, Span(text, Style.BAD)
+    time = format_seconds(seconds)
     if not interruption["measured"]:
-        least = f"at least {format_seconds(seconds)}"
-        return name, least if seconds else "unknown duration"
-    return name, format_seconds(seconds)
+        time = f"at least {time}" if seconds else "unknown duration"
+    return name, f"no {role} instance: {time}" if total else time
 
 
 def _final_state(document: SimulationDocument) -> Lines:

@@ -30,7 +30,7 @@ def configure(server, tmp_path, options="max: 3", more=""):
 
 def outages(server, tmp_path):
     (planned,) = console(server.path, tmp_path, f"{UPDATE} --dry-run")
-    return [e.strip() for e in planned.stdout.splitlines() if "outage" in e]
+    return re.findall(r"outage: (.*) \(at least", planned.stdout)
 
 
 def test_preview_lists_every_step_of_a_rollout(server, tmp_path):
@@ -75,7 +75,7 @@ def test_preview_of_a_long_rollout_counts_every_replica(server, tmp_path):
 def test_preview_warns_of_the_outage_of_a_single_instance(server, tmp_path):
     configure(server, tmp_path, "max: 1")
 
-    assert outages(server, tmp_path) == ["outage: webs will have no running instance"]
+    assert outages(server, tmp_path) == ["webs temporarily has no running instance"]
 
 
 def test_preview_warns_of_a_dependent_that_is_not_interleaved(server, tmp_path):
@@ -83,14 +83,56 @@ def test_preview_warns_of_a_dependent_that_is_not_interleaved(server, tmp_path):
         server, tmp_path, more="constraints: {order: [{first: webs, then: apps}]}"
     )
 
-    assert outages(server, tmp_path) == ["outage: apps will have no running instance"]
+    assert outages(server, tmp_path) == ["apps temporarily has no running instance"]
 
 
 def test_preview_warns_of_the_last_step_of_a_promotable_clone(server, tmp_path):
     configure(server, tmp_path, "promotable: true")
     server.backend.rate("web", n1=10, n2=5, n3=5)
 
-    assert outages(server, tmp_path) == ["outage: webs will have no promoted instance"]
+    assert outages(server, tmp_path) == ["webs temporarily has no promoted instance"]
+
+
+@pytest.mark.parametrize(
+    ("change", "text", "seconds"),
+    [
+        ("move webs n2", "webs temporarily has no promoted instance (at least", 0.2),
+        ("standby n1", "webs temporarily has no promoted instance (at least", 0.2),
+        ("resource stop webs", "webs is left with no promoted instance", None),
+    ],
+)
+def test_preview_tells_a_switchover_from_a_lasting_outage(
+    server, tmp_path, change, text, seconds
+):
+    configure(server, tmp_path, "promotable: true")
+    server.backend.rate("web", n1=10, n2=10)
+
+    shown, data = console(
+        server.path, tmp_path, f"{change} --dry-run", f"{change} --dry-run -o json"
+    )
+
+    found = json.loads(data.stdout)["foreseen"]["interruptions"]
+    (outage,) = (each for each in found if each["resource"] == "webs")
+    assert f"outage: {text}" in shown.stdout
+    assert outage["seconds"] == seconds
+
+
+@pytest.mark.parametrize(
+    ("scores", "text"),
+    [
+        ({"n1": 10, "n2": 5}, "no promoted instance: "),
+        ({"n1": 10}, "left with no promoted instance"),
+    ],
+)
+def test_simulation_says_whether_the_promoted_role_returns(
+    server, tmp_path, scores, text
+):
+    configure(server, tmp_path, "promotable: true")
+    server.backend.rate("web", **scores)
+
+    (simulated,) = console(server.path, tmp_path, "simulate --node-fail n1")
+
+    assert re.search(f"webs +{text}", simulated.stdout), simulated.stdout
 
 
 def test_halt_fails_the_wait_and_is_explained_until_it_is_corrected(server, tmp_path):

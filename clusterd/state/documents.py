@@ -291,7 +291,11 @@ class WaitDocument(TypedDict):
 
 
 class FailureDocument(TypedDict):
-    """A failed operation that has not been cleaned up or expired."""
+    """A failed operation that has not been cleaned up or expired.
+
+    If the node has left or rejoined since, only the count is left: `operation` is empty
+    and `code` has no meaning.
+    """
 
     resource: str
     node: str

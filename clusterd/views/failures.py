@@ -125,7 +125,7 @@ def failure_document(failure: Failure) -> FailureDocument:
 
 def _reason(result: OperationResult | None) -> str:
     if result is None:
-        return ""
+        return "the result is no longer known"
     if result.reason:
         return result.reason
     code = result.code

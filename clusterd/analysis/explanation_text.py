@@ -41,6 +41,9 @@ def placement_summary(finding: InstanceFinding) -> str:
         here = f"is starting on {places}"
     if finding.lost and len(finding.lost) == len(finding.now):
         here = f"was {role} on {places}, which is lost"
+    chosen = (each.blocking for each in finding.nodes if each.node == finding.node)
+    if any(each and each.subject is Subject.QUORUM for each in chosen):
+        return f"{here}, and cannot be placed now, because:"
     if finding.node is None:
         return f"{here}, and will not run anywhere, because:"
     if [finding.node] == [node for node, _ in finding.now]:

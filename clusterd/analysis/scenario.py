@@ -6,13 +6,14 @@ The input is the live state, a saved one or a CIB file.
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from clusterd.analysis.status_text import leaf_resources
 from clusterd.api.protocol import Json
 from clusterd.model.cib import Cib
 from clusterd.model.cluster import ClusterState
 from clusterd.model.fencing import FencingState
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member
-from clusterd.model.names import NodeName
+from clusterd.model.names import InstanceName, NodeName, history_name
 from clusterd.policy.decide import decide
 from clusterd.policy.events import Event
 from clusterd.policy.explain.describer import CibDescriber
@@ -41,6 +42,7 @@ from clusterd.state.held_resources import leased_resources, release_bound
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
 from clusterd.views.failover import failover_conditions
+from clusterd.views.lease_end import without_resources
 from clusterd.wire.codec import from_data
 
 
@@ -151,7 +153,7 @@ def scenario_from(
 
     `at` overrides the time.
     """
-    replicated = from_data(Replicated, data)
+    replicated = _as_in_status(from_data(Replicated, data), status)
     state = replicated.view(
         has_quorum=status["quorum"]["has"],
         now_wall=status["now_wall"] if at is None else at,
@@ -171,6 +173,18 @@ def scenario_from(
         # An older daemon does not report its timing profile.
         waits=lease_waits(replicated, status.get("timing", "")),
     )
+
+
+def _as_in_status(state: Replicated, status: StatusDocument) -> Replicated:
+    """Leave out what the responding node has stopped because its lease ended."""
+    node = NodeName(status["node"])
+    leases = (each["lease"] for each in status["nodes"])
+    if status["quorum"]["has"] or any(each and each["valid"] for each in leases):
+        return state
+    shown = (e for e in leaf_resources(status["resources"]) if node in e["nodes"])
+    running = {history_name(InstanceName(each["name"])) for each in shown}
+    ended = leased_resources(state, node).keys() - running
+    return without_resources(state, node, ended)
 
 
 def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float | None]:

@@ -29,6 +29,14 @@ def is_silent(node: NodeDocument, document: StatusDocument) -> bool:
     return is_unheard and node["member_state"] == "online" and is_last_known(document)
 
 
+def node_since(node: NodeDocument, document: StatusDocument) -> float | None:
+    """Return when a node's displayed state began; None if it was never heard."""
+    if not is_silent(node, document):
+        return node["since_wall"]
+    age = node["heard_age"]
+    return None if age is None else round(document["now_wall"] - age)
+
+
 def is_last_known(document: StatusDocument) -> bool:
     """Tell whether the states of nodes and resources may have changed since."""
     return not document["quorum"]["has"] or document.get("last_known", False)

@@ -73,6 +73,7 @@ from clusterd.state.documents import StatusDocument
 from clusterd.state.local_view import Link, LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
+from clusterd.views.lease_end import observed_state
 from clusterd.wire.peer_calls import PeerCall, Responses
 
 Q = TypeVar("Q")
@@ -258,8 +259,9 @@ class DaemonBackend:
         if (engine := self._any_engine) is None:
             return self._metrics.text(await self.status())
         node, read = engine.identity.name, partial(proxy_statistics, self)
+        state = observed_state(engine.state(), self.live())
         usage, proxies = await asyncio.gather(
-            engine.usage(), proxy_metrics(engine.state(), node, read, proxy_timeout)
+            engine.usage(), proxy_metrics(state, node, read, proxy_timeout)
         )
         return self._metrics.text(await self.status(), usage) + proxies
 

@@ -6,19 +6,17 @@ it is.
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 
 from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
-from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
-from clusterd.model.resource import Release, Resource, names_within
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Resource, names_within
 from clusterd.model.status import (
     Hold,
     HoldKind,
     Operation,
     describe_constraint,
-    history_key,
 )
 from clusterd.state.documents import (
     ConfigDocument,
@@ -33,13 +31,13 @@ from clusterd.state.documents import (
     ResourceDocument,
     StatusDocument,
 )
-from clusterd.state.held_resources import leased_resources
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.certificates import certificate_problems
 from clusterd.views.failures import failed_starts, failure_document, failures
+from clusterd.views.lease_end import observed_state
 from clusterd.views.legacy_text import entry_operation, entry_subjects
 from clusterd.views.load_balancers import (
     describe_wait,
@@ -73,7 +71,7 @@ def status_document(
 def _status_document(
     replicated: Replicated, local: LocalView, now_wall: float
 ) -> StatusDocument:
-    present = _without_ended(replicated, local)
+    present = observed_state(replicated, local)
     resources = _resources(present)
     counts = Counter(_instance_nodes(resources))
     failed = failures(replicated, now_wall)
@@ -121,7 +119,7 @@ def _status_document(
 
 def resource_documents(state: Replicated, local: LocalView) -> list[ResourceDocument]:
     """Return the `resources` of the status document; do not modify them."""
-    return _resources(_without_ended(state, local))
+    return _resources(observed_state(state, local))
 
 
 def describe_resources(state: Replicated) -> Iterator[int]:
@@ -143,25 +141,6 @@ _described: IdentityCache[Replicated, list[ResourceDocument]] = IdentityCache(
     lambda _: [], kept=4
 )
 """The documents so far. Health checks ask repeatedly about an unchanged state."""
-
-
-def _without_ended(replicated: Replicated, local: LocalView) -> Replicated:
-    """Hide the local resources that the guard stopped when the lease ended.
-
-    Without quorum, the log cannot record those stops.
-    """
-    if local.has_quorum or local.lease_valid:
-        return replicated
-    status = replicated.status
-    unreleased = {history_name(InstanceName(each)) for each in local.unreleased}
-    forced = (Release.KERNEL, Release.PROCESS)
-    ended = {
-        history_key(local.node, name)
-        for name, release in leased_resources(replicated, local.node).items()
-        if name not in unreleased and (release in forced or not local.is_releasing)
-    }
-    left = {key: each for key, each in status.history.items() if key not in ended}
-    return replace(replicated, status=replace(status, history=left))
 
 
 def _health(

@@ -34,6 +34,7 @@ from clusterd.state.load_balancers.documents import (
 from clusterd.state.load_balancers.followed import address_holder, proxy_nodes
 from clusterd.state.load_balancers.servers import can_serve, iter_servers, proxy_spec
 from clusterd.state.replicated import Replicated
+from clusterd.views.lease_end import observed_state
 
 methods = MethodGroup("Declared load balancers")
 
@@ -93,8 +94,9 @@ async def _describe(
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await asyncio.gather(*map(ask, nodes))
-    has_quorum = context.backend.live().has_quorum
-    return balancer_document(state, balancer, found, has_quorum=has_quorum)
+    live = context.backend.live()
+    state = observed_state(state, live)
+    return balancer_document(state, balancer, found, has_quorum=live.has_quorum)
 
 
 @methods.add("lb-render", PARAMETER_ROLE, is_isolated=True)

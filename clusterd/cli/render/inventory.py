@@ -7,6 +7,7 @@ from clusterd.analysis.status_text import (
     is_last_known,
     is_silent,
     leaf_resources,
+    node_since,
     resource_detail,
 )
 from clusterd.cli.durations import format_seconds, format_span
@@ -76,7 +77,7 @@ def _node_row(
         str(node["resources"]),
         node["address"],
         "never" if age is None else f"{age:.1f}s",
-        format_span(document["now_wall"] - node["since_wall"]),
+        _since(node, document),
         ", ".join(roles),
         _lease(node),
         node["version"] if is_mixed else "",
@@ -125,6 +126,11 @@ def _state_title(document: StatusDocument) -> str:
     return "LAST KNOWN" if is_last_known(document) else "STATE"
 
 
+def _since(node: NodeDocument, document: StatusDocument) -> str:
+    since = node_since(node, document)
+    return "" if since is None else format_span(document["now_wall"] - since)
+
+
 def _by_node(document: StatusDocument, width: int) -> Lines:
     now = document["now_wall"]
     parts = list(leaf_resources(document["resources"]))
@@ -134,7 +140,7 @@ def _by_node(document: StatusDocument, width: int) -> Lines:
             by_node.setdefault(name, []).append(part)
     rows: list[tuple[Cell, ...]] = []
     for node in document["nodes"]:
-        since = format_span(now - node["since_wall"])
+        since = _since(node, document)
         rows.append((node["name"], "", node_state_span(node, document), since, ""))
         rows += [_leaf_row(each, now) for each in by_node.get(node["name"], ())]
     nowhere = [each for each in parts if not each["nodes"]]

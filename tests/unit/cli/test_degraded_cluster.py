@@ -171,3 +171,25 @@ def test_explain_and_simulate_warn_of_stale_state_without_quorum(
     assert "last known state" not in current.stderr
     assert "no quorum: this uses the last known state on n1" in stale.stderr
     assert "goes down" not in stale.stdout
+
+
+def test_all_commands_agree_that_the_address_ended_with_the_lease(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
+    text = "load-balancers: {web: {address: 192.0.2.10, listeners:"
+    text += " {http: {port: 80, members: [192.0.2.21]}}}}"
+    backend = server.backend
+    backend.replicated = FakeBackend.with_nodes("n1", "n2", "n3", text=text).state()
+    commands = ("lb show web -o json", "lb list", "explain web")
+    before = console(server.path, tmp_path, *commands)
+    backend.has_quorum = False
+
+    shown, listed, explained = console(server.path, tmp_path, *commands)
+
+    assert json.loads(before[0].stdout)["holder"] == "n1"
+    document = json.loads(shown.stdout)
+    assert (document["state"], document["holder"]) == ("down", None)
+    assert document["addresses"][0]["node"] is None
+    assert listed.stdout.splitlines()[1].split()[:2] == ["web", "down"]
+    assert "is started on n1" in before[2].stdout
+    assert "is stopped, and cannot be placed now" in explained.stdout

@@ -12,6 +12,7 @@ from clusterd.model.status import Hold, HoldKind
 from clusterd.model.user import Role
 from clusterd.state.command import Evict, SetHold
 from tests.fakes import dashboard_scenes as scenes
+from tests.fakes.backend import FakeBackend
 from tests.fakes.web_site import serve_site
 from tests.unit.web.dashboard.reading import load, text
 
@@ -103,6 +104,8 @@ def test_every_page_renders(sites, scene, role):
         ("failing", "/incidents?q=nothing", "incidents", "No match"),
         ("without_quorum", "/nodes", "no-quorum", "n1 reaches 1 of 3 votes"),
         ("without_quorum", "/", "column-n2", "unreachable"),
+        ("without_quorum", "/resources/vip", "explanation", "Not known without quorum"),
+        ("without_quorum", "/nodes/n2", "facts", "Unreachable since unknown"),
         ("empty", "/", "matrix", "No resources yet"),
         ("empty", "/load-balancers", "main", "No load balancers yet"),
         ("empty", "/configuration", "main", "No configuration yet"),
@@ -127,6 +130,33 @@ def test_overview_names_what_recovery_waits_for(tmp_path):
         page = load(site.client(Role.READ), "/")
 
     assert "Waiting for the end of the lease of n2" in text(page, "health")
+
+
+def test_unreachable_node_is_dated_by_its_last_heartbeat(tmp_path):
+    class Isolated(FakeBackend):
+        def live(self):
+            return replace(super().live(), heartbeat_ages={"n2": 30.0})
+
+    backend = Isolated.with_nodes("n1", "n2", "n3")
+    backend.has_quorum, backend.wall = False, 1_700_009_000.0
+
+    with serve_site(backend, tmp_path) as site:
+        page = load(site.client(Role.READ), "/nodes")
+
+    assert page.xpath("//*[@id='node-n2']//@data-ago") == ["1700008970"]
+
+
+def test_failure_on_a_node_that_was_lost_has_no_invented_result(tmp_path):
+    backend = scenes.failing()
+    backend.come_back("n2")
+    backend.lose("n3")
+    backend.settle()
+
+    with serve_site(backend, tmp_path) as site:
+        page = load(site.client(Role.READ), "/resources/exports")
+
+    assert "n3 unknown the result is no longer known" in text(page, "failures")
+    assert "exit" not in text(page, "failure-exports-n3")
 
 
 def test_reader_sees_scores_but_no_simulation(sites):

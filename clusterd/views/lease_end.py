@@ -1,0 +1,52 @@
+"""Correct a node's replica for the resources that its guard stopped with the lease.
+
+Without quorum, the log cannot record those stops. Everything that shows where
+resources run uses the corrected state.
+"""
+
+from collections.abc import Set as AbstractSet
+from dataclasses import replace
+
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.resource import Release
+from clusterd.model.status import history_key
+from clusterd.state.held_resources import leased_resources
+from clusterd.state.load_balancers.followed import indexes_of, instance_key
+from clusterd.state.local_view import LocalView
+from clusterd.state.replicated import Replicated
+
+
+def observed_state(replicated: Replicated, local: LocalView) -> Replicated:
+    """Return the state without the local resources that ended with the lease."""
+    if local.has_quorum or local.lease_valid:
+        return replicated
+    unreleased = {history_name(InstanceName(each)) for each in local.unreleased}
+    forced = (Release.KERNEL, Release.PROCESS)
+    ended = {
+        name
+        for name, release in leased_resources(replicated, local.node).items()
+        if name not in unreleased and (release in forced or not local.is_releasing)
+    }
+    return without_resources(replicated, local.node, ended)
+
+
+def without_resources(
+    state: Replicated, node: NodeName, names: AbstractSet[ResourceName]
+) -> Replicated:
+    """Return the state in which these primitives do not run on `node`."""
+    keys = {history_key(node, each) for each in names}
+    history = {k: v for k, v in state.status.history.items() if k not in keys}
+    gone = {
+        instance_key(node, each.resource, each.role)
+        for index in indexes_of(state.configuration).values()
+        for each in index.followed
+        if not names.isdisjoint(each.primitives)
+    }
+    balancers = {
+        name: replace(
+            known, instances={k: v for k, v in known.instances.items() if k not in gone}
+        )
+        for name, known in state.balancers.items()
+    }
+    status = replace(state.status, history=history)
+    return replace(state, status=status, balancers=balancers)

@@ -80,6 +80,18 @@ def hold_subject(hold: HoldDocument) -> str:
     return what
 
 
+def resource_state(
+    resource: ResourceDocument, top: ResourceDocument | None = None
+) -> str:
+    """Return the state to display: `down` if it is stopped but should run.
+
+    `top` is the group or clone that contains it.
+    """
+    top = top or resource
+    is_wanted = top["expected"] and top["state"] != "unmanaged"
+    return "down" if is_wanted and resource["state"] == "stopped" else resource["state"]
+
+
 def resource_detail(resource: ResourceDocument) -> str:
     """Return the address, or the kind with the number of running parts."""
     match resource["kind"]:

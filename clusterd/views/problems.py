@@ -35,6 +35,7 @@ from clusterd.views.failures import (
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
 from clusterd.views.problem_document import problem
+from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
@@ -217,7 +218,7 @@ def _resources(
             if document["running"] < document["expected"]:
                 yield _down_in_maintenance(resource, document, state)
         elif document["running"] < document["expected"]:
-            found = _not_running(resource, document, state, failed)
+            found = _not_running(resource, by_name, state, failed)
             if resource.name in retried:  # Also while it is starting or stopping.
                 found["severity"] = "error"
             if found["kind"] == "resource-hosts-offline" and document["running"]:
@@ -305,14 +306,24 @@ def _merge_clone_problems(alike: list[ProblemDocument]) -> ProblemDocument:
 
 
 def _not_running(
-    resource: Resource, document: ResourceDocument, state: Replicated, failed: Failed
+    resource: Resource,
+    documents: Mapping[str, ResourceDocument],
+    state: Replicated,
+    failed: Failed,
 ) -> ProblemDocument:
+    document = documents[resource.name]
     word = document["state"]
     share = f"{document['running']} of {document['expected']} instances"
     text = f"{resource.name} {word}"
     if isinstance(resource, Clone):
         text = f"{resource.name}: {share} running"
     kind, cause = _cause(resource, state, failed)
+    needed = dict.fromkeys(prerequisites(state.configuration).get(resource.name, ()))
+    blockers = [each for each in needed if not documents[each]["nodes"]]
+    if blockers and kind == "resource-not-running":
+        verb = "is" if len(blockers) == 1 else "are"
+        blocked = f"it needs {abbreviate(blockers)}, which {verb} not running"
+        cause = "; ".join(filter(None, (blocked, cause)))
     hint = f"clusterctl explain {resource.name}"
     if kind == "resource-failed":
         hint = _failure_hint(resource, failed)

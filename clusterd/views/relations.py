@@ -14,6 +14,8 @@ from clusterd.model.constraint import (
     SetColocation,
     SetOrder,
 )
+from clusterd.model.identity_cache import IdentityCache
+from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
 from clusterd.state.documents import RelationDocument, RelationKind
 
@@ -52,6 +54,31 @@ def relation_documents(configuration: Configuration) -> list[RelationDocument]:
         for link, name in dict.fromkeys(islice(pairs(), PAIRS_MAX))
         if link.primary != link.dependent
     ]
+
+
+@IdentityCache
+def prerequisites(configuration: Configuration) -> dict[str, list[str]]:
+    """Return for each top-level resource those without which it cannot start."""
+    binding = {each.name for each in configuration.constraints if _binds_start(each)}
+    found: dict[str, list[str]] = {}
+    for each in relation_documents(configuration):
+        is_needed = each["mandatory"] and each["kind"] != "anti-colocation"
+        if is_needed and each["constraint"] in binding:
+            found.setdefault(each["dependent"], []).append(each["primary"])
+    return found
+
+
+def _binds_start(constraint: Constraint) -> bool:
+    """Tell whether every dependent needs every primary to be running."""
+    match constraint:
+        case Order(first_action="start" | "promote", then_action="start"):
+            return True
+        case Colocation(role=role):
+            return role is not Role.PROMOTED
+        case SetOrder(sets=sets) | SetColocation(sets=sets):
+            return all(e.require_all and e.action in (None, "start") for e in sets)
+        case _:
+            return False
 
 
 def _links(constraint: Constraint) -> Iterator[_Link]:

@@ -4,14 +4,14 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from clusterd.analysis.status_text import is_silent, leaf_resources
+from clusterd.analysis.status_text import is_silent, leaf_resources, resource_state
 from clusterd.state.documents import NodeDocument, ResourceDocument, StatusDocument
 from clusterd.web.dashboard.listing import Listing, Selection
 
 COLUMNS_MAX = 9
 """With more nodes, those without a column are counted in a last one."""
 _NODE_ORDER = ("lost", "unreachable", "offline", "pending", "maintenance", "standby")
-_RESOURCE_ORDER = ("blocked", "failed", "partial", "stopped", "stopping", "starting")
+_RESOURCE_ORDER = ("blocked", "failed", "down", "partial", "stopping", "starting")
 _PENDING = {"start": "starting", "stop": "stopping"}
 
 
@@ -29,6 +29,7 @@ class Row:
     """A resource or group member. `others` counts its states on the remaining nodes."""
 
     resource: ResourceDocument
+    state: str
     is_member: bool
     cells: list[Cell]
     others: list[tuple[str, int]]
@@ -142,22 +143,25 @@ def build_matrix(status: StatusDocument, selection: Selection) -> Matrix:
         listing = selection.apply(ranked, _searched_text)
     cells, shown = Cells(status), {each["name"] for each in columns}
 
-    def row(resource: ResourceDocument, *, is_member: bool) -> Row:
+    def row(resource: ResourceDocument, top: ResourceDocument) -> Row:
         found = cells.of(resource)
         others = count_states(e.state for node, e in found.items() if node not in shown)
         in_columns = [found.get(each["name"], Cell()) for each in columns]
-        return Row(resource, is_member, in_columns, others)
+        state = resource_state(resource, top)
+        return Row(resource, state, resource is not top, in_columns, others)
 
     rows = []
     for each in listing.rows:
-        rows.append(row(each, is_member=False))
+        rows.append(row(each, each))
         if each["kind"] == "group":
-            rows += [row(member, is_member=True) for member in each["members"]]
+            rows += [row(member, each) for member in each["members"]]
     return Matrix(columns, len(hosts) - len(columns), rows, listing)
 
 
 def _resource_rank(resource: ResourceDocument) -> int:
-    return _rank(resource["state"] if resource["expected"] else "", _RESOURCE_ORDER)
+    return _rank(
+        resource_state(resource) if resource["expected"] else "", _RESOURCE_ORDER
+    )
 
 
 def _searched_text(resource: ResourceDocument) -> str:
@@ -167,6 +171,7 @@ def _searched_text(resource: ResourceDocument) -> str:
             *names_in(resource),
             *resource["nodes"],
             resource["state"],
+            resource_state(resource),
             *(each["agent"] for each in leaves),
             *(each["address"] or "" for each in leaves),
         }

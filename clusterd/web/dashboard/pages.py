@@ -11,7 +11,7 @@ from typing import Any
 from fastapi import APIRouter
 from fastapi.responses import Response
 
-from clusterd.analysis.status_text import leaf_resources, member_rank
+from clusterd.analysis.status_text import leaf_resources, member_rank, resource_state
 from clusterd.state.documents import (
     IncidentDocument,
     ProblemDocument,
@@ -106,7 +106,9 @@ async def _overview(page: PageContext) -> Content:
         "matrix": matrix.build_matrix(status, page.selection),
         "states": states,
         "node_counts": matrix.count_states(states.values()),
-        "resource_counts": matrix.count_states(e["state"] for e in status["resources"]),
+        "resource_counts": matrix.count_states(
+            map(resource_state, status["resources"])
+        ),
         "incidents": _recent(page),
     }
     return Content("overview.html", "Overview", variables)

@@ -20,6 +20,7 @@ resources:
   vip: {agent: 'ocf:site:Address', meta: {release: process}}
 """
 TOGETHER = "constraints: {colocation: [{resource: vip, with: app, score: mandatory}]}\n"
+NEEDS_APP = "it needs app, which is not running"
 CLONE = "resources: {app: {agent: 'ocf:site:App'}}\nclones: {apps: {resource: app%s}}\n"
 
 
@@ -210,3 +211,24 @@ def test_hint_depends_on_the_exit_code_of_the_start(code: ExitCode, hint: str) -
 
     (problem,) = _status(backend)["problems"]
     assert problem["next"].startswith(hint)
+
+
+@pytest.mark.parametrize(
+    ("constraint", "cause"),
+    [
+        ("colocation: [{resource: vip, with: app, score: mandatory}]", NEEDS_APP),
+        ("order: [{first: app, then: vip}]", NEEDS_APP),
+        ("order: [{first: app, then: vip, kind: optional}]", ""),
+        ("order: [{first: vip, then: app}]", ""),
+    ],
+)
+def test_stopped_resource_names_what_blocks_it(constraint: str, cause: str) -> None:
+    text = f"{RESOURCES}constraints: {{{constraint}}}"
+    backend = FakeBackend.with_nodes("n1", text=text)
+
+    _hold(
+        backend,
+        *(Hold(kind=HoldKind.BAN, resource=each, node=N1) for each in (APP, "vip")),
+    )
+
+    assert dict(_problems(backend))["vip stopped"] == cause

@@ -159,6 +159,36 @@ def test_failure_on_a_node_that_was_lost_has_no_invented_result(tmp_path):
     assert "exit" not in text(page, "failure-exports-n3")
 
 
+@pytest.mark.parametrize(
+    ("role", "word", "tone"),
+    [("started", "Down", "bad"), ("stopped", "Stopped", "idle")],
+)
+def test_only_a_resource_that_an_operator_stopped_is_grey(tmp_path, role, word, tone):
+    backend = FakeBackend.with_nodes("n1", text="")
+    backend.failing = {("n1", "app", "start")}
+    configuration = f"""
+resources:
+  app: {{agent: clusterd:Dummy}}
+  mail: {{agent: clusterd:Dummy, meta: {{target-role: {role}}}}}
+groups: {{shop: {{members: [app], meta: {{target-role: {role}}}}}}}
+constraints: {{order: [{{first: shop, then: mail}}]}}
+"""
+    scenes.configure(backend, configuration, "alice", "")
+
+    with serve_site(backend, tmp_path) as site:
+        client = site.client(Role.READ)
+        overview, page = load(client, "/"), load(client, "/resources/shop")
+
+    badge = f"//*[@class='badge {tone}'][span='{word}']"
+    for row in ("shop", "app", "mail"):
+        assert overview.xpath(f"//*[@id='row-{row}']{badge}")
+    legend = overview.xpath(f"//*[@id='summary']//li[@class='{tone}']//text()")
+    assert f"2 {word.lower()}" in legend
+    assert page.xpath(f"//*[@id='heading']{badge}")
+    assert page.xpath(f"//*[@id='members']{badge}")
+    assert page.get_element_by_id("box-mail").get("class") == tone
+
+
 def test_reader_sees_scores_but_no_simulation(sites):
     reader = sites("healthy", Role.READ)
 

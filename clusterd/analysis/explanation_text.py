@@ -13,12 +13,7 @@ from clusterd.policy.explain.findings import (
 )
 from clusterd.policy.explain.what_if import WhatIf
 
-_PERMANENT_BANS = (
-    Subject.LOCATION,
-    Subject.COLOCATION,
-    Subject.FAILURES,
-    Subject.SCORE,
-)
+_PERMANENT_BANS = (Subject.LOCATION, Subject.COLOCATION, Subject.SCORE)
 
 
 def is_surplus(finding: InstanceFinding, taken: set[str]) -> bool:
@@ -44,6 +39,8 @@ def placement_summary(finding: InstanceFinding) -> str:
     chosen = (each.blocking for each in finding.nodes if each.node == finding.node)
     if any(each and each.subject is Subject.QUORUM for each in chosen):
         return f"{here}, and cannot be placed now, because:"
+    if finding.node is None and any(_is_failure(e.blocking) for e in finding.nodes):
+        return f"{here}, and cannot run anywhere now, because:"
     if finding.node is None:
         return f"{here}, and will not run anywhere, because:"
     if [finding.node] == [node for node, _ in finding.now]:
@@ -52,16 +49,20 @@ def placement_summary(finding: InstanceFinding) -> str:
     return f"{here}, and will be {finding.role.lower()} on {finding.node}, because:"
 
 
+def _is_failure(check: Check | None) -> bool:
+    """Tell whether failures are behind a ban, so that a retry or a cleanup lifts it."""
+    return bool(
+        check and (check.subject is Subject.FAILURES or _is_failure(check.behind))
+    )
+
+
 def total_text(finding: NodeFinding) -> str:
     """Return a node's score, or `never` or `not now` if it is ruled out."""
     blocking = finding.blocking
     is_banned = blocking is not None and blocking.subject is not Subject.SCORE
     if finding.total is None or finding.total <= -INFINITY or is_banned:
-        return (
-            "never"
-            if blocking is None or blocking.subject in _PERMANENT_BANS
-            else "not now"
-        )
+        is_lasting = blocking is None or blocking.subject in _PERMANENT_BANS
+        return "never" if is_lasting and not _is_failure(blocking) else "not now"
     return score_text(finding.total)
 
 

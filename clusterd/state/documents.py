@@ -389,7 +389,8 @@ class IncidentDocument(TypedDict):
     """An event and its consequences.
 
     `id` is the log index of the first entry, which is the same on every node. `seconds`
-    runs from the first entry to the last. `what` and `why` describe the initial event.
+    runs from the first entry to the last. `what` and `why` describe the initial event,
+    or the operation that is being retried. `entries` are in order of time.
     """
 
     id: int

@@ -1,14 +1,16 @@
 """Group history entries into incidents: an event and its consequences.
 
 The log does not record causality, so it is inferred from the transition id, from the
-lost node, and otherwise from closeness in time.
+lost node, and otherwise from closeness in time. The cluster's retries of one operation
+form one incident, however long the pauses between them are.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from clusterd.model.names import InstanceName, history_name
 from clusterd.state.documents import HistoryDocument, IncidentDocument
-from clusterd.views.legacy_text import entry_subjects
+from clusterd.views.legacy_text import entry_operation, entry_subjects
 
 INCIDENT_GAP = 2.0
 """Seconds without an event after which the next one starts a new incident."""
@@ -21,6 +23,7 @@ _CONSEQUENCES = frozenset(
         *("coordinator", "writer", "proxy-outdated", "proxy-updated"),
     }
 )
+_SUCCESS_KINDS = frozenset({"started", "stopped", "promoted", "demoted", "reloaded"})
 _RELEASE_KINDS = frozenset({"node-released", "node-cleared"})
 
 
@@ -54,7 +57,39 @@ def incidents(entries: Iterable[HistoryDocument]) -> list[IncidentDocument]:
             found.append(incident)
         incident.add(entry)
         latest = incident
-    return [_document(each) for each in found]
+    return [_document(each) for each in _merge_retries(found)]
+
+
+def _merge_retries(found: list[_Incident]) -> list[_Incident]:
+    """Add each retry to the first one, until the operation has succeeded."""
+    merged: list[_Incident] = []
+    failing: dict[tuple[str, str], _Incident] = {}
+    for incident in found:
+        entries, target = incident.entries, incident
+        failed = [_task(each) for each in entries if each["kind"] == "failed"]
+        done = [_task(each) for each in entries if each["kind"] in _SUCCESS_KINDS]
+        if _is_unprompted(entries):
+            earlier = (failing[each] for each in failed or done if each in failing)
+            target = next(earlier, incident)
+            if failed:
+                failing.setdefault(failed[0], target)
+        for each in done:
+            failing.pop(each, None)
+        if target is incident:
+            merged.append(incident)
+        else:
+            for entry in entries:
+                target.add(entry)
+    return merged
+
+
+def _is_unprompted(entries: list[HistoryDocument]) -> bool:
+    """Tell whether an incident begins with a transition that no event explains."""
+    return bool(entries[0]["transition"]) and not any(map(_is_cause, entries))
+
+
+def _task(entry: HistoryDocument) -> tuple[str, str]:
+    return entry_operation(entry), history_name(InstanceName(entry["resource"]))
 
 
 def _find_incident(
@@ -96,7 +131,7 @@ def _cause_key(entry: HistoryDocument) -> tuple[str, str, int]:
 
 def _document(incident: _Incident) -> IncidentDocument:
     entries = incident.entries
-    cause = next(filter(_is_cause, entries), entries[0])
+    cause = next(filter(_is_cause, entries), None) or _retry_summary(entries)
     start = min(each["at_wall"] for each in entries)
     return {
         "id": entries[0]["index"],
@@ -107,8 +142,28 @@ def _document(incident: _Incident) -> IncidentDocument:
         "author": cause["author"],
         "failures": sum(each["kind"] == "failed" for each in entries),
         "transitions": sorted(incident.transitions),
-        "entries": entries,
+        "entries": sorted(entries, key=lambda each: each["at_wall"]),
     }
+
+
+def _retry_summary(entries: list[HistoryDocument]) -> HistoryDocument:
+    """Return the headline of an incident without a cause: its failures, if any."""
+    failures = [each for each in entries if each["kind"] == "failed"]
+    if not failures or not _is_unprompted(entries):
+        return entries[0]
+    task = operation, name = _task(failures[0])
+    results = [e for e in entries if e["kind"] != "decided" and _task(e) == task]
+    attempts = [each for each in results if each["kind"] == "failed"]
+    text = attempts[0]["text"]
+    if len(attempts) > 1:
+        text = f"{operation} of {name} failed {len(attempts)} times"
+    last = results[-1]
+    is_other_instance = (
+        last["resource"] != name and last["node"] != attempts[-1]["node"]
+    )
+    if last["kind"] in _SUCCESS_KINDS and not is_other_instance:
+        return {**attempts[-1], "text": f"{text}, then succeeded", "cause": ""}
+    return {**attempts[-1], "text": text}
 
 
 def incident_concerns(incident: IncidentDocument, names: frozenset[str]) -> bool:

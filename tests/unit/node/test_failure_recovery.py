@@ -24,6 +24,8 @@ from clusterd.state.command import Proposal, Record, Restart
 from clusterd.state.formats import FORMAT_1, readable
 from clusterd.state.replicated import Replicated
 from clusterd.views.failures import describe_failures, failures, restart_loops
+from clusterd.views.incidents import incidents
+from clusterd.views.status import history_since
 from tests.unit.node.harness import N1, N2, N3, WALL, World, three
 
 NODES = (N1, N2, N3)
@@ -434,3 +436,25 @@ def test_last_instance_is_restarted_for_on_fail_or_an_error(
     world.run(1.5)
 
     assert _runs(world, N1, "stop") > 0
+
+
+def test_retries_are_one_incident_that_names_the_failure() -> None:
+    world = _cluster(_configuration(), NODES, fault=SLOW_API)
+    world.run(40.0)
+
+    failing = incidents(history_since(world.state(N1), limit=1000))
+    explained = _explained(world.state(N1))
+    _repair(world, *NODES)
+    world.until(lambda: bool(_running(world)), 60.0)
+    world.settle()
+    repaired = incidents(history_since(world.state(N1), limit=1000))
+
+    *_, cause, retries = failing
+    assert cause["what"].startswith("configuration")
+    assert len(retries["transitions"]) > 3
+    assert retries["what"] == f"start of web failed {retries['failures']} times"
+    assert "did not respond" in retries["why"]
+    assert "cannot run anywhere now" in explained
+    assert "never" not in explained
+    assert [each["id"] for each in repaired] == [each["id"] for each in failing]
+    assert repaired[-1]["what"].endswith("times, then succeeded")

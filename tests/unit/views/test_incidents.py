@@ -87,3 +87,44 @@ def test_failure_belongs_to_the_configuration_version_that_caused_it() -> None:
     found = [(each["what"], each["failures"]) for each in incidents(events)]
 
     assert found == [("configuration v1", 0), ("configuration v2", 1)]
+
+
+def _attempt(at: int, name: str, kind: str = "failed") -> list[HistoryDocument]:
+    text, transition = f"start of {name} {kind} on n1", f"2-{at}"
+    return [
+        _entry(at, "decided", f"start {name} n1: it is stopped", transition=transition),
+        _entry(at + 0.5, kind, text, resource=name, transition=transition),
+    ]
+
+
+def test_retries_merge_by_resource_until_one_succeeds() -> None:
+    events = [
+        *_attempt(10, "db"),
+        *_attempt(20, "web:0"),
+        _entry(25, "node-lost", node="n3"),
+        *_attempt(30, "db"),
+        *_attempt(40, "web:1"),
+        *_attempt(50, "db", "started"),
+        *_attempt(60, "db"),
+    ]
+
+    assert [(each["id"], each["what"]) for each in incidents(events)] == [
+        (100, "start of db failed 2 times, then succeeded"),
+        (200, "start of web failed 2 times"),
+        (250, "node-lost"),
+        (600, "start of db failed on n1"),
+    ]
+
+
+def test_events_are_in_order_of_time_although_the_log_is_not() -> None:
+    events = [_entry(1, "standby"), _entry(1.8, "stopped"), _entry(1.3, "demoted")]
+
+    assert _kinds(events) == [["standby", "demoted", "stopped"]]
+
+
+def test_start_of_another_instance_is_no_success_of_the_retry() -> None:
+    other = _entry(11, "started", resource="web:1", node="n2", transition="2-10")
+
+    (found,) = incidents([*_attempt(10, "web:0"), other])
+
+    assert found["what"] == "start of web:0 failed on n1"

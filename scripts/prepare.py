@@ -51,6 +51,7 @@ SERVICES = {
     "/usr/sbin/mkfs.ext4": "e2fsprogs",
     "/usr/bin/openssl": "openssl",
     "/usr/bin/git": "git",
+    "/usr/bin/promtool": "prometheus",
     "/usr/share/doc/python3-venv": "python3-venv",  # For scripts/deb.
 }
 """Services and tools that tests use, and their Debian packages.

@@ -177,7 +177,7 @@ def test_status_and_explain_work_without_planner_or_quorum(
     assert status.returncode == 0
     assert status.stdout.startswith("prod  FAILED   NO QUORUM 1/3")
     assert explained.returncode == 0
-    assert "vip (ocf:clusterd:VIP) is started on n1" in explained.stdout
+    assert "vip (ocf:clusterd:VIP) is stopped" in explained.stdout
 
 
 def test_move_preview_times_out_when_planner_hangs(

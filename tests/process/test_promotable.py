@@ -1,5 +1,6 @@
 """A promotable clone on three daemons: promotion, failover and the `crm_*` tools."""
 
+import contextlib
 import json
 import os
 import re
@@ -289,7 +290,8 @@ def test_another_instance_is_promoted_when_the_promoted_node_dies(
     witness = next(each for each in nodes if each is not victim)
 
     for pid in victim.processes():
-        os.kill(pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):  # An agent may have exited.
+            os.kill(pid, signal.SIGKILL)
 
     def is_elsewhere() -> bool:
         found = promoted(witness)

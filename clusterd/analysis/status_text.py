@@ -29,6 +29,14 @@ def is_silent(node: NodeDocument, document: StatusDocument) -> bool:
     return is_unheard and node["member_state"] == "online" and is_last_known(document)
 
 
+def node_since(node: NodeDocument, document: StatusDocument) -> float | None:
+    """Return when a node's displayed state began; None if it was never heard."""
+    if not is_silent(node, document):
+        return node["since_wall"]
+    age = node["heard_age"]
+    return None if age is None else round(document["now_wall"] - age)
+
+
 def is_last_known(document: StatusDocument) -> bool:
     """Tell whether the states of nodes and resources may have changed since."""
     return not document["quorum"]["has"] or document.get("last_known", False)
@@ -70,6 +78,18 @@ def hold_subject(hold: HoldDocument) -> str:
     else:
         what = f"{hold['resource'] or 'cluster'} {kind}"
     return what
+
+
+def resource_state(
+    resource: ResourceDocument, top: ResourceDocument | None = None
+) -> str:
+    """Return the state to display: `down` if it is stopped but should run.
+
+    `top` is the group or clone that contains it.
+    """
+    top = top or resource
+    is_wanted = top["expected"] and top["state"] != "unmanaged"
+    return "down" if is_wanted and resource["state"] == "stopped" else resource["state"]
 
 
 def resource_detail(resource: ResourceDocument) -> str:
@@ -132,17 +152,19 @@ def format_size(count: int) -> str:
 def interruption_text(interruption: BreakDocument) -> str:
     """Return one sentence about an interrupted resource."""
     name, seconds = interruption["resource"], interruption["seconds"]
+    lasting, brief = "stops and is not restarted", "is interrupted"
     if interruption["copies"]:
-        role = "promoted" if interruption["promoted"] else "running"
-        if interruption["outage"]:
-            return f"{name} will have no {role} instance"
         share = f"{interruption['staying']} of {interruption['copies']}"
-        if interruption["promoted"]:
+        if not interruption["outage"] and interruption["promoted"]:
             return f"{name}: {share} promoted instances stay promoted"
-        return f"{name}: {share} instances keep running"
+        if not interruption["outage"]:
+            return f"{name}: {share} instances keep running"
+        role = "promoted" if interruption["promoted"] else "running"
+        lasting = f"is left with no {role} instance"
+        brief = f"temporarily has no {role} instance"
     if seconds is None:
-        return f"{name} stops and is not restarted"
+        return f"{name} {lasting}"
     if not interruption["measured"]:
         least = f"at least {format_seconds(seconds)}" if seconds else "duration unknown"
-        return f"{name} is interrupted ({least})"
-    return f"{name} is interrupted for {format_seconds(seconds)}"
+        return f"{name} {brief} ({least})"
+    return f"{name} {brief} for {format_seconds(seconds)}"

@@ -38,6 +38,7 @@ ProblemKind = Literal[
     "restore-unconfirmed",
     "certificate",
     "disk-full",
+    "disk-low",
     "link-impaired",
     "lease-lost",
     "node-pending",
@@ -247,7 +248,8 @@ class ProblemDocument(TypedDict):
 
     Programs should read `kind` and `what`, which docs/reference/problems.md describes;
     more kinds may be added, and daemons before 0.3.0 send none. `nodes` or `resources`
-    is present if the entry stands for the same problem of several.
+    is present if the entry stands for the same problem of several. `last_known` is
+    present if the responding node cannot tell whether the problem still exists.
     """
 
     kind: NotRequired[ProblemKind]
@@ -259,6 +261,7 @@ class ProblemDocument(TypedDict):
     next: str
     nodes: NotRequired[list[str]]
     resources: NotRequired[list[str]]
+    last_known: NotRequired[bool]
 
 
 class OperationDocument(TypedDict):
@@ -291,7 +294,11 @@ class WaitDocument(TypedDict):
 
 
 class FailureDocument(TypedDict):
-    """A failed operation that has not been cleaned up or expired."""
+    """A failed operation that has not been cleaned up or expired.
+
+    If the node has left or rejoined since, only the count is left: `operation` is empty
+    and `code` has no meaning.
+    """
 
     resource: str
     node: str
@@ -385,7 +392,8 @@ class IncidentDocument(TypedDict):
     """An event and its consequences.
 
     `id` is the log index of the first entry, which is the same on every node. `seconds`
-    runs from the first entry to the last. `what` and `why` describe the initial event.
+    runs from the first entry to the last. `what` and `why` describe the initial event,
+    or the operation that is being retried. `entries` are in order of time.
     """
 
     id: int

@@ -25,6 +25,7 @@ from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
 from clusterd.views.bans import Bans
+from clusterd.views.disks import disk_problems
 from clusterd.views.failover import failover_condition, failover_obstacles
 from clusterd.views.failures import (
     Failure,
@@ -41,6 +42,7 @@ from clusterd.views.promotion import (
     unmonitored_problems,
 )
 from clusterd.views.protection import watchdog_problems
+from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
@@ -95,9 +97,13 @@ def problems(
         found.append(
             problem("no-failover", "warning", name, text, each.cause, each.hint)
         )
-    found += [*watchdog_problems(state, protection), *balancer_problems(state)]
+    found += watchdog_problems(state, protection)
+    found += [*balancer_problems(state), *disk_problems(state)]
     if local.is_last_known:  # The suggested commands need quorum.
-        found = [{**e, "text": f"last known: {e['text']}", "next": ""} for e in found]
+        found = [
+            {**e, "text": f"last known: {e['text']}", "next": "", "last_known": True}
+            for e in found
+        ]
     found = [*_quorum_problems(state, local), *_unreleased(local), *found]
     return sorted(found, key=lambda each: each["severity"] != "error")
 
@@ -224,7 +230,7 @@ def _resources(
             if document["running"] < document["expected"]:
                 yield _down_in_maintenance(resource, document, state)
         elif document["running"] < document["expected"]:
-            found = _not_running(resource, document, state, failed)
+            found = _not_running(resource, by_name, state, failed)
             if resource.name in retried:  # Also while it is starting or stopping.
                 found["severity"] = "error"
             if found["kind"] == "resource-hosts-offline" and document["running"]:
@@ -315,14 +321,24 @@ def _merge_clone_problems(alike: list[ProblemDocument]) -> ProblemDocument:
 
 
 def _not_running(
-    resource: Resource, document: ResourceDocument, state: Replicated, failed: Failed
+    resource: Resource,
+    documents: Mapping[str, ResourceDocument],
+    state: Replicated,
+    failed: Failed,
 ) -> ProblemDocument:
+    document = documents[resource.name]
     word = document["state"]
     share = f"{document['running']} of {document['expected']} instances"
     text = f"{resource.name} {word}"
     if isinstance(resource, Clone):
         text = f"{resource.name}: {share} running"
     kind, cause = _cause(resource, state, failed)
+    needed = dict.fromkeys(prerequisites(state.configuration).get(resource.name, ()))
+    blockers = [each for each in needed if not documents[each]["nodes"]]
+    if blockers and kind == "resource-not-running":
+        verb = "is" if len(blockers) == 1 else "are"
+        blocked = f"it needs {abbreviate(blockers)}, which {verb} not running"
+        cause = "; ".join(filter(None, (blocked, cause)))
     hint = f"clusterctl explain {resource.name}"
     if kind == "resource-failed":
         hint = _failure_hint(resource, failed)

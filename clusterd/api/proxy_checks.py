@@ -15,6 +15,7 @@ from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.peers import ask
 from clusterd.api.preview import simulate_commands
+from clusterd.balancing.config_file import secret_uses
 from clusterd.config.diagnostic import Diagnostic, Severity
 from clusterd.config.load_balancers.locate import locate_problems
 from clusterd.config.loader import Loaded
@@ -28,6 +29,7 @@ from clusterd.model.score import INFINITY
 from clusterd.model.transition import ActionKind, Transition
 from clusterd.model.user import Role
 from clusterd.state.command import Configure
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.haproxy_reports import ProxyCheck
 from clusterd.state.load_balancers.followed import proxy_nodes
 from clusterd.state.load_balancers.servers import proxy_spec
@@ -99,7 +101,7 @@ async def check_balancers(
     placed = [_placed_nodes(state, each, transition) for each in balancers]
     results = await asyncio.gather(
         *(
-            _check_nodes(context, state, balancer, nodes)
+            _check_nodes(context, state, balancer, nodes, {})
             for balancer, nodes in zip(balancers, placed, strict=True)
         )
     )
@@ -111,6 +113,27 @@ async def check_balancers(
             balancer, nodes, result, _port_excuse(before, balancer, transition)
         )
     ]
+
+
+async def check_secret_value(
+    context: RequestContext, balancer: LoadBalancer, name: str, value: str
+) -> tuple[bool, dict[NodeName, str]]:
+    """Have HAProxy load a new value of a secret.
+
+    Return whether any node could, and the reason of each node that rejects the value.
+    """
+    state = context.state()
+    nodes = _placed_nodes(state, balancer, None)
+    # A node that does not respond must leave time to store the value.
+    deadline = asyncio.get_running_loop().time() + _time_limit(context)
+    context = replace(context, deadline=deadline)
+    results = await _check_nodes(context, state, balancer, nodes, {name: value})
+    checked = {k: v.problems for k, v in results.items() if v and not v.trouble}
+    uses = {path for used, path in secret_uses(balancer) if used == name}
+    return (
+        any(all(each.occupied for each in found) for found in checked.values()),
+        {k: e.text for k, found in checked.items() for e in found if e.path in uses},
+    )
 
 
 def _port_excuse(
@@ -183,9 +206,12 @@ async def _check_nodes(
     state: Replicated,
     balancer: LoadBalancer,
     placed: Collection[NodeName],
+    secrets: Mapping[str, str],
 ) -> _Results:
     """Check on the `placed` nodes, and on those that will run the proxy on return."""
     online = {each.name for each in state.hosts if each.state is MemberState.ONLINE}
+    if secrets and state.format < FORMAT_3:  # An older daemon cannot read the request.
+        online &= {context.backend.live().node}
     away = [
         each
         for each in _allowed_nodes(state, balancer)
@@ -198,7 +224,7 @@ async def _check_nodes(
     async def check(node: NodeName, limit: asyncio.Timeout) -> None:
         spec = proxy_spec(state, balancer.name, node)
         assert spec is not None, "the simulated state has the load balancer"
-        request = CheckRequest(spec=spec, seconds=seconds)
+        request = CheckRequest(spec=spec, seconds=seconds, secrets=secrets)
         found = await ask(context.backend, PROXY_CHECK, node, request)
         results[node] = None if isinstance(found, Failure) else found
         if node in placed and results[node] == _PASSED and not limit.expired():

@@ -10,6 +10,8 @@ from clusterd.host.files import write_atomically
 
 SECRETS_DIRECTORY = Path("/etc/clusterd/secrets")
 PREFIX = "secret:"
+LAST_LOADED = ".loaded"
+"""The subdirectory with the values that a proxy on this node last loaded."""
 
 
 class SecretUnavailableError(Exception):
@@ -39,6 +41,7 @@ def write_secret(directory: Path, name: str, value: str | None) -> None:
     """
     file = _file(directory, name)
     if value is None:
+        (directory / LAST_LOADED / name).unlink(missing_ok=True)
         file.unlink(missing_ok=True)
         return
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -48,15 +51,15 @@ def write_secret(directory: Path, name: str, value: str | None) -> None:
 def missing_secrets(directory: Path, values: Iterable[str]) -> tuple[str, ...]:
     """Return the secrets that these values refer to and this node cannot read."""
     names = {e.removeprefix(PREFIX) for e in values if e.startswith(PREFIX)}
-    return tuple(sorted(name for name in names if not _has(directory, name)))
+    return tuple(sorted(name for name in names if not has_secret(directory, name)))
 
 
-def _has(directory: Path, name: str) -> bool:
+def has_secret(directory: Path, name: str, value: str | None = None) -> bool:
+    """Tell whether a secret is readable and, if `value` is given, has that value."""
     try:
-        read_secret(directory, name)
+        return value in (None, read_secret(directory, name))
     except SecretUnavailableError:
         return False
-    return True
 
 
 def is_secret_file_name(name: str) -> bool:

@@ -1,5 +1,6 @@
 """Check the PEM text of a TLS server's certificate and key, or of a CA bundle."""
 
+import re
 from typing import NamedTuple
 
 from cryptography import x509
@@ -11,6 +12,7 @@ from clusterd.net.errors import CertificateError
 
 RSA_BITS_MIN = 2048
 """OpenSSL refuses shorter keys at the security level that distributions set."""
+_JOINED = re.compile(r"-----END [A-Z0-9 ]+-----[ \t]*\S")
 
 
 class Validity(NamedTuple):
@@ -60,6 +62,11 @@ def check_ca_pem(text: str) -> Validity:
 def _certificates(text: str) -> list[x509.Certificate]:
     if "-----BEGIN CERTIFICATE-----" not in text:
         raise CertificateError("it contains no certificate in PEM format")
+    if _JOINED.search(text):  # `cryptography` reads this, but OpenSSL does not.
+        raise CertificateError(
+            "a line break is missing after an `-----END` line; one of the"
+            " joined files does not end with a newline"
+        )
     try:
         return x509.load_pem_x509_certificates(text.encode(errors="replace"))
     except (ValueError, x509.InvalidVersion):

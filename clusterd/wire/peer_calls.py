@@ -221,6 +221,8 @@ class CheckRequest:
 
     spec: ProxySpec
     seconds: float
+    secrets: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """Values to use in place of the node's own (log format 3)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -282,6 +282,26 @@ def test_renewed_certificate_is_loaded_and_a_bad_one_is_not(
     assert [each.stat().st_mode & 0o777 for each in copies] == [0o600]
 
 
+def test_last_good_certificate_is_served_after_a_reboot(
+    proxy: Proxy, a: Member
+) -> None:
+    secret = proxy.secret("site")
+    proxy.run("start", spec_of(proxy, {a: READY}, {"tls": ("site",)}))
+    good = proxy.secret("site").read_text()
+    proxy.sync()
+    secret.write_text(good.replace("-----\n-----", "----------"))
+    proxy.run("stop")
+    shutil.rmtree(proxy.file("versions"))
+
+    proxy.run("start")
+
+    assert "secret:site" in proxy.sync().error
+    assert proxy.presents(PORT, good)
+    repaired = proxy.secret("site").read_text()
+    assert proxy.sync().error == ""
+    assert proxy.presents(PORT, repaired)
+
+
 def test_occupied_port_is_an_error_until_it_is_free(proxy: Proxy, a: Member) -> None:
     proxy.run("start", spec_of(proxy, {a: READY}))
 

@@ -371,7 +371,9 @@ class FakeBackend:
     async def respond(self, call: PeerCall, node: NodeName, request):
         """Return a node's result of a peer request, or a `Failure`."""
         if call is calls.PROXY_CHECK:
-            return await self.proxies.check(request.spec, request.seconds)
+            return await self.proxies.check(
+                request.spec, request.seconds, request.secrets
+            )
         if call is calls.PROXY_STATISTICS:
             return await self.proxies.statistics(self.replicated, node, request)
         return {

@@ -27,6 +27,8 @@ class FakeProxies:
     slow: set[str] = field(default_factory=set)
     """The nodes on which the check exceeds its time limit."""
     missing_secrets: set[str] = field(default_factory=set)
+    strict: set[str] = field(default_factory=set)
+    """The nodes that reject every new value of a secret."""
     occupied: set[int] = field(default_factory=set)
     """The ports on which another program listens on every node."""
     down: set[tuple[str, str]] = field(default_factory=set)
@@ -36,7 +38,7 @@ class FakeProxies:
     checked: list[tuple[str, str]] = field(default_factory=list)
     """The (load balancer, node) pairs that were checked so far."""
 
-    async def check(self, spec: ProxySpec, seconds: float) -> ProxyCheck:
+    async def check(self, spec: ProxySpec, seconds: float, secrets) -> ProxyCheck:
         """Reject lines with BAD_KEYWORD, missing secrets and occupied ports."""
         self.checked.append((spec.balancer.name, spec.node))
         if spec.node in self.hung:
@@ -55,7 +57,12 @@ class FakeProxies:
         problems += [
             ProxyProblem(text=f"cannot read secret `{name}`", path=path)
             for name, path in secret_uses(spec.balancer)
-            if name in self.missing_secrets
+            if name in self.missing_secrets and name not in secrets
+        ]
+        problems += [
+            ProxyProblem(text="ca md too weak", path=path)
+            for name, path in secret_uses(spec.balancer)
+            if name in secrets and spec.node in self.strict
         ]
         problems += [
             ProxyProblem(

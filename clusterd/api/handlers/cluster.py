@@ -2,7 +2,6 @@
 
 import asyncio
 from dataclasses import replace
-from datetime import UTC, datetime
 
 from clusterd.api.arguments import Name, Texts, known_member
 from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
@@ -14,7 +13,6 @@ from clusterd.api.errors import (
     not_safe,
     request_error,
     require_accepted,
-    usage_error,
     waiting_error,
 )
 from clusterd.api.handlers.config import reload_agent_metadata
@@ -35,12 +33,10 @@ from clusterd.api.responses import (
     SecretDocument,
     UpgradeAnswer,
 )
-from clusterd.balancing.config_file import secret_uses
-from clusterd.model.configuration import Configuration
+from clusterd.api.secret_checks import check_secret
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
-from clusterd.net.errors import CertificateError
 from clusterd.state.command import Audit, Finalize
 from clusterd.state.destroy import destroy_refusal
 from clusterd.state.formats import FORMAT, FORMAT_2
@@ -205,64 +201,13 @@ async def set_secret(
     load balancer uses cannot be deleted, and must remain a usable certificate.
     Remote members (`has_remotes`) receive it later, if their resources use it.
     """
-    configuration = context.state().configuration
-    warnings = _check_secret(configuration, name, value, context.backend.now_wall())
+    warnings = await check_secret(context, name, value)
     await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
     missed = await context.await_change(store_secret(context.backend, name, value))
     result: SecretDocument = {"name": name, "missed": [str(each) for each in missed]}
     if context.state().remotes:
         result["has_remotes"] = True
     return {**result, "warnings": warnings} if warnings else result
-
-
-def _check_secret(
-    configuration: Configuration, name: str, value: str | None, now_wall: float
-) -> list[str]:
-    """Return warnings about the new `value` of a secret; None deletes the secret.
-
-    Raises RequestRefusedError.
-    """
-    # The planner imports the handlers for its workers, and should not hold OpenSSL.
-    from clusterd.net.pem_checks import check_ca_pem, check_server_pem  # noqa: PLC0415
-
-    warnings: dict[str, None] = {}
-    uses = {  # One place for each way in which the secret is used.
-        "ca" if path[-1] == "ca" else "tls": f"{balancer.name}.{'.'.join(path[:3])}"
-        for balancer in configuration.load_balancers
-        for used, path in secret_uses(balancer)
-        if used == name
-    }
-    for kind, place in uses.items():
-        where = f"`load-balancers.{place}`"
-        if value is None:
-            raise not_safe(
-                f"secret {name} is used by {where}; it was not deleted",
-                "first remove the references to the secret from the configuration",
-            )
-        try:
-            validity = check_ca_pem(value) if kind == "ca" else check_server_pem(value)
-        except CertificateError as error:
-            files = "ca.pem" if kind == "ca" else "chain.pem key.pem"
-            raise usage_error(
-                f"{where} cannot use the new value of secret {name}: {error}; the"
-                " secret was not changed",
-                f"cat {files} | clusterctl secret set {name}",
-            ) from None
-        if problem := _validity_problem(*validity, now_wall):
-            warnings[f"the certificate in secret {name} {problem}"] = None
-    return list(warnings)
-
-
-def _validity_problem(begins_wall: float, expires_wall: float, now_wall: float) -> str:
-    if expires_wall < now_wall:
-        return f"expired at {_format_time(expires_wall)}"
-    if begins_wall > now_wall:
-        return f"is not valid until {_format_time(begins_wall)}"
-    return ""
-
-
-def _format_time(wall: float) -> str:
-    return f"{datetime.fromtimestamp(wall, UTC):%Y-%m-%d %H:%M} UTC"
 
 
 @methods.add("hand-over", Role.OPERATE, has_dry_run=True)

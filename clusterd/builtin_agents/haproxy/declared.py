@@ -110,6 +110,10 @@ class DeclaredProxy:
                 return self._launch(version, launch)
             except Failed as error:
                 last = self._store.load(self._store.last_name())
+                if last is None and spec is not None:
+                    last = self._store.build_with_last_secrets(spec)
+                    if last is not None:
+                        self._verify(last)
                 if last is None:
                     raise
                 log_warning(f"starting the previous configuration: {error}")

@@ -2,11 +2,13 @@
 
 A version's name is a digest of everything that only a reload can change. The last
 version that ran is kept, so that it can be started again if a newer one does not load.
+A reboot deletes it, so the values of its secrets are also kept beside the secrets.
 """
 
 import hashlib
 import shutil
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -16,11 +18,18 @@ from clusterd.balancing.haproxy_config import render
 from clusterd.balancing.modes import with_one_writer, without_modes
 from clusterd.balancing.problems import describe, find_problems
 from clusterd.balancing.site import PEER_FILE, Site, secret_file
-from clusterd.host.secret_files import SecretUnavailableError, read_secret
+from clusterd.host.secret_files import (
+    LAST_LOADED,
+    SecretUnavailableError,
+    has_secret,
+    read_secret,
+    write_secret,
+)
 from clusterd.model.load_balancer import Persistence
 from clusterd.model.proxy import ProxyProblem, ProxySpec
 from clusterd.ocf.command import run_command
 from clusterd.ocf.faults import Failed
+from clusterd.ocf.journal import log_warning
 from clusterd.ocf.process import read_text
 from clusterd.ocf.safe_files import replace_file
 from clusterd.wire.codec import Codec
@@ -78,6 +87,15 @@ class VersionStore:
         digest.update(repr(sorted(files.items())).encode())
         return self._version(digest.hexdigest()[:16], spec, files)
 
+    def build_with_last_secrets(self, spec: ProxySpec) -> Version | None:
+        """Return `spec` with the values that last loaded, or None if one is missing."""
+        if spec.balancer.secrets:
+            with suppress(NotLoadableError):
+                return self.build(
+                    replace(spec, secrets=f"{spec.secrets}/{LAST_LOADED}")
+                )
+        return None
+
     def verify(self, version: Version, program: str, seconds: float) -> None:
         """Store a version and run `haproxy -c` on it. Raises NotLoadableError."""
         directory = self._directory / version.name
@@ -122,6 +140,7 @@ class VersionStore:
 
     def keep_only(self, version: Version) -> None:
         """Record that a version runs, and delete the others with their keys."""
+        _keep_secrets(version)
         if self.last_name() != version.name:
             replace_file(str(self._directory / "last"), version.name)
         for each in self._directory.iterdir():
@@ -138,6 +157,19 @@ class VersionStore:
             cookie_key=hashlib.sha256(shared.encode()).hexdigest(),
         )
         return Version(spec=spec, site=site, files=files)
+
+
+def _keep_secrets(version: Version) -> None:
+    directory = Path(version.spec.secrets)
+    if directory.name == LAST_LOADED:
+        return
+    for name in version.spec.balancer.secrets:
+        value = version.files.get(secret_file(name), "").rstrip("\n")
+        try:
+            if value and not has_secret(directory / LAST_LOADED, name, value):
+                write_secret(directory / LAST_LOADED, name, value)
+        except OSError as error:
+            log_warning(f"cannot keep the loaded secret {name} for a reboot: {error}")
 
 
 def _read_secrets(spec: ProxySpec) -> dict[str, str]:

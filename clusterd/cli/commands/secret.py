@@ -11,7 +11,7 @@ from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options
-from clusterd.cli.session import Session
+from clusterd.cli.session import PROXY_CHECK_TIMEOUT, Session
 
 _REMOTES_HINT = (
     "Remote members whose resources use it receive it once they are connected."
@@ -45,7 +45,7 @@ def set_secret(session: Session, name: str) -> int:
     Examples:
       clusterctl secret set ipmi
       clusterctl secret set galera < password
-      cat chain.pem key.pem | clusterctl secret set web-pem
+      awk 1 chain.pem key.pem | clusterctl secret set web-pem
     """
     if session.is_interactive:
         value = click.prompt(f"Secret {name}", hide_input=True, err=True)
@@ -74,7 +74,9 @@ def delete(session: Session, name: str) -> int:
 
 def _set(session: Session, name: str, value: str | None) -> int:
     args = {"name": name, "value": value}
-    response = cast("SecretDocument", session.change("secret-set", args))
+    response = cast(
+        "SecretDocument", session.change("secret-set", args, PROXY_CHECK_TIMEOUT)
+    )
     action = "deleted" if value is None else "stored"
     missed, has_remotes = ", ".join(response["missed"]), response.get("has_remotes")
     nodes = "full members" if has_remotes else "nodes"

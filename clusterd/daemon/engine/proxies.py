@@ -7,7 +7,7 @@ import asyncio
 import json
 import math
 import socket
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -17,6 +17,7 @@ from clusterd.daemon.paths import Paths
 from clusterd.executor.inputs import AgentExited
 from clusterd.host.directory_watch import DirectoryWatch
 from clusterd.host.files import write_atomically
+from clusterd.host.secret_files import is_secret_file_name
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import ResourceName
 from clusterd.model.note import Level, Note
@@ -154,16 +155,26 @@ class ProxyAdapter:
             self._written[name] = wanted
         return unresolved
 
-    async def write_draft(self, wanted: ProxySpec, directory: Path) -> Path:
+    async def write_draft(
+        self, wanted: ProxySpec, values: Mapping[str, str], directory: Path
+    ) -> Path:
         """Write an uncommitted spec for the agent's `check`, and return its file.
 
+        `values` take the place of this node's secrets of these names.
         Raises OSError or CertificateError.
         """
         spec, _ = await self._hosts.resolve(wanted)
         certificate, file = directory / "peer.pem", directory / "spec.json"
-        spec = replace(
-            spec, peer_certificate=str(certificate), secrets=str(self._paths.secrets)
-        )
+        secrets = directory / "secrets" if values else self._paths.secrets
+        if values:
+            secrets.mkdir()
+            for name in filter(is_secret_file_name, spec.balancer.secrets):
+                if name in values:
+                    content = values[name].encode(errors="replace")
+                    write_atomically(secrets / name, content, durable=False)
+                else:
+                    (secrets / name).symlink_to(self._paths.secrets.absolute() / name)
+        spec = replace(spec, peer_certificate=str(certificate), secrets=str(secrets))
         await asyncio.to_thread(self._write_files, spec, file)
         return file
 

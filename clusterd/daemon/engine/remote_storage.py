@@ -1,13 +1,12 @@
 """A remote member's files: its last view, and the secrets that the view names."""
 
-import contextlib
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 
 from clusterd.host.files import write_atomically
 from clusterd.host.secret_files import (
     SecretUnavailableError,
-    read_secret,
+    has_secret,
     write_secret,
 )
 from clusterd.model.note import Level, Note
@@ -49,7 +48,7 @@ def mirror_secrets(
     wanted |= {name: values[name] for name in names if name in values}
     for name, value in wanted.items():
         is_current = (
-            name not in present if value is None else _has(directory, name, value)
+            name not in present if value is None else has_secret(directory, name, value)
         )
         if is_current:
             continue
@@ -61,9 +60,3 @@ def mirror_secrets(
         else:
             text = f"secret {name} {'deleted' if value is None else 'stored'}"
             log(Note(name="audit", level=Level.NOTICE, text=text))
-
-
-def _has(directory: Path, name: str, value: str) -> bool:
-    with contextlib.suppress(SecretUnavailableError):
-        return read_secret(directory, name) == value
-    return False

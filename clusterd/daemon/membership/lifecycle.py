@@ -486,4 +486,4 @@ def _host_name() -> NodeName:
 
 
 def _all_files(directory: Path) -> list[Path]:
-    return [each for each in directory.glob("*") if each.is_file()]
+    return [each for each in directory.rglob("*") if each.is_file()]

@@ -60,7 +60,9 @@ class ProxyCalls:
         try:
             async with asyncio.timeout(request.seconds), self._check_slots:
                 with self._scratch_directory() as directory:
-                    file = await proxies.write_draft(request.spec, Path(directory))
+                    file = await proxies.write_draft(
+                        request.spec, request.secrets, Path(directory)
+                    )
                     call = Operation(
                         operation_id="",
                         node=self._engine.identity.name,

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -12,10 +13,12 @@ from clusterd.api.authorization import Caller
 from clusterd.api.server import LocalServer
 from clusterd.host.clock import wall_time
 from clusterd.model.user import Role
+from clusterd.state.formats import FORMAT_2
 from tests.agents.certificates import certificate
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
+from tests.fakes.proxy_fleet import FakeProxies
 from tests.unit.api.test_server import Served
 
 TEXT = """\
@@ -304,6 +307,8 @@ def test_unusable_certificate_is_not_distributed(
         other + key: "does not match",
         other + own + key: "must come first in the chain",
         own + _encrypted(key): "is encrypted",
+        own.rstrip() + key: "a line break is missing",
+        key.rstrip() + own: "a line break is missing",
         own[:100] + own[130:] + key: "is damaged",
         own + key[:40] + key[70:]: "is damaged",
     }
@@ -326,6 +331,43 @@ def test_usable_and_unrelated_secrets_are_stored(
         response = ask(running, "secret-set", name=name, value=value)
         assert response == {"name": name, "missed": []}
         assert running.backend.secrets[name] == value
+
+
+def test_certificate_that_no_haproxy_loads_is_refused(running, tmp_path):
+    running.backend.proxies.without_haproxy = {"n1"}
+    running.backend.proxies.strict = {"n2", "n3"}
+
+    fault = running.fault(
+        "secret-set", name="pem", value="".join(_parts(tmp_path / "a"))
+    )
+
+    assert "HAProxy on n2: ca md too weak" in fault.text
+    assert running.backend.secrets == {}
+
+
+@pytest.mark.parametrize(
+    ("trouble", "warning"),
+    [
+        ({"strict": {"n2"}}, "HAProxy on n2: ca md too weak"),
+        ({"missing_secrets": {"ca"}}, "no node could check secret pem with HAProxy"),
+    ],
+)
+def test_certificate_is_stored_with_a_warning_if_the_check_is_inconclusive(
+    running, tmp_path, trouble, warning
+):
+    running.backend.proxies = FakeProxies(**trouble)
+    value = "".join(_parts(tmp_path / "a"))
+
+    assert ask(running, "secret-set", name="pem", value=value)["warnings"] == [warning]
+    assert running.backend.secrets == {"pem": value}
+
+
+def test_only_this_node_checks_a_certificate_before_format_3(running, tmp_path):
+    running.backend.replicated = replace(running.backend.replicated, format=FORMAT_2)
+
+    ask(running, "secret-set", name="pem", value="".join(_parts(tmp_path / "a")))
+
+    assert running.backend.proxies.checked == [("web", "n1")]
 
 
 def test_expired_certificate_is_stored_with_a_warning(

@@ -3,6 +3,7 @@
 import asyncio
 import shutil
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -10,7 +11,7 @@ from clusterd.daemon.engine import proxies
 from clusterd.daemon.engine.proxies import ProxyAdapter
 from clusterd.daemon.paths import Paths
 from clusterd.executor.inputs import AgentExited
-from clusterd.host.secret_files import write_secret
+from clusterd.host.secret_files import read_secret, write_secret
 from clusterd.model.load_balancer import Listener, LoadBalancer, Pool, PoolMember
 from clusterd.model.proxy import ProxyServer, ProxySpec, SyncResult
 from clusterd.model.status import Operation
@@ -172,6 +173,20 @@ def test_only_a_secret_in_use_asks_for_a_sync(run):
 
         write_secret(node.paths.secrets, "pem", "x")
         assert await node.inputs.get() == ProxyFilesChanged(balancer="web")
+
+    run(test)
+
+
+def test_draft_has_the_new_value_and_leaves_the_stored_one(run, tmp_path):
+    async def test(node):
+        write_secret(node.paths.secrets, "pem", "old")
+        (draft := tmp_path / "draft").mkdir()
+
+        file = await node.adapter.write_draft(spec_with(), {"pem": "new"}, draft)
+
+        secrets = Path(decode(ProxySpec, file.read_bytes()).secrets)
+        assert read_secret(secrets, "pem") == "new"
+        assert read_secret(node.paths.secrets, "pem") == "old"
 
     run(test)
 

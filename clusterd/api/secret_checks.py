@@ -1,0 +1,70 @@
+"""Check the new value of a secret against the load balancers that use it."""
+
+from datetime import UTC, datetime
+
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError, not_safe, usage_error
+from clusterd.api.proxy_checks import check_secret_value
+from clusterd.balancing.config_file import secret_uses
+from clusterd.net.errors import CertificateError
+
+
+async def check_secret(
+    context: RequestContext, name: str, value: str | None
+) -> list[str]:
+    """Return warnings about the new `value` of a secret; None deletes the secret.
+
+    Raises RequestRefusedError.
+    """
+    # The planner imports the handlers for its workers, and should not hold OpenSSL.
+    from clusterd.net.pem_checks import check_ca_pem, check_server_pem  # noqa: PLC0415
+
+    warnings = []
+    uses = {  # One place for each way in which the secret is used.
+        path[-1] == "ca": (balancer, path)
+        for balancer in context.state().configuration.load_balancers
+        for used, path in secret_uses(balancer)
+        if used == name
+    }
+    for is_ca, (balancer, path) in uses.items():
+        where = f"`load-balancers.{balancer.name}.{'.'.join(path[:3])}`"
+        if value is None:
+            raise not_safe(
+                f"secret {name} is used by {where}; it was not deleted",
+                "first remove the references to the secret from the configuration",
+            )
+        try:
+            validity = check_ca_pem(value) if is_ca else check_server_pem(value)
+        except CertificateError as error:
+            raise _unusable(where, name, str(error), is_ca=is_ca) from None
+        is_loadable, rejected = await check_secret_value(context, balancer, name, value)
+        reasons = [f"HAProxy on {node}: {text}" for node, text in rejected.items()]
+        if reasons and not is_loadable:
+            raise _unusable(where, name, reasons[0], is_ca=is_ca)
+        warnings += reasons
+        if not is_loadable:
+            warnings.append(f"no node could check secret {name} with HAProxy")
+        if problem := _validity_problem(*validity, context.backend.now_wall()):
+            warnings.append(f"the certificate in secret {name} {problem}")
+    return list(dict.fromkeys(warnings))
+
+
+def _unusable(where: str, name: str, why: str, *, is_ca: bool) -> RequestRefusedError:
+    files = "ca.pem" if is_ca else "chain.pem key.pem"
+    return usage_error(
+        f"{where} cannot use the new value of secret {name}: {why}; the secret was not"
+        " changed",
+        f"awk 1 {files} | clusterctl secret set {name}",
+    )
+
+
+def _validity_problem(begins_wall: float, expires_wall: float, now_wall: float) -> str:
+    if expires_wall < now_wall:
+        return f"expired at {_format_time(expires_wall)}"
+    if begins_wall > now_wall:
+        return f"is not valid until {_format_time(begins_wall)}"
+    return ""
+
+
+def _format_time(wall: float) -> str:
+    return f"{datetime.fromtimestamp(wall, UTC):%Y-%m-%d %H:%M} UTC"

@@ -236,6 +236,7 @@ class SecretDocument(TypedDict):
     missed: list[str]
     warnings: NotRequired[list[str]]
     has_remotes: NotRequired[bool]
+    will_catch_up: NotRequired[bool]
 
 
 class VersionOfNodeDocument(TypedDict):

@@ -19,10 +19,13 @@ async def check_secret(
     # The planner imports the handlers for its workers, and should not hold OpenSSL.
     from clusterd.net.pem_checks import check_ca_pem, check_server_pem  # noqa: PLC0415
 
-    warnings = []
+    state, warnings = context.state(), []
+    is_known = name in state.secrets and state.secrets[name].stamp
+    if value is None and not is_known and name not in context.backend.secret_names():
+        warnings.append(f"this node had no secret {name}")
     uses = {  # One place for each way in which the secret is used.
         path[-1] == "ca": (balancer, path)
-        for balancer in context.state().configuration.load_balancers
+        for balancer in state.configuration.load_balancers
         for used, path in secret_uses(balancer)
         if used == name
     }

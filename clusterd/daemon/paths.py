@@ -70,6 +70,11 @@ class Paths:
         return self.data / "files.json"
 
     @property
+    def secret_index(self) -> Path:
+        """The record of the revisions of this node's secrets."""
+        return self.data / "secrets.json"
+
+    @property
     def api_socket(self) -> Path:
         """The local API socket."""
         return self.run / "api.sock"

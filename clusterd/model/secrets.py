@@ -6,6 +6,7 @@ or if its value embeds one (`--password=x`, `mysql://user:x@host`).
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 
 HIDDEN = "***"
 _MIN_LENGTH = 4
@@ -19,6 +20,15 @@ _NAME = re.compile(
 _ASSIGNMENT = re.compile(r"""(?<![\w.-])([\w.-]+)=(?:"([^"]*)"|'([^']*)'|(\S+))""")
 _OPTION = re.compile(r"""(?<!\S)--([\w.-]+) +(?:"([^"]*)"|'([^']*)'|([^\s-]\S*))""")
 _URL_PASSWORD = re.compile(r"://[^\s/:@]*:([^\s/]+)@")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SecretRevision:
+    """The last `secret set` or `secret delete` of a name, committed at `index`."""
+
+    index: int
+    stamp: str = ""
+    """A random name for the value, so it reveals nothing; empty for a deletion."""
 
 
 def is_secret_name(name: str) -> bool:

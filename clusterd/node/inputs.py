@@ -11,6 +11,7 @@ from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.model.agent import AgentName
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import SyncResult
+from clusterd.model.secrets import SecretRevision
 from clusterd.model.transition import Transition
 from clusterd.node.remote.messages import ToRemote, ToVoter
 from clusterd.raft.message import Message
@@ -226,6 +227,14 @@ class FilesWritten:
     errors: Mapping[str, str]
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SecretsInstalled:
+    """The daemon has installed these revisions, except those that are in `errors`."""
+
+    revisions: Mapping[str, SecretRevision]
+    errors: Mapping[str, str]
+
+
 @dataclass(frozen=True, slots=True)
 class Batch:
     """Inputs that arrived together; their writes and messages are combined."""
@@ -251,6 +260,7 @@ Input: TypeAlias = (
     | GuardStalled
     | GuardAttached
     | FilesWritten
+    | SecretsInstalled
     | Planned
     | PlanFailed
     | FenceAgentAnswered

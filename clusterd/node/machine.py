@@ -76,6 +76,7 @@ from clusterd.node.inputs import (
     RecoveryRequested,
     ReleaseRequested,
     RemoteReceived,
+    SecretsInstalled,
     Tick,
     VoterLinkChanged,
     VoterReceived,
@@ -420,8 +421,8 @@ class NodeMachine:
                 return self._host.on_runner(event)
             case AgentExited() | Noticed():
                 return self._host.on_runner(event)
-            case FilesWritten():
-                self._host.files.record(event)
+            case FilesWritten() | SecretsInstalled():
+                self._host.on_stored(event)
                 is_replayed = self.state.index >= self._replay_to
                 return self._dispatch_operations() if is_replayed else []
             case ProxySynced() | GateCalled() | ProxyFilesChanged() | ProxySpecFound():

@@ -29,9 +29,16 @@ from clusterd.model.status import Operation
 from clusterd.node.effects import Effect, LogNote
 from clusterd.node.file_gate import FileGate
 from clusterd.node.helper_watch import REPORT_AFTER, RUNNER_OUTAGE_MAX, RunnerWatch
-from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
+from clusterd.node.inputs import (
+    FilesWritten,
+    GuardAttached,
+    GuardReleased,
+    GuardStalled,
+    SecretsInstalled,
+)
 from clusterd.node.lease import LeaseHolder
 from clusterd.node.operations import OperationInbox
+from clusterd.node.secret_gate import SecretGate
 from clusterd.node.settings import NodeSettings
 from clusterd.safety.lease import Voters
 from clusterd.state.formats import FORMAT_2
@@ -65,7 +72,8 @@ class ResourceHost:
         self._submit_result = submit_result
         self._executor = ExecutorMachine(settings.name, cores=settings.cores)
         self.operations = OperationInbox(settings.name)
-        self.files = FileGate()
+        self._files = FileGate()
+        self._secrets = SecretGate()
         self.lease = LeaseHolder(settings.name, settings.timing, now)
         self._executor_at: float | None = None
         self._runner = RunnerWatch(now)
@@ -116,6 +124,13 @@ class ResourceHost:
                 self.forfeit_session()
             case GuardReleased(session=session, asked=asked):
                 self.lease.on_guard_released(session, asked)
+
+    def on_stored(self, event: FilesWritten | SecretsInstalled) -> None:
+        """Record which managed files or secrets the daemon has stored."""
+        if isinstance(event, FilesWritten):
+            self._files.record(event)
+        else:
+            self._secrets.report = event
 
     def forfeit_session(self) -> None:
         """Give up the current session; `renew_lease` then releases its resources."""
@@ -174,22 +189,28 @@ class ResourceHost:
     ) -> list[Effect]:
         """Pass the scheduled operations to the executor, except those to hold back."""
         state = self._state()
+        has_files = self._files.is_open(state)
 
-        def waits_for_files(operation: Operation) -> bool:
+        def waits(operation: Operation) -> bool:
             # A stop must not delay a failover, and uses the files of its start.
-            return operation.operation != "stop" or bool(
-                must_wait and must_wait(operation)
+            return (
+                (not has_files and operation.operation != "stop")
+                or self._secrets.must_wait(state, operation)
+                or bool(must_wait and must_wait(operation))
             )
 
         ready = self.operations.take_ready(
             state,
             lease_valid=self.lease.may_start(self._now),
             is_admitted=self._is_runner_admitted(),
-            must_wait=must_wait if self.files.is_open(state) else waits_for_files,
+            must_wait=waits,
         )
         effects: list[Effect] = []
         for each in ready:
-            failure = isinstance(each, Begin) and self.files.failed_start(state, each)
+            failure = isinstance(each, Begin) and (
+                self._files.failed_start(state, each)
+                or self._secrets.failure(state, each.operation)
+            )
             if failure:
                 self._report(failure)
             else:

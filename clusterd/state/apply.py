@@ -27,6 +27,7 @@ from clusterd.state.restart import restart
 from clusterd.state.results import clean_up, forget, record
 from clusterd.state.rollouts import set_rollouts
 from clusterd.state.runtime_constraints import set_constraint
+from clusterd.state.secrets import set_secret
 from clusterd.state.timing import complete_timing_change, confirm_timing, set_timing
 from clusterd.state.user_tokens import (
     add_user_token,
@@ -147,6 +148,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return roll_back_file(state, command)
         case commands.RemoveFile():
             return remove_file(state, command)
+        case commands.SetSecret():
+            return set_secret(state, command)
         case commands.SetTiming():
             return set_timing(state, command)
         case commands.ConfirmTiming():

@@ -22,6 +22,7 @@ from clusterd.state.files import keep_used_agents
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.secrets import with_revisions
 
 COPIED_FIELDS: tuple[str, ...] = ("cluster", "configuration", "api_balancers", "files")
 """The fields of `Replicated` that are saved and restored unchanged.
@@ -136,7 +137,7 @@ def restore(state: Replicated, command: Restore) -> tuple[Replicated, Reply]:
         balancers=_restored_balancers(state, saved),
         restored=record,
     )
-    changed = keep_used_agents(state, changed)
+    changed = with_revisions(keep_used_agents(state, changed), command.secrets)
     text = f"backup of cluster {saved.cluster} restored"
     event = entry("restored", text, command.wall, author=command.author)
     changed = after_configuration_change(changed, state.configuration)

@@ -4,7 +4,8 @@ Class and field names are part of the stored format. Fields named `wall` hold th
 proposer's Unix time; they are used for display and expiry, never for safety.
 """
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from clusterd.model.api_balancer import ApiBalancer
@@ -552,6 +553,8 @@ class Restore:
     base: int
     author: str = ""
     wall: float = 0.0
+    secrets: Mapping[str, str] = field(default_factory=dict)
+    """The stamps of the backup's staged secrets, by name (format 3)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -585,6 +588,17 @@ class RemoveFile:
     """Remove a managed file (format 2)."""
 
     name: str
+    author: str = ""
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetSecret:
+    """Use the value staged as `stamp`; without one, delete the secret (format 3)."""
+
+    name: str
+    stamp: str
+    node: NodeName
     author: str = ""
     wall: float = 0.0
 
@@ -637,6 +651,7 @@ Command: TypeAlias = (
     | ConfirmTiming
     | Restore
     | ConfirmRestore
+    | SetSecret
 )
 
 

@@ -97,6 +97,7 @@ COMMANDS: Mapping[type, CommandProperties] = {
     c.SetFile: _Row(Replan.ALWAYS, Scope.NAMED, _none, _NO_WITNESS),
     c.RollBackFile: _Row(Replan.ALWAYS, Scope.NAMED, _none, _NO_WITNESS),
     c.RemoveFile: _Row(Replan.ALWAYS, Scope.NAMED, _none, _NO_WITNESS),
+    c.SetSecret: _Row(Replan.ALWAYS, Scope.NAMED, _none, _NO_WITNESS),
     c.SetTiming: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
     c.ConfirmTiming: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
     # Requests of operators and agents.

@@ -38,6 +38,7 @@ ProblemKind = Literal[
     "restore-unconfirmed",
     "certificate",
     "disk-full",
+    "secret-behind",
     "link-impaired",
     "lease-lost",
     "node-pending",

@@ -17,6 +17,7 @@ from clusterd.model.managed_file import ManagedFile
 from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.restore import RestoreRecord
+from clusterd.model.secrets import SecretRevision
 from clusterd.model.status import Status
 from clusterd.model.user import User, UserToken
 from clusterd.safety.timing_change import ClusterTiming
@@ -98,6 +99,8 @@ class Replicated:
     excludes_format_2: bool = False
     """Set from format 3 on. Version 0.2.0 does not check `format`, but stops at this
     field instead of applying the log by its own rules."""
+    secrets: Mapping[str, SecretRevision] = field(default_factory=dict)
+    """The revisions of the secrets, deleted ones included (format 3)."""
 
     @property
     def awaits_confirmation(self) -> bool:

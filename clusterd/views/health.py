@@ -30,6 +30,7 @@ from clusterd.views.certificates import (
 from clusterd.views.failures import restart_loops
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
+from clusterd.views.secrets import behind_problems
 
 CLOCK_SKEW_MAX = 1.0
 """Seconds. Safety does not depend on wall clocks, but comparing logs does."""
@@ -66,6 +67,10 @@ def health_document(
     checks += [
         _document("restarts", "warning", f"{e['text']}: {e['cause']}", e["next"])
         for e in restart_loops(state)
+    ]
+    checks += [
+        _document("secrets", "warning", e["text"], e["next"])
+        for e in behind_problems(state)
     ]
     checks += [
         _document("protection", "ok", text, advice)

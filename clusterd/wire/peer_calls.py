@@ -233,6 +233,14 @@ class Secret:
     value: str | None
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SecretsQuery:
+    """Wait up to `seconds` for the revisions that were committed from `index` on."""
+
+    index: int
+    seconds: float
+
+
 class Stage(Enum):
     """A stage of the CA rotation; see `daemon.membership.certificates`."""
 
@@ -407,6 +415,31 @@ SECRET = PeerCall(
     # an unresponsive member is reported instead of failing the request.
     timeout=0.8,
 )
+"""Replaced by the next three requests from log format 3 on."""
+STAGE_SECRET = replace(SECRET, prefix=b"secret-stage ", purpose="stage a secret")
+"""The name in the argument is the value's stamp."""
+FETCH_SECRET = PeerCall(
+    prefix=b"secret-fetch ",
+    purpose="send a secret",
+    request=_TEXT,
+    response=_json(Secret),
+    on_full=Callers.FULL | Callers.REMOTE,
+    on_remote=Callers.NOBODY,
+    needs_leader=True,
+    timeout=1.0,
+)
+"""The argument is a stamp. The value is None if it is absent, or not for the sender."""
+AWAIT_SECRETS = PeerCall(
+    prefix=b"secret-await ",
+    purpose="report its secrets",
+    request=_json(SecretsQuery),
+    response=_displayed(tuple[str, ...]),
+    on_full=Callers.FULL,
+    on_remote=Callers.NOBODY,
+    needs_leader=False,
+    timeout=lambda query: query.seconds + 0.1,
+)
+"""The result names the secrets that are not installed."""
 ROTATE_CA = PeerCall(
     prefix=b"keys:",
     purpose="rotate the cluster CA",

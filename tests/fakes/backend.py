@@ -169,6 +169,9 @@ class FakeBackend:
     """The fence agent calls made so far."""
     secrets: dict[str, str | None] = field(default_factory=dict)
     """The secrets sent to the members."""
+    staged: dict[str, str] = field(default_factory=dict)
+    behind_secrets: tuple[str, ...] = ()
+    """The secrets whose current revision no node has installed."""
     file_reports: dict[str, FileReport] = field(default_factory=dict)
     drained: dict[str, str] = field(default_factory=dict)
     """The server states set on load balancers."""
@@ -386,6 +389,8 @@ class FakeBackend:
             calls.KILL_AGENT: self._kill_agent,
             calls.RELOAD: self.installations.reload,
             calls.SECRET: self._store_secret,
+            calls.STAGE_SECRET: self._stage_secret,
+            calls.AWAIT_SECRETS: self._await_secrets,
             calls.USAGE: self._usage,
             calls.VITALS: lambda *_: self.vitals(node) or NO_ANSWER,
         }[call](node, request)
@@ -525,6 +530,17 @@ class FakeBackend:
         """Store the secret; lost nodes do not confirm."""
         self.secrets[secret.name] = secret.value
         return NO_ANSWER if self._is_lost(node) else None
+
+    def _stage_secret(self, node: NodeName, secret: calls.Secret) -> Failure | None:
+        self.staged[secret.name] = secret.value
+        return NO_ANSWER if self._is_lost(node) else None
+
+    def _await_secrets(self, node: NodeName, query: calls.SecretsQuery):
+        """Install the revisions that were committed at the query's index."""
+        for name, each in self.replicated.secrets.items():
+            if each.index == query.index:
+                self.secrets[name] = self.staged.get(each.stamp)
+        return NO_ANSWER if self._is_lost(node) else self.behind_secrets
 
     async def override_addresses(
         self, wanted: Mapping[NodeName, str], author: str

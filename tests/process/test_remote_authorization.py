@@ -21,6 +21,7 @@ from clusterd.api.tls_client import TlsClient
 from clusterd.daemon.identity import load_identity
 from clusterd.daemon.peers.dispatch import FORBIDDEN
 from clusterd.host.clock import wall_time
+from clusterd.host.secret_store import STAGED
 from clusterd.model.membership import MemberKind
 from clusterd.net import tls
 from clusterd.net.addresses import join_service_address, tls_api_address
@@ -33,11 +34,11 @@ from clusterd.state.command import Command
 from clusterd.state.reply import Refusal
 from clusterd.wire import v1
 from clusterd.wire.frame import Hello, frame_to_bytes
-from clusterd.wire.peer_calls import CALLS, FILE_CONTENT, SIGN
+from clusterd.wire.peer_calls import CALLS, FETCH_SECRET, FILE_CONTENT, SIGN
 from clusterd.wire.v1.enrol_pb2 import JoinAnswer, JoinRequest
 from tests.compat.samples import example
 from tests.process.net_cluster import run
-from tests.process.remote_cluster import remote_cluster, request
+from tests.process.remote_cluster import SECRETS, remote_cluster, request
 
 pytestmark = pytest.mark.process
 
@@ -228,7 +229,16 @@ def test_every_peer_request_and_command_is_refused_on_its_stream(nodes):
 
     async def scenario():
         async with own_stream(voter, remote) as (stream, replies):
-            for prefix in CALLS.keys() - {SIGN.prefix, FILE_CONTENT.prefix}:
+            values = []
+            for file in (voter.directory / "secrets" / STAGED).iterdir():
+                body = FETCH_SECRET.prefix + file.name.encode()
+                found = FETCH_SECRET.response.decode(
+                    await stream.request("n1", body, 10)
+                )
+                values.append(found.value)
+            assert set(values) == {SECRETS["worker"], None}
+            served = {SIGN.prefix, FILE_CONTENT.prefix, FETCH_SECRET.prefix}
+            for prefix in CALLS.keys() - served:
                 assert await stream.request("n1", prefix, 10) == FORBIDDEN, prefix
             csr = tls.signing_request(load_credentials(remote.data / "tls").key, "n1")
             signed = tls.certified_member(

@@ -40,7 +40,7 @@ def _wait_online(machine, count):
 
 def _files(machine):
     """Return the files that hold data of the cluster."""
-    found = [*machine.data.rglob("*"), *machine.directory.glob("secrets/*")]
+    found = [*machine.data.rglob("*"), *machine.directory.glob("secrets/**/*")]
     return [e for e in found if e.is_file() and "tools" not in e.parts]
 
 

@@ -1,5 +1,6 @@
 """Real daemons: enrolment, renewal, CA rotation and conversion without the CA key."""
 
+import contextlib
 import json
 import re
 import shutil
@@ -82,7 +83,15 @@ def _has_ca_key(machine):
 
 
 def _secrets(machine):
-    return sorted(each.name for each in machine.directory.glob("secrets/*"))
+    return sorted(each.name for each in machine.directory.glob("secrets/[!.]*"))
+
+
+def _secret_values(machine):
+    """Return the values in all files, staged ones included; None while they change."""
+    with contextlib.suppress(FileNotFoundError):
+        files = (machine.directory / "secrets").rglob("*")
+        return {each.read_text() for each in files if each.is_file()}
+    return None
 
 
 def _uses_only_ca_of(machine, voter):
@@ -251,7 +260,7 @@ def test_converted_non_voter_keeps_its_clone_and_loses_log_key_and_secrets():
         _install_worker(voter, node)
         _add_non_voter(voter, node)
         for name in ("worker", "db"):
-            _ask(voter, "secret-set", name=name, value="x")
+            _ask(voter, "secret-set", name=name, value=name)
         assert voter.apply(CLONE).returncode == 0
         voter.wait("the clone", lambda: _worker_actions(node) == ["start"])
         old_ca, old = load_ca(node.data / "tls"), _credentials(node)
@@ -269,6 +278,7 @@ def test_converted_non_voter_keeps_its_clone_and_loses_log_key_and_secrets():
         done = voter.must("node", "convert", "n2", "--yes")
 
         assert "replace secret db" in done.stderr
+        node.wait("the deletion", lambda: _secret_values(node) == {"worker"})
         assert (_has_ca_key(node), _secrets(node)) == (False, ["worker"])
         assert list(node.data.glob("log.db*")) == []
         assert _uses_only_ca_of(node, voter)

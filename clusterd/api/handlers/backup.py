@@ -25,22 +25,29 @@ from clusterd.api.errors import (
 from clusterd.api.handlers.cluster import audit
 from clusterd.api.handlers.config import reload_agent_metadata
 from clusterd.api.old_cluster import OldMemberDocument, probe_old_members
-from clusterd.api.peers import store_secret
+from clusterd.api.peers import ask, store_secret
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit
 from clusterd.api.registry import Emit, MethodGroup
 from clusterd.api.responses import ChangeAnswer
+from clusterd.api.secret_changes import (
+    await_secrets,
+    install_query,
+    secret_holders,
+    stage_secret,
+)
 from clusterd.host.secret_files import is_secret_file_name
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.membership import MemberState
 from clusterd.model.user import Role
 from clusterd.state.backup import Backup, is_empty, saved_part
 from clusterd.state.command import ConfirmRestore, Restore
-from clusterd.state.formats import FORMAT, FORMAT_2
+from clusterd.state.formats import FORMAT, FORMAT_2, FORMAT_3
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.wire.backup import BACKUP_BYTES, BACKUPS, PART_BYTES
 from clusterd.wire.errors import WireError
+from clusterd.wire.peer_calls import AWAIT_SECRETS, Failure
 
 methods = MethodGroup("Backup and restore")
 
@@ -71,15 +78,24 @@ async def back_up(context: RequestContext, emit: Emit) -> _Sent:
     """
     context.state()
     backend, support = context.backend, context.backend.backup_support()
-    warnings = [
-        f"secret {name} is missing on this node, and therefore in the backup"
-        for name in support.missing_secrets()
-    ]
+    warnings = []
     if backend.live().has_quorum:
         await audit(context, "backup")  # The commit also brings this node up to date.
     else:
         warnings.append("this node has no quorum, so recent changes may be missing")
-    secrets = await support.read_secrets()
+    behind = await ask(
+        backend, AWAIT_SECRETS, backend.live().node, install_query(context)
+    )
+    assert not isinstance(behind, Failure), "every state has reached index 0"
+    secrets = {
+        k: v for k, v in (await support.read_secrets()).items() if k not in behind
+    }
+    warnings[:0] = [
+        f"secret {name} is outdated on this node, and therefore not in the backup"
+        if name in behind
+        else f"secret {name} is missing on this node, and therefore in the backup"
+        for name in sorted({*behind, *support.missing_secrets()})
+    ]
     backup = Backup(
         state=saved_part(context.state()),
         secrets=secrets,
@@ -267,13 +283,42 @@ async def _commit(
     secrets: Mapping[str, str],
     before: Mapping[str, str],
 ) -> int:
+    """Restore the backup with its secrets; return the index of the commit."""
+    if context.state().format < FORMAT_3:
+        index = await _commit_without_revisions(context, command, secrets, before)
+    else:
+        stamps = {name: await _stage(context, name, e) for name, e in secrets.items()}
+        index = (await context.commit(replace(command, secrets=stamps))).index
+        await await_secrets(context, index, secret_holders(context))
+    if command.saved.format < FORMAT_2:
+        with contextlib.suppress(RequestRefusedError):  # The next change does it too.
+            await reload_agent_metadata(context)
+    return index
+
+
+async def _stage(context: RequestContext, name: str, value: str) -> str:
+    try:
+        stamp, missed = await stage_secret(context, value)
+    except OSError as error:
+        raise _not_stored(name, f"this node ({error.strerror})") from None
+    if missed:
+        raise _not_stored(name, ", ".join(sorted(missed)))
+    return stamp
+
+
+async def _commit_without_revisions(
+    context: RequestContext,
+    command: Restore,
+    secrets: Mapping[str, str],
+    before: Mapping[str, str],
+) -> int:
     """Distribute the secrets and commit; take the secrets back if that is refused."""
     written: list[str] = []
     try:
         for name, value in secrets.items():
             written.append(name)
             await _set_secret(context, name, value)
-        index = (await context.commit(command)).index
+        return (await context.commit(command)).index
     except RequestRefusedError as error:
         if error.fault.is_unknown:
             raise  # The command may still be applied, and then needs the secrets.
@@ -288,10 +333,6 @@ async def _commit(
         text = f"{error.fault.text}. Secrets may now differ between nodes: "
         fault = replace(error.fault, text=text + abbreviate(left))
         raise RequestRefusedError(fault) from None
-    if command.saved.format < FORMAT_2:
-        with contextlib.suppress(RequestRefusedError):  # The next change does it too.
-            await reload_agent_metadata(context)
-    return index
 
 
 async def _set_secret(context: RequestContext, name: str, value: str | None) -> None:
@@ -300,8 +341,12 @@ async def _set_secret(context: RequestContext, name: str, value: str | None) -> 
     except OSError as error:
         missed = f"this node ({error.strerror})"
     if missed:
-        text = f"secret {name} could not be stored on {missed}; nothing was restored"
-        raise request_error("E-BACKUP", text, "clusterctl cluster health")
+        raise _not_stored(name, missed)
+
+
+def _not_stored(name: str, nodes: str) -> RequestRefusedError:
+    text = f"secret {name} could not be stored on {nodes}; nothing was restored"
+    return request_error("E-BACKUP", text, "clusterctl cluster health")
 
 
 def _granted(state: Replicated) -> set[str]:

@@ -33,13 +33,14 @@ from clusterd.api.responses import (
     SecretDocument,
     UpgradeAnswer,
 )
+from clusterd.api.secret_changes import await_secrets, secret_holders, stage_secret
 from clusterd.api.secret_checks import check_secret
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
-from clusterd.state.command import Audit, Finalize
+from clusterd.state.command import Audit, Finalize, SetSecret
 from clusterd.state.destroy import destroy_refusal
-from clusterd.state.formats import FORMAT, FORMAT_2
+from clusterd.state.formats import FORMAT, FORMAT_2, FORMAT_3
 from clusterd.state.membership import check_remaining_voters
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
@@ -197,17 +198,46 @@ async def set_secret(
 ) -> SecretDocument:
     """Store the value of `secret:NAME` on every full member; a null value deletes it.
 
-    Requires quorum. `missed` lists the members that did not confirm. A secret that a
-    load balancer uses cannot be deleted, and must remain a usable certificate.
-    Remote members (`has_remotes`) receive it later, if their resources use it.
+    Requires quorum. `missed` lists the members that did not confirm. With
+    `will_catch_up` they get it by themselves; before the upgrade is finalized, they do
+    not. A secret that a load balancer uses cannot be deleted, and HAProxy must be able
+    to load it. Remote members (`has_remotes`) receive it later, if they need it.
     """
     warnings = await check_secret(context, name, value)
-    await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
-    missed = await context.await_change(store_secret(context.backend, name, value))
+    has_revisions = context.state().format >= FORMAT_3
+    if has_revisions:
+        missed = await _commit_secret(context, name, value)
+    else:
+        await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
+        missed = await context.await_change(store_secret(context.backend, name, value))
     result: SecretDocument = {"name": name, "missed": [str(each) for each in missed]}
+    if missed and has_revisions:
+        result["will_catch_up"] = True
     if context.state().remotes:
         result["has_remotes"] = True
     return {**result, "warnings": warnings} if warnings else result
+
+
+async def _commit_secret(
+    context: RequestContext, name: str, value: str | None
+) -> tuple[NodeName, ...]:
+    """Commit a new revision; return the members that have not confirmed it."""
+    await _wait_for_election(context)
+    context.require_quorum()
+    backend, stamp, missed = context.backend, "", set[NodeName]()
+    nodes = {each.name for each in context.state().full_members}
+    if value is not None:
+        stamp, missed = await context.await_change(stage_secret(context, value))
+        nodes = set(secret_holders(context)) - missed
+    command = SetSecret(
+        name=name,
+        stamp=stamp,
+        node=backend.live().node,
+        author=context.request.author,
+        wall=backend.now_wall(),
+    )
+    index = (await context.commit(command)).index
+    return tuple(sorted(missed | await await_secrets(context, index, nodes)))
 
 
 @methods.add("hand-over", Role.OPERATE, has_dry_run=True)

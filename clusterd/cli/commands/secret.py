@@ -22,8 +22,8 @@ _REMOTES_HINT = (
 def secret() -> None:
     """Store passwords on all nodes, for parameters set to `secret:NAME`.
 
-    Each node keeps a secret in a file that only root can read. `cluster health` reports
-    nodes that lack one, such as newly added nodes.
+    Each node keeps a secret in a file that only root can read. A node that joins or
+    returns fetches the changes that it missed.
 
     Examples:
       clusterctl secret set ipmi
@@ -84,7 +84,9 @@ def _set(session: Session, name: str, value: str | None) -> int:
     hints = [f"warning: {each}" for each in response.get("warnings", ())]
     if has_remotes and value is not None:
         hints.insert(0, _REMOTES_HINT)
-    if missed:
+    if response.get("will_catch_up"):
+        hints.append("The change is committed; those nodes catch up by themselves.")
+    elif missed:
         hints.append("Repeat this command when all nodes are reachable again.")
     session.print_result(SecretDocument, response, text, *hints)
     return Exit.REFUSED if response["missed"] else Exit.DONE

@@ -15,6 +15,7 @@ from clusterd.daemon.engine.effect_dispatch import LocalEffect
 from clusterd.daemon.engine.file_writer import ContentSource, FileWriter, stored_content
 from clusterd.daemon.engine.member_addresses import MemberAddresses
 from clusterd.daemon.engine.runtime import Runtime
+from clusterd.daemon.engine.secret_keeper import SecretKeeper
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.membership.address_overrides import AddressOverrides
 from clusterd.daemon.paths import Paths
@@ -27,6 +28,7 @@ from clusterd.host.clock import boot_time
 from clusterd.host.guard_client import GuardClient
 from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
+from clusterd.host.secret_store import SecretStore
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.model.membership import Member
 from clusterd.model.names import InstanceName, NodeName
@@ -133,6 +135,8 @@ class BaseEngine(ABC, Generic[M_co]):
             machine, perform, self._log, lambda text: self._on_stop(Stop(reason=text))
         )
         self.files = FileWriter(self._paths, self.runtime, content_of, self._log)
+        store = SecretStore(self._paths.secrets, self._paths.secret_index)
+        self.secrets = SecretKeeper(self, store, self._log)
 
     @property
     def machine(self) -> M_co:
@@ -171,6 +175,7 @@ class BaseEngine(ABC, Generic[M_co]):
         self.runtime.stop()
         self.helpers.cancel()
         self.files.stop()
+        self.secrets.stop()
         self.member_addresses.close()
         for waiting in self._waiting.values():
             waiting.cancel()
@@ -179,6 +184,7 @@ class BaseEngine(ABC, Generic[M_co]):
         await self._runner.close()
         await self._guard.close()
         await self.files.close()
+        await self.secrets.close()
 
     async def propose(self, command: Command, request: str = "") -> Reply:
         """Commit a command and return the result of applying it."""

@@ -146,6 +146,7 @@ class Engine(BaseEngine[NodeMachine]):
         await self.network.start()
         self.runtime.start()
         self.files.start()
+        self.secrets.start()
         self.proxies.start()
         if self.identity.is_witness:
             boot = f"{machine_boot_id()}.{self.machine.settings.instance}"
@@ -242,6 +243,8 @@ class Engine(BaseEngine[NodeMachine]):
         self.runtime.feed_batched(event)
 
     def _read_secret(self, name: str) -> str | None:
+        if name in self.state().secrets:
+            return None  # The remote member fetches the revision in its view.
         try:
             return read_secret(self._paths.secrets, name)
         except SecretUnavailableError:

@@ -77,6 +77,7 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         self._guard.start()
         self.runtime.start()
         self.files.start()
+        self.secrets.start()
 
     async def stop(self) -> None:
         """Stop the engine; resources, the runner and the guard keep running."""
@@ -145,7 +146,10 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
 
     def _store(self, view: StoreView) -> None:
         paths = self._paths
-        mirror_secrets(paths.secrets, view.secrets, self._secret_values, self._log)
+        # A secret that has a revision is left to `SecretKeeper`.
+        kept = {*view.state.secrets, *self.secrets.store.installed}
+        values = {k: v for k, v in self._secret_values.items() if k not in kept}
+        mirror_secrets(paths.secrets, {*view.secrets, *kept}, values, self._log)
         try:
             paths.reserve(is_remote=True).use(
                 lambda: store_view(paths.view, view.state)

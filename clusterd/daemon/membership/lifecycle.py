@@ -41,6 +41,7 @@ from clusterd.daemon.membership.startup import (
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.systemd import notify
 from clusterd.host.helper_shutdown import shut_down_helpers
+from clusterd.host.secret_store import STAGED
 from clusterd.host.storage_errors import StorageError, is_disk_full
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -349,6 +350,8 @@ class Lifecycle:
         async with self.busy:
             await release_lease(engine)
             # Delete secrets before the log: after a crash, replay resumes the deletion.
+            engine.secrets.stop()
+            await engine.secrets.close()
             self._delete(_all_files(self._paths.secrets))
             await self._end_membership(engine)
         return missed
@@ -377,7 +380,8 @@ class Lifecycle:
         if identity.is_remote:
             self._delete(_all_files(paths.secrets))
         self._delete(_all_files(paths.transitions))
-        self._delete([paths.address_overrides])
+        self._delete([paths.address_overrides, paths.secret_index])
+        self._delete(_all_files(paths.secrets / STAGED))
         paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
         log_files = paths.log.parent.glob(paths.log.name + "*")
         self._delete([*_all_files(paths.keys), *log_files, paths.view])

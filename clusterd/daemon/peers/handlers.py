@@ -52,6 +52,9 @@ def add_handlers(
     add(calls.FILE_CONTENT, partial(_file_content, engine))
     add(calls.CAMPAIGN, lambda _, variant: _campaign(engine, variant))
     add(calls.SECRET, partial(_store_secret, engine, log))
+    add(calls.STAGE_SECRET, lambda _, secret: _stage_secret(engine, secret))
+    add(calls.FETCH_SECRET, partial(_secret_value, engine))
+    add(calls.AWAIT_SECRETS, lambda _, query: engine.secrets.wait(query))
 
 
 def _machine_facts() -> bytes:
@@ -103,3 +106,19 @@ async def _store_secret(
         done = "deleted" if secret.value is None else "set"
         text = f"secret {secret.name} {done} at the request of {sender}"
         log(Note(name="audit", level=Level.NOTICE, text=text))
+
+
+async def _stage_secret(engine: Engine, secret: Secret) -> None:
+    if secret.value is not None and not engine.identity.is_witness:
+        await asyncio.to_thread(engine.secrets.store.stage, secret.name, secret.value)
+
+
+async def _secret_value(engine: Engine, sender: NodeName, stamp: str) -> Secret:
+    """Return a current value; to a remote member, only one that is in its view."""
+    state, value = engine.state(), None
+    member = state.member(sender)
+    if member is not None and member.is_remote:
+        state = project(state, sender, member.raft_id)
+    if member is not None and any(e.stamp == stamp for e in state.secrets.values()):
+        value = await asyncio.to_thread(engine.secrets.store.staged_value, stamp)
+    return Secret(name="", value=value)

@@ -47,6 +47,7 @@ def changes_shared_data(before: Replicated, after: Replicated) -> bool:
     return (
         after.configuration is not before.configuration
         or after.files is not before.files
+        or after.secrets is not before.secrets
         or _cluster_holds(after) != _cluster_holds(before)
         or (after.format, after.destroyed_by) != (before.format, before.destroyed_by)
         or visible_voters(after.members) != visible_voters(before.members)

@@ -40,6 +40,7 @@ from clusterd.node.inputs import (
     Input,
     RecoveryRequested,
     ReleaseRequested,
+    SecretsInstalled,
     Tick,
     VoterLinkChanged,
     VoterReceived,
@@ -183,8 +184,8 @@ class RemoteMachine:
             case GuardAttached() | GuardStalled() | GuardReleased():
                 self._host.on_guard(event)
                 return self._renew_lease()
-            case FilesWritten():
-                self._host.files.record(event)
+            case FilesWritten() | SecretsInstalled():
+                self._host.on_stored(event)
                 return self._host.dispatch_operations() if self._state.members else []
             case ReleaseRequested():
                 self._host.forfeit_session()

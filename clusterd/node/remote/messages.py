@@ -40,7 +40,8 @@ class Submit:
 class View:
     """The part of the committed state that one remote member may know.
 
-    `secrets` names the secrets that its resources use; the transport adds the values.
+    `secrets` names the secrets that its resources use. The transport adds the values
+    of those that have no revision in `state`; the member fetches the others.
     """
 
     state: Replicated

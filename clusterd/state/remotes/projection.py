@@ -62,6 +62,9 @@ def project(state: Replicated, node: NodeName, member_id: int) -> Replicated:
     view = replace(
         view, members=(*view.members, member), configuration=configuration, status=own
     )
+    if state.secrets:
+        known = (name for name in secrets_of(view) if name in state.secrets)
+        view = replace(view, secrets={name: state.secrets[name] for name in known})
     if not state.files:
         return view
     # Views are sent often, so the member requests the contents separately.

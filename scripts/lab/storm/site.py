@@ -45,8 +45,8 @@ class Site:
         """The nodes that have a fault now; requests avoid them."""
         self._committed: tuple[int, Tree] = (0, {})
         self.secrets = {_FIRST_SECRET}
-        """The values that the secret may have on a host. It is not in the log, so a
-        `secret set` that fails may have reached only some nodes, and is repeated."""
+        """The values that the secret may have on a host. A `secret set` that fails
+        may still take effect, and is repeated."""
         self.is_rotating = False
         """A CA rotation has begun and is not acknowledged; it too is repeated."""
 

@@ -113,6 +113,19 @@ def test_backup_without_quorum_or_a_secret_warns(server, site):
     assert "no quorum" in stale
 
 
+def test_backup_leaves_out_a_secret_that_is_outdated_on_its_node(server, site):
+    server.backend.secrets |= {"db": "current", "ipmi": "replaced"}
+    server.backend.behind_secrets = ("ipmi",)
+
+    (made,) = console(
+        server.path, site.directory, f"cluster backup {site.file} {site.options}"
+    )
+
+    assert "secret ipmi is outdated" in made.stderr
+    assert site.restore().code == 0
+    assert site.backend.secrets == {"db": "current"}
+
+
 def test_verify_needs_no_daemon(site):
     line = f"cluster backup {site.file} --verify {site.options}"
 
@@ -244,7 +257,33 @@ def test_restore_needs_all_nodes_and_a_finalized_upgrade(site):
     assert "upgrade finalize" in site.refusal().stderr
 
 
-def test_secrets_are_taken_back_if_a_node_misses_one(site):
+def test_restore_commits_its_secrets_in_the_same_entry(site):
+    assert site.restore().code == 0
+
+    revisions = site.backend.state().secrets
+    assert revisions["db"].index == revisions["ipmi"].index
+
+
+def test_no_secret_changes_if_a_node_misses_one(site):
+    store = site.backend.respond
+
+    async def respond(call, node, request):
+        is_missed = node == "n2" and getattr(request, "value", "") == "swordfish"
+        return Failure("no answer") if is_missed else await store(call, node, request)
+
+    site.backend.respond = respond
+
+    assert "ipmi could not be stored on n2" in site.refusal().stderr
+    assert site.backend.secrets == {}
+
+
+def _use_format_2(site):
+    site.backend.replicated = replace(site.backend.replicated, format=2)
+    site.write(replace(site.backup, state=replace(site.backup.state, format=2)))
+
+
+def test_secrets_are_taken_back_in_format_2_if_a_node_misses_one(site):
+    _use_format_2(site)
     store, missed = site.backend.respond, ("n2", Secret(name="ipmi", value="swordfish"))
 
     async def respond(call, node, request):
@@ -257,7 +296,9 @@ def test_secrets_are_taken_back_if_a_node_misses_one(site):
     assert site.backend.secrets == {"db": "newer", "ipmi": None}
 
 
-def test_secrets_are_taken_back_if_the_commit_is_refused(site):
+def test_secrets_are_taken_back_in_format_2_if_the_commit_is_refused(site):
+    _use_format_2(site)
+
     async def propose(*_):
         return Refused(why=Refusal.CONFLICT, text="changed meanwhile")
 

@@ -1,0 +1,50 @@
+"""Change secrets atomically (log format 3).
+
+A value is staged on the full members, and takes effect when the log names its stamp. If
+that commit fails, no member uses it; of concurrent changes, the last in the log wins.
+"""
+
+import asyncio
+import secrets
+from collections.abc import Collection
+
+from clusterd.api.context import RequestContext
+from clusterd.api.peers import ask
+from clusterd.model.names import NodeName
+from clusterd.wire.peer_calls import AWAIT_SECRETS, STAGE_SECRET, Secret, SecretsQuery
+
+INSTALL_TIMEOUT = 2.0
+
+
+def secret_holders(context: RequestContext) -> list[NodeName]:
+    """Return the members that store all secrets."""
+    return [e.name for e in context.state().full_members if not e.is_witness]
+
+
+async def stage_secret(
+    context: RequestContext, value: str
+) -> tuple[str, set[NodeName]]:
+    """Return the stamp of a new value, and the members that missed it.
+
+    Raises OSError, before any other node is asked, if this node cannot store it.
+    """
+    backend, staged = context.backend, Secret(name=secrets.token_hex(16), value=value)
+    own = backend.live().node
+    await ask(backend, STAGE_SECRET, own, staged)
+    others = {each: staged for each in secret_holders(context) if each != own}
+    return staged.name, set((await backend.gather(STAGE_SECRET, others)).failures)
+
+
+def install_query(context: RequestContext, index: int = 0) -> SecretsQuery:
+    """Return a query that leaves the request half of its remaining time."""
+    left = context.deadline - asyncio.get_running_loop().time()
+    return SecretsQuery(index=index, seconds=max(0.0, min(INSTALL_TIMEOUT, left / 2)))
+
+
+async def await_secrets(
+    context: RequestContext, index: int, nodes: Collection[NodeName]
+) -> set[NodeName]:
+    """Wait until `nodes` have the revisions committed at `index`; return the others."""
+    queries = dict.fromkeys(nodes, install_query(context, index))
+    found = await context.backend.gather(AWAIT_SECRETS, queries)
+    return {node for node, behind in found.by_node.items() if behind != ()}

@@ -1,0 +1,101 @@
+"""Secrets follow a cluster of real daemons through joins, outages and races."""
+
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from clusterd.host.secret_store import STAGED
+from tests.process.local_daemon import machines
+from tests.process.remote_cluster import AGENT, marker, request
+
+pytestmark = pytest.mark.process
+
+CONFIGURATION = """\
+cluster: {{name: demo}}
+resources:
+  worker:
+    agent: test:Worker
+    params: {{directory: {directory}, password: "secret:worker"}}
+clones:
+  workers: {{resource: worker}}
+"""
+
+
+def _set(node, name, value):
+    return request(node, "secret-set", {"name": name, "value": value})
+
+
+def _secrets(node):
+    return {e.name: e.read_text() for e in (node.directory / "secrets").glob("[!.]*")}
+
+
+def _problems(node, kind):
+    return [each["text"] for each in node.status()["problems"] if each["kind"] == kind]
+
+
+def _started_with(node):
+    node.wait("a start", lambda: marker(node).exists() and marker(node).read_text())
+    return marker(node).read_text()
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    """Yield three nodes, two of which joined after the secrets were set."""
+    with machines("n1", "n2", "n3") as built:
+        first = built[0]
+        for each in built:
+            each.agent("Worker", AGENT)
+        first.bootstrap()
+        _set(first, "worker", "first-password")
+        _set(first, "gone", "old-password")
+        done = first.apply(CONFIGURATION.format(directory=first.directory.parent))
+        assert done.returncode == 0, done.stderr
+        for each in built[1:]:
+            joined = each.join(first.token())
+            assert joined.returncode == 0, joined.stderr
+        yield built
+
+
+@pytest.fixture
+def nodes(cluster):
+    cluster[0].wait("the clone", lambda: cluster[0].resource("workers")["running"] == 3)
+    return cluster
+
+
+def test_joining_node_has_the_secret_at_its_first_start(nodes):
+    assert [_started_with(each) for each in nodes] == ["first-password"] * 3
+    assert nodes[0].status()["problems"] == []
+
+
+def test_concurrent_changes_end_with_one_value_on_all_nodes(nodes):
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda each: _set(each, "raced", each.name), nodes * 2))
+
+    nodes[0].wait("agreement", lambda: len({_secrets(e)["raced"] for e in nodes}) == 1)
+    assert _set(nodes[0], "raced", None)["missed"] == []
+    assert not any("raced" in _secrets(each) for each in nodes)
+
+
+def test_returning_node_catches_up_and_is_reported_until_it_has(nodes, tmp_path):
+    first, second, third = nodes
+    third.stop()
+    assert _set(first, "worker", "second-password")["missed"] == ["n3"]
+    assert _set(first, "gone", None)["missed"] == ["n3"]
+    _set(first, "late", "late-password")
+    for each in (first, second):
+        for file in (each.directory / "secrets" / STAGED).iterdir():
+            if file.read_text() == "late-password":
+                hidden = file.replace(tmp_path / file.name), file
+
+    third.start()
+
+    first.wait("a warning", lambda: _problems(first, "secret-behind"))
+    assert _secrets(third) == {"worker": "second-password"}
+    assert "secret late is outdated on n3" in first.ctl("cluster", "health").stdout
+    shutil.copy2(*hidden)
+    first.wait("no warning", lambda: not _problems(first, "secret-behind"))
+    assert _secrets(third) == {"worker": "second-password", "late": "late-password"}
+    for each in nodes:
+        stored = b"".join(file.read_bytes() for file in each.data.glob("log.db*"))
+        assert b"-password" not in stored + each.log.encode()

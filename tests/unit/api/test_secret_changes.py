@@ -1,0 +1,66 @@
+"""`secret-set` stages a value, and commits a revision that says nothing about it."""
+
+from dataclasses import replace
+
+import pytest
+
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.reply import Refusal, Refused
+from clusterd.wire.command import state_to_bytes
+from tests.fakes.backend import FakeBackend
+from tests.unit.api.test_proxy_checks import ask
+from tests.unit.api.test_server import Served
+
+
+@pytest.fixture
+def served(tmp_path):
+    return Served(FakeBackend.with_nodes("n1", "n2", "n3"), tmp_path)
+
+
+def test_revision_does_not_depend_on_the_value(served):
+    stamps = set()
+    for _ in range(2):
+        ask(served, "secret-set", name="db", value="hunter2")
+        stamps.add(served.backend.state().secrets["db"].stamp)
+
+    assert len(stamps) == 2
+    assert b"hunter2" not in state_to_bytes(served.backend.state())
+    assert served.backend.secrets == {"db": "hunter2"}
+
+
+def test_value_takes_no_effect_if_its_commit_is_refused(served):
+    async def propose(*_):
+        return Refused(why=Refusal.BUSY, text="try again")
+
+    served.backend.propose = propose
+
+    assert "try again" in served.fault("secret-set", name="db", value="x").text
+    assert (served.backend.secrets, served.backend.state().secrets) == ({}, {})
+
+
+@pytest.mark.parametrize("value", ["x", None])
+def test_change_is_committed_for_a_lost_node(served, value):
+    served.backend.secrets["db"] = "old"
+    served.backend.lose("n3")
+
+    response = ask(served, "secret-set", name="db", value=value)
+
+    assert response == {"name": "db", "missed": ["n3"], "will_catch_up": True}
+    assert bool(served.backend.state().secrets["db"].stamp) == bool(value)
+
+
+def test_no_revision_is_recorded_before_format_3(served):
+    served.backend.replicated = replace(served.backend.replicated, format=FORMAT_2)
+    served.backend.lose("n3")
+
+    response = ask(served, "secret-set", name="db", value="x")
+
+    assert response == {"name": "db", "missed": ["n3"]}
+    assert (served.backend.secrets, served.backend.staged) == ({"db": "x"}, {})
+    assert served.backend.state().secrets == {}
+
+
+def test_deleting_an_unknown_secret_warns(served):
+    response = ask(served, "secret-set", name="typo")
+
+    assert response["warnings"] == ["this node had no secret typo"]

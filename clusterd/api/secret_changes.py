@@ -5,13 +5,21 @@ that commit fails, no member uses it; of concurrent changes, the last in the log
 """
 
 import asyncio
+import contextlib
 import secrets
 from collections.abc import Collection
 
 from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError
 from clusterd.api.peers import ask
 from clusterd.model.names import NodeName
-from clusterd.wire.peer_calls import AWAIT_SECRETS, STAGE_SECRET, Secret, SecretsQuery
+from clusterd.wire.peer_calls import (
+    AWAIT_SECRETS,
+    FETCH_SECRET,
+    STAGE_SECRET,
+    Secret,
+    SecretsQuery,
+)
 
 INSTALL_TIMEOUT = 2.0
 
@@ -33,6 +41,18 @@ async def stage_secret(
     await ask(backend, STAGE_SECRET, own, staged)
     others = {each: staged for each in secret_holders(context) if each != own}
     return staged.name, set((await backend.gather(STAGE_SECRET, others)).failures)
+
+
+async def repeated_stamp(context: RequestContext, name: str, value: str) -> str | None:
+    """Return the secret's stamp ("" if it has none) if `value` is its current value."""
+    backend, current = context.backend, context.state().secrets.get(name)
+    if current is None:
+        with contextlib.suppress(RequestRefusedError):  # An unreadable file.
+            if (await backend.backup_support().read_secrets()).get(name) == value:
+                return ""
+        return None
+    found = await ask(backend, FETCH_SECRET, backend.live().node, current.stamp)
+    return current.stamp if isinstance(found, Secret) and found.value == value else None
 
 
 def install_query(context: RequestContext, index: int = 0) -> SecretsQuery:

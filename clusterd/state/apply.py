@@ -27,7 +27,7 @@ from clusterd.state.restart import restart
 from clusterd.state.results import clean_up, forget, record
 from clusterd.state.rollouts import set_rollouts
 from clusterd.state.runtime_constraints import set_constraint
-from clusterd.state.secrets import set_secret
+from clusterd.state.secrets import set_secret, update_unloaded
 from clusterd.state.timing import complete_timing_change, confirm_timing, set_timing
 from clusterd.state.user_tokens import (
     add_user_token,
@@ -52,6 +52,7 @@ def apply(
     changed, reply = _dispatch(state, proposal.command)
     changed = update_balancers(state, changed, proposal.command)
     changed = complete_timing_change(changed, proposal.command)
+    changed = update_unloaded(changed, proposal.command)
     if proposal.request:
         changed = cache_reply(changed, proposal.request, reply)
     return changed, reply

@@ -601,6 +601,8 @@ class SetSecret:
     node: NodeName
     author: str = ""
     wall: float = 0.0
+    repeats: str | None = None
+    """The stamp that has the same value; "" for a secret without a revision."""
 
 
 Command: TypeAlias = (

@@ -60,6 +60,7 @@ ProblemKind = Literal[
     "earlier-failure",
     "restart-loop",
     "reload-failed",
+    "secret-not-loaded",
     "no-failover",
     "rollout-unfinished",
     "rollout-halted",

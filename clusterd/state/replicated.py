@@ -101,6 +101,9 @@ class Replicated:
     field instead of applying the log by its own rules."""
     secrets: Mapping[str, SecretRevision] = field(default_factory=dict)
     """The revisions of the secrets, deleted ones included (format 3)."""
+    unloaded_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """By `history_key`, the secrets that changed after the resource was started or
+    reloaded (format 3)."""
 
     @property
     def awaits_confirmation(self) -> bool:

@@ -51,7 +51,7 @@ from clusterd.views.problems import STALE_AFTER, problems
 from clusterd.views.protection import protection_documents
 from clusterd.views.remote_status import as_remote_status, own_part
 from clusterd.views.resources import lacks_promoted, resource_document
-from clusterd.views.secrets import behind_problems
+from clusterd.views.secrets import behind_problems, unloaded_problems
 from clusterd.views.waits import wait_documents
 
 _NODE_STATES: dict[MemberState, NodeStateName] = {
@@ -86,7 +86,7 @@ def _status_document(
             replicated, local.node, local.certificates, now_wall
         )
         found += disk_problems(replicated)
-        found += behind_problems(replicated)
+        found += [*behind_problems(replicated), *unloaded_problems(replicated)]
         found.sort(key=lambda each: each["severity"] != "error")
     operations = operation_documents(replicated, now_wall)
     document: StatusDocument = {

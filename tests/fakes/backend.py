@@ -391,6 +391,9 @@ class FakeBackend:
             calls.SECRET: self._store_secret,
             calls.STAGE_SECRET: self._stage_secret,
             calls.AWAIT_SECRETS: self._await_secrets,
+            calls.FETCH_SECRET: lambda _, e: calls.Secret(
+                name="", value=self.staged.get(e)
+            ),
             calls.USAGE: self._usage,
             calls.VITALS: lambda *_: self.vitals(node) or NO_ANSWER,
         }[call](node, request)

@@ -46,6 +46,7 @@ class FakeNova:
     awaiting_cleanup: set[str] = field(default_factory=set)
     tokens: set[str] = field(default_factory=set)
     is_available: bool = True
+    refused_logins: int = 0
     _serial: Iterator[int] = field(default_factory=count)
 
     def report(self, *hosts: str) -> None:
@@ -86,6 +87,7 @@ class FakeNova:
 
     def _log_in(self, user: dict[str, str]) -> _Response:
         if user["password"] != PASSWORD:
+            self.refused_logins += 1
             return _error(401, "The request you have made requires authentication.")
         self.tokens = {f"token-{next(self._serial)}"}
         endpoint = {

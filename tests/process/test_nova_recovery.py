@@ -6,6 +6,7 @@ import pytest
 
 from tests.fakes.nova import PASSWORD, fake_nova
 from tests.process.local_daemon import machines
+from tests.process.remote_cluster import request
 
 pytestmark = pytest.mark.process
 
@@ -18,13 +19,13 @@ resources:
 """
 
 
-def test_agent_logs_in_with_its_secret_and_reports_an_unavailable_nova() -> None:
+def test_agent_reports_an_unavailable_nova_and_gets_a_changed_secret() -> None:
     with fake_nova() as nova, machines("n1") as (node,):
         nova.is_available = False
         node.bootstrap()
         secret = node.directory / "secrets/nova"
         secret.parent.mkdir(exist_ok=True)
-        secret.write_text(PASSWORD)
+        secret.write_text("outdated")
         secret.chmod(0o600)
         # Agents share one state directory, where another run may have left a process.
         name = f"recovery-{os.getpid()}"
@@ -32,9 +33,13 @@ def test_agent_logs_in_with_its_secret_and_reports_an_unavailable_nova() -> None
         node.wait("a warning", lambda: "HTTP 503" in str(node.status()["problems"]))
 
         nova.is_available = True
+        node.wait("a refusal", lambda: "HTTP 401" in str(node.status()["problems"]))
+
+        request(node, "secret-set", {"name": "nova", "value": PASSWORD})
 
         node.wait("no problem", lambda: not node.status()["problems"])
         assert nova.tokens
+        assert nova.refused_logins == 1
         assert node.resource(name)["state"] == "started"
         assert not node.processes(PASSWORD)
         node.must("resource", "stop", name)

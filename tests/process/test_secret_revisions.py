@@ -80,6 +80,7 @@ def test_concurrent_changes_end_with_one_value_on_all_nodes(nodes):
 def test_returning_node_catches_up_and_is_reported_until_it_has(nodes, tmp_path):
     first, second, third = nodes
     third.stop()
+    first.wait("the loss", lambda: _problems(first, "node-down"))
     assert _set(first, "worker", "second-password")["missed"] == ["n3"]
     assert _set(first, "gone", None)["missed"] == ["n3"]
     _set(first, "late", "late-password")
@@ -93,9 +94,23 @@ def test_returning_node_catches_up_and_is_reported_until_it_has(nodes, tmp_path)
     first.wait("a warning", lambda: _problems(first, "secret-behind"))
     assert _secrets(third) == {"worker": "second-password"}
     assert "secret late is outdated on n3" in first.ctl("cluster", "health").stdout
+    assert _problems(first, "secret-not-loaded")[0].endswith("n1, n2, n3")
     shutil.copy2(*hidden)
     first.wait("no warning", lambda: not _problems(first, "secret-behind"))
     assert _secrets(third) == {"worker": "second-password", "late": "late-password"}
     for each in nodes:
         stored = b"".join(file.read_bytes() for file in each.data.glob("log.db*"))
         assert b"-password" not in stored + each.log.encode()
+
+
+def test_running_resource_is_reported_until_it_has_the_new_value(nodes):
+    first = nodes[0]
+    assert _set(first, "worker", "third-password")["missed"] == []
+    (text,) = _problems(first, "secret-not-loaded")
+    assert text == "worker may still use the old value of secret worker on n1, n2, n3"
+
+    first.must("resource", "restart", "worker", "--wait")
+
+    assert [_started_with(each) for each in nodes] == ["third-password"] * 3
+    _set(first, "worker", "third-password")
+    assert _problems(first, "secret-not-loaded") == []

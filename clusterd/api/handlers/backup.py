@@ -33,6 +33,7 @@ from clusterd.api.responses import ChangeAnswer
 from clusterd.api.secret_changes import (
     await_secrets,
     install_query,
+    repeated_stamp,
     secret_holders,
     stage_secret,
 )
@@ -287,7 +288,11 @@ async def _commit(
     if context.state().format < FORMAT_3:
         index = await _commit_without_revisions(context, command, secrets, before)
     else:
-        stamps = {name: await _stage(context, name, e) for name, e in secrets.items()}
+        stamps = {
+            name: await _stage(context, name, e)
+            for name, e in secrets.items()
+            if not await repeated_stamp(context, name, e)
+        }
         index = (await context.commit(replace(command, secrets=stamps))).index
         await await_secrets(context, index, secret_holders(context))
     if command.saved.format < FORMAT_2:

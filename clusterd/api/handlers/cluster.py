@@ -33,7 +33,12 @@ from clusterd.api.responses import (
     SecretDocument,
     UpgradeAnswer,
 )
-from clusterd.api.secret_changes import await_secrets, secret_holders, stage_secret
+from clusterd.api.secret_changes import (
+    await_secrets,
+    repeated_stamp,
+    secret_holders,
+    stage_secret,
+)
 from clusterd.api.secret_checks import check_secret
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -226,7 +231,9 @@ async def _commit_secret(
     context.require_quorum()
     backend, stamp, missed = context.backend, "", set[NodeName]()
     nodes = {each.name for each in context.state().full_members}
+    repeats = None
     if value is not None:
+        repeats = await repeated_stamp(context, name, value)
         stamp, missed = await context.await_change(stage_secret(context, value))
         nodes = set(secret_holders(context)) - missed
     command = SetSecret(
@@ -235,6 +242,7 @@ async def _commit_secret(
         node=backend.live().node,
         author=context.request.author,
         wall=backend.now_wall(),
+        repeats=repeats,
     )
     index = (await context.commit(command)).index
     return tuple(sorted(missed | await await_secrets(context, index, nodes)))

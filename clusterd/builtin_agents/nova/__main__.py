@@ -10,6 +10,7 @@ from clusterd.builtin_agents.nova.api import Account, NovaApi
 from clusterd.builtin_agents.nova.cluster import ClusterApi
 from clusterd.builtin_agents.nova.reconciler import Policy, Reconciler
 from clusterd.ocf.agent import write_file
+from clusterd.ocf.process import read_text
 
 POLL_INTERVAL = 1.0
 _PROBLEMS_SHOWN = 3
@@ -20,15 +21,18 @@ def main() -> None:
     # Unlike the command line, the environment is hidden from other users.
     settings = json.loads(os.environ["NOVA_RECOVERY"])
     resource = settings["resource"]
+    nova = NovaApi(Account(**settings["account"]))
     reconciler = Reconciler(
         ClusterApi(LocalClient(settings["socket"], f"agent {resource}"), resource),
-        NovaApi(Account(**settings["account"])),
+        nova,
         Policy(**settings["policy"]),
         clock=time.monotonic,
         log=_log,
     )
     reported = ""
     while True:
+        if password := read_text(settings["password_file"]):
+            nova.set_password(password)
         reconciler.poll()
         problems = "; ".join(reconciler.problems[:_PROBLEMS_SHOWN])
         if problems != reported:

@@ -2,7 +2,9 @@
 
 import json
 import ssl
-from dataclasses import dataclass, field
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import Any
 from urllib.parse import quote, urlsplit
@@ -10,6 +12,8 @@ from urllib.parse import quote, urlsplit
 MICROVERSION = "compute 2.53"
 """The first with service UUIDs. From 2.95 on, evacuated instances stay stopped."""
 TIMEOUT = 20.0
+LOGIN_PAUSE, LOGIN_PAUSE_MAX = 60.0, 900.0
+"""Seconds after a refused login, doubled each time: Keystone may lock the account."""
 
 
 class NovaError(Exception):
@@ -61,10 +65,20 @@ class Instance:
 class NovaApi:
     """Logs in when it has no valid token. All methods raise NovaError."""
 
-    def __init__(self, account: Account) -> None:
+    def __init__(
+        self, account: Account, clock: Callable[[], float] = time.monotonic
+    ) -> None:
         self._account = account
+        self._clock = clock
         self._token = ""
         self._endpoint = ""
+        self._refusal = ""
+        self._refused_at = self._pause = 0.0
+
+    def set_password(self, password: str) -> None:
+        """Use this password for the next login; a new one ends the pause."""
+        if password != self._account.password:
+            self._account, self._pause = replace(self._account, password=password), 0.0
 
     def compute_services(self) -> list[ComputeService]:
         """Return the nova-compute services of all reachable cells."""
@@ -125,7 +139,16 @@ class NovaApi:
             "scope": {"project": {"name": account.project, "domain": domain}},
         }
         url = account.auth_url.rstrip("/").removesuffix("/v3") + "/v3/auth/tokens"
-        document, token = self._send("POST", url, {"auth": auth})
+        if self._pause and self._clock() < self._refused_at + self._pause:
+            raise NovaError(self._refusal, 401)
+        try:
+            document, token = self._send("POST", url, {"auth": auth})
+        except NovaError as error:
+            if error.status == 401:
+                self._refusal, self._refused_at = str(error), self._clock()
+                self._pause = min(2 * self._pause or LOGIN_PAUSE, LOGIN_PAUSE_MAX)
+            raise
+        self._pause = 0.0
         urls = {
             endpoint["url"].rstrip("/")
             for service in document["token"].get("catalog", ())

@@ -38,9 +38,9 @@ def secret() -> None:
 def set_secret(session: Session, name: str) -> int:
     """Store secret NAME on all nodes, reading it from a prompt or stdin.
 
-    It takes effect at the next agent call. A load balancer that uses the secret loads
-    it at once, so the command rejects a value that is invalid for it, such as a
-    malformed certificate.
+    It takes effect at the next agent call; `status` names the running resources that
+    may need a restart. A load balancer that uses the secret loads it at once, so the
+    command rejects a value that HAProxy cannot load.
 
     Examples:
       clusterctl secret set ipmi

@@ -49,6 +49,23 @@ def test_change_is_committed_for_a_lost_node(served, value):
     assert bool(served.backend.state().secrets["db"].stamp) == bool(value)
 
 
+@pytest.mark.parametrize("has_revision", [True, False])
+@pytest.mark.parametrize(("value", "warnings"), [("old", 0), ("new", 1)])
+def test_running_resource_is_reported_only_if_the_value_differs(
+    tmp_path, has_revision, value, warnings
+):
+    text = 'resources: {app: {agent: ocf:clusterd:Dummy, params: {pw: "secret:db"}}}'
+    served = Served(FakeBackend.with_nodes("n1", text=text), tmp_path)
+    served.backend.secrets["db"] = "old"
+    if has_revision:
+        ask(served, "secret-set", name="db", value="old")
+
+    ask(served, "secret-set", name="db", value=value)
+
+    kinds = [each["kind"] for each in ask(served, "status")["problems"]]
+    assert kinds.count("secret-not-loaded") == warnings
+
+
 def test_no_revision_is_recorded_before_format_3(served):
     served.backend.replicated = replace(served.backend.replicated, format=FORMAT_2)
     served.backend.lose("n3")

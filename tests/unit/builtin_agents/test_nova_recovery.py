@@ -56,9 +56,10 @@ class World:
 
     def restart(self) -> None:
         """Replace the reconciler, as a failover of the resource does."""
+        self.api = NovaApi(self.account, lambda: self.now)
         self.reconciler = Reconciler(
             ClusterApi(LocalClient(self.served.path), "recovery"),
-            NovaApi(self.account),
+            self.api,
             self.policy,
             clock=lambda: self.now,
             log=self.log.append,
@@ -323,6 +324,17 @@ def test_wrong_account_is_reported(
     world.restart()
 
     assert expected in world.poll(1)
+
+
+def test_refused_login_pauses_until_the_password_changes(world: World) -> None:
+    world.api.set_password("wrong")
+
+    assert "HTTP 401" in world.poll(*[10] * 18)
+    assert world.nova.refused_logins == 2
+
+    world.api.set_password(PASSWORD)
+
+    assert world.poll(2) == ""
 
 
 def test_new_process_does_not_evacuate_a_fenced_node_that_runs_again(

@@ -31,7 +31,8 @@ SAVED = {
 }
 NOT_SAVED = {
     Replicated: "index coordinator term next_raft_id tokens history fencings done named"
-    " destroyed_by timing restored user_tokens excludes_format_2 secrets",
+    " destroyed_by timing restored user_tokens excludes_format_2 secrets"
+    " unloaded_secrets",
     Status: "history fail_counts moves rollouts removed",
     BalancerState: "revision version instances addresses writers reports removed",
     User: "fingerprint expires_wall",

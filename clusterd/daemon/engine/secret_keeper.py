@@ -206,7 +206,7 @@ class SecretKeeper:
         """Return the command that updates this node's failures in `status`, or None."""
         state, node = self._engine.state(), self._engine.identity.name
         change = behind_report(state, node, self._reported.errors)
-        return change and SetAttributes(changes=(change,), wall=wall_time())
+        return SetAttributes(changes=(change,), wall=wall_time()) if change else None
 
     async def _discard_unused(self, state: Replicated) -> None:
         """Delete the staged values that were replaced, or never committed."""

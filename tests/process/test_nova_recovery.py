@@ -33,7 +33,7 @@ def test_agent_reports_an_unavailable_nova_and_gets_a_changed_secret() -> None:
         node.wait("a warning", lambda: "HTTP 503" in str(node.status()["problems"]))
 
         nova.is_available = True
-        node.wait("a refusal", lambda: "HTTP 401" in str(node.status()["problems"]))
+        node.wait("a refusal", lambda: nova.refused_logins > 0)
 
         request(node, "secret-set", {"name": "nova", "value": PASSWORD})
 

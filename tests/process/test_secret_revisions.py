@@ -5,7 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from clusterd.api.client import ApiError
 from clusterd.host.secret_store import STAGED
+from tests.agents.certificates import certificate
+from tests.agents.declared_proxy import needs_haproxy
 from tests.process.local_daemon import machines
 from tests.process.remote_cluster import AGENT, marker, request
 
@@ -19,6 +22,13 @@ resources:
     params: {{directory: {directory}, password: "secret:worker"}}
 clones:
   workers: {{resource: worker}}
+"""
+BALANCER = """\
+load-balancers:
+  web:
+    address: 192.0.2.10
+    meta: {target-role: stopped}
+    listeners: {https: {port: 8443, tls: "secret:pem", members: [127.0.0.1:8080]}}
 """
 
 
@@ -114,3 +124,20 @@ def test_running_resource_is_reported_until_it_has_the_new_value(nodes):
     assert [_started_with(each) for each in nodes] == ["third-password"] * 3
     _set(first, "worker", "third-password")
     assert _problems(first, "secret-not-loaded") == []
+
+
+@needs_haproxy
+def test_certificate_that_only_haproxy_rejects_is_refused(nodes, tmp_path):
+    first, good = nodes[0], certificate(tmp_path / "pem", days=30).read_text()
+    _set(first, "pem", good)
+    done = first.apply(
+        CONFIGURATION.format(directory=first.directory.parent) + BALANCER
+    )
+    assert done.returncode == 0, done.stderr
+
+    with pytest.raises(ApiError, match=r"HAProxy on n\d: .*secret:pem"):
+        _set(first, "pem", f" {good}")  # OpenSSL skips an indented `BEGIN` line.
+
+    assert {_secrets(each)["pem"] for each in nodes} == {good.strip()}
+    renewed = certificate(tmp_path / "pem", days=60).read_text()
+    assert _set(first, "pem", renewed) == {"name": "pem", "missed": []}

@@ -71,7 +71,11 @@ def _nothing_changes(nodes):
                 for each in state["status"]["attributes"]
                 if (each["node"], each["name"]) != ("r1", "started")
             ],
-            {e: e.read_bytes() for e in nodes[0].directory.glob("secrets/*")},
+            {
+                e: e.read_bytes()
+                for e in nodes[0].directory.glob("secrets/**/*")
+                if e.is_file()
+            },
         )
 
     before = settings()

@@ -17,6 +17,7 @@ from clusterd.model.managed_file import ManagedFile
 from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.restore import RestoreRecord
+from clusterd.model.secrets import SecretRevision
 from clusterd.model.status import Status
 from clusterd.model.user import User, UserToken
 from clusterd.safety.timing_change import ClusterTiming
@@ -100,6 +101,11 @@ class Replicated:
     field instead of applying the log by its own rules."""
     is_upgraded: bool = False
     """The cluster is older than log format 3, and keeps the defaults that it had."""
+    secrets: Mapping[str, SecretRevision] = field(default_factory=dict)
+    """The revisions of the secrets, deleted ones included (format 3)."""
+    unloaded_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """By `history_key`, the secrets that changed after the resource was started or
+    reloaded (format 3)."""
 
     @property
     def awaits_confirmation(self) -> bool:

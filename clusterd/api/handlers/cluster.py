@@ -2,7 +2,6 @@
 
 import asyncio
 from dataclasses import replace
-from datetime import UTC, datetime
 
 from clusterd.api.arguments import Name, Texts, known_member
 from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
@@ -14,7 +13,6 @@ from clusterd.api.errors import (
     not_safe,
     request_error,
     require_accepted,
-    usage_error,
     waiting_error,
 )
 from clusterd.api.handlers.config import reload_agent_metadata
@@ -35,15 +33,19 @@ from clusterd.api.responses import (
     SecretDocument,
     UpgradeAnswer,
 )
-from clusterd.balancing.config_file import secret_uses
-from clusterd.model.configuration import Configuration
+from clusterd.api.secret_changes import (
+    await_secrets,
+    repeated_stamp,
+    secret_holders,
+    stage_secret,
+)
+from clusterd.api.secret_checks import check_secret
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
-from clusterd.net.errors import CertificateError
-from clusterd.state.command import Audit, Finalize
+from clusterd.state.command import Audit, Finalize, SetSecret
 from clusterd.state.destroy import destroy_refusal
-from clusterd.state.formats import FORMAT, FORMAT_2
+from clusterd.state.formats import FORMAT, FORMAT_2, FORMAT_3
 from clusterd.state.membership import check_remaining_voters
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
@@ -201,68 +203,49 @@ async def set_secret(
 ) -> SecretDocument:
     """Store the value of `secret:NAME` on every full member; a null value deletes it.
 
-    Requires quorum. `missed` lists the members that did not confirm. A secret that a
-    load balancer uses cannot be deleted, and must remain a usable certificate.
-    Remote members (`has_remotes`) receive it later, if their resources use it.
+    Requires quorum. `missed` lists the members that did not confirm. With
+    `will_catch_up` they get it by themselves; before the upgrade is finalized, they do
+    not. A secret that a load balancer uses cannot be deleted, and HAProxy must be able
+    to load it. Remote members (`has_remotes`) receive it later, if they need it.
     """
-    configuration = context.state().configuration
-    warnings = _check_secret(configuration, name, value, context.backend.now_wall())
-    await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
-    missed = await context.await_change(store_secret(context.backend, name, value))
+    warnings = await check_secret(context, name, value)
+    has_revisions = context.state().format >= FORMAT_3
+    if has_revisions:
+        missed = await _commit_secret(context, name, value)
+    else:
+        await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
+        missed = await context.await_change(store_secret(context.backend, name, value))
     result: SecretDocument = {"name": name, "missed": [str(each) for each in missed]}
+    if missed and has_revisions:
+        result["will_catch_up"] = True
     if context.state().remotes:
         result["has_remotes"] = True
     return {**result, "warnings": warnings} if warnings else result
 
 
-def _check_secret(
-    configuration: Configuration, name: str, value: str | None, now_wall: float
-) -> list[str]:
-    """Return warnings about the new `value` of a secret; None deletes the secret.
-
-    Raises RequestRefusedError.
-    """
-    # The planner imports the handlers for its workers, and should not hold OpenSSL.
-    from clusterd.net.pem_checks import check_ca_pem, check_server_pem  # noqa: PLC0415
-
-    warnings: dict[str, None] = {}
-    uses = {  # One place for each way in which the secret is used.
-        "ca" if path[-1] == "ca" else "tls": f"{balancer.name}.{'.'.join(path[:3])}"
-        for balancer in configuration.load_balancers
-        for used, path in secret_uses(balancer)
-        if used == name
-    }
-    for kind, place in uses.items():
-        where = f"`load-balancers.{place}`"
-        if value is None:
-            raise not_safe(
-                f"secret {name} is used by {where}; it was not deleted",
-                "first remove the references to the secret from the configuration",
-            )
-        try:
-            validity = check_ca_pem(value) if kind == "ca" else check_server_pem(value)
-        except CertificateError as error:
-            files = "ca.pem" if kind == "ca" else "chain.pem key.pem"
-            raise usage_error(
-                f"{where} cannot use the new value of secret {name}: {error}; the"
-                " secret was not changed",
-                f"cat {files} | clusterctl secret set {name}",
-            ) from None
-        if problem := _validity_problem(*validity, now_wall):
-            warnings[f"the certificate in secret {name} {problem}"] = None
-    return list(warnings)
-
-
-def _validity_problem(begins_wall: float, expires_wall: float, now_wall: float) -> str:
-    if expires_wall < now_wall:
-        return f"expired at {_format_time(expires_wall)}"
-    if begins_wall > now_wall:
-        return f"is not valid until {_format_time(begins_wall)}"
-    return ""
-
-
-def _format_time(wall: float) -> str:
-    return f"{datetime.fromtimestamp(wall, UTC):%Y-%m-%d %H:%M} UTC"
+async def _commit_secret(
+    context: RequestContext, name: str, value: str | None
+) -> tuple[NodeName, ...]:
+    """Commit a new revision; return the members that have not confirmed it."""
+    await _wait_for_election(context)
+    context.require_quorum()
+    backend, stamp, missed = context.backend, "", set[NodeName]()
+    nodes = {each.name for each in context.state().full_members}
+    repeats = None
+    if value is not None:
+        repeats = await repeated_stamp(context, name, value)
+        stamp, missed = await context.await_change(stage_secret(context, value))
+        nodes = set(secret_holders(context)) - missed
+    command = SetSecret(
+        name=name,
+        stamp=stamp,
+        node=backend.live().node,
+        author=context.request.author,
+        wall=backend.now_wall(),
+        repeats=repeats,
+    )
+    index = (await context.commit(command)).index
+    return tuple(sorted(missed | await await_secrets(context, index, nodes)))
 
 
 @methods.add("hand-over", Role.OPERATE, has_dry_run=True)

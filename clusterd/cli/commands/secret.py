@@ -11,7 +11,7 @@ from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options
-from clusterd.cli.session import Session
+from clusterd.cli.session import PROXY_CHECK_TIMEOUT, Session
 
 _REMOTES_HINT = (
     "Remote members whose resources use it receive it once they are connected."
@@ -22,8 +22,8 @@ _REMOTES_HINT = (
 def secret() -> None:
     """Store passwords on all nodes, for parameters set to `secret:NAME`.
 
-    Each node keeps a secret in a file that only root can read. `cluster health` reports
-    nodes that lack one, such as newly added nodes.
+    Each node keeps a secret in a file that only root can read. A node that joins or
+    returns fetches the changes that it missed.
 
     Examples:
       clusterctl secret set ipmi
@@ -38,14 +38,14 @@ def secret() -> None:
 def set_secret(session: Session, name: str) -> int:
     """Store secret NAME on all nodes, reading it from a prompt or stdin.
 
-    It takes effect at the next agent call. A load balancer that uses the secret loads
-    it at once, so the command rejects a value that is invalid for it, such as a
-    malformed certificate.
+    It takes effect at the next agent call; `status` names the running resources that
+    may need a restart. A load balancer that uses the secret loads it at once, so the
+    command rejects a value that HAProxy cannot load.
 
     Examples:
       clusterctl secret set ipmi
       clusterctl secret set galera < password
-      cat chain.pem key.pem | clusterctl secret set web-pem
+      awk 1 chain.pem key.pem | clusterctl secret set web-pem
     """
     if session.is_interactive:
         value = click.prompt(f"Secret {name}", hide_input=True, err=True)
@@ -74,7 +74,9 @@ def delete(session: Session, name: str) -> int:
 
 def _set(session: Session, name: str, value: str | None) -> int:
     args = {"name": name, "value": value}
-    response = cast("SecretDocument", session.change("secret-set", args))
+    response = cast(
+        "SecretDocument", session.change("secret-set", args, PROXY_CHECK_TIMEOUT)
+    )
     action = "deleted" if value is None else "stored"
     missed, has_remotes = ", ".join(response["missed"]), response.get("has_remotes")
     nodes = "full members" if has_remotes else "nodes"
@@ -82,7 +84,9 @@ def _set(session: Session, name: str, value: str | None) -> int:
     hints = [f"warning: {each}" for each in response.get("warnings", ())]
     if has_remotes and value is not None:
         hints.insert(0, _REMOTES_HINT)
-    if missed:
+    if response.get("will_catch_up"):
+        hints.append("The change is committed; those nodes catch up by themselves.")
+    elif missed:
         hints.append("Repeat this command when all nodes are reachable again.")
     session.print_result(SecretDocument, response, text, *hints)
     return Exit.REFUSED if response["missed"] else Exit.DONE

@@ -4,6 +4,7 @@ These checks keep an exclusive resource from running twice, so they are pessimis
 resource counts as stopped only if the node's last result says so.
 """
 
+from clusterd.model.promotion import Promotion
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory
 
@@ -39,6 +40,20 @@ def may_be_promoted(history: NodeHistory | None) -> bool:
     changes = any(each.operation in ("promote", "demote") for each in history.pending)
     seen = any(each.code in PROMOTED_CODES for each in history.monitors.values())
     return changes or seen or _left_promoted(history.last)
+
+
+def prevents_promotion(history: NodeHistory | None, last: Promotion | None) -> bool:
+    """Tell whether an instance counts against its clone's limit of promoted ones.
+
+    Agents refuse to demote and stop a former primary that has crashed. It was released
+    before its successor was promoted, so it counts only if it was found running since.
+    """
+    if history is None or history.last is None or last is None:
+        return may_be_promoted(history)
+    is_replaced = history.node in last.outdated
+    if is_replaced and history.last.operation == "stop" and history.last.is_failure:
+        return history.node in last.still_promoted
+    return may_be_promoted(history)
 
 
 def _left_promoted(last: OperationResult) -> bool:

@@ -29,6 +29,8 @@ class Promotion:
     """The former primaries that have not since run as a replica beside a successor."""
     scores: tuple[NodeAttribute, ...] = ()
     """The promotion scores at that time of `node` and of the nodes that exceeded it."""
+    still_promoted: tuple[NodeName, ...] = ()
+    """The outdated instances that a probe has found running as a primary."""
 
 
 def is_promotable(resource: Resource) -> bool:

@@ -1,6 +1,6 @@
 """Decide from operation results where a resource is, or may be, active."""
 
-from clusterd.model.activity import PROMOTED_CODES, may_be_active, may_be_promoted
+from clusterd.model.activity import PROMOTED_CODES, may_be_active, prevents_promotion
 from clusterd.model.exclusive import activating_operation, release_in_force
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -88,12 +88,14 @@ def promoted_elsewhere(
     state: Replicated, name: ResourceName, node: NodeName
 ) -> tuple[NodeName, ...]:
     """Return the nodes other than `node` where `name` may be promoted."""
+    top = state.configuration.top_of(name)
+    last = None if top is None else state.status.promotion_of(top.name)
     return tuple(
         member.name
         for member in hosts_of(state, name)
         if member.name != node
         and member.state in (MemberState.ONLINE, MemberState.LOST)
-        and may_be_promoted(history := state.status.of(member.name, name))
+        and prevents_promotion(history := state.status.of(member.name, name), last)
         and release_in_force(state.configuration, name, history) not in member.cleared
     )
 

@@ -35,7 +35,7 @@ from clusterd.state.user_tokens import (
     redeem_login_code,
     revoke_user_token,
 )
-from clusterd.state.users import remove_user, set_user
+from clusterd.state.users import expire_users, remove_user, set_user
 
 
 def apply(
@@ -108,6 +108,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return enrolment.revoke_token(state, command)
         case commands.SetUser():
             return set_user(state, command)
+        case commands.ExpireUsers():
+            return expire_users(state, command)
         case commands.RemoveUser():
             return remove_user(state, command)
         case commands.AddUserToken():

@@ -261,6 +261,14 @@ class RemoveUser:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ExpireUsers:
+    """Record that these certificates ended with the CA that issued them (format 3)."""
+
+    fingerprints: tuple[str, ...]
+    wall: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class AddUserToken:
     """Add a user token, if a user still has the certificate `fingerprint` (format 2).
 
@@ -656,6 +664,7 @@ Command: TypeAlias = (
     | Restore
     | ConfirmRestore
     | SetSecret
+    | ExpireUsers
 )
 
 

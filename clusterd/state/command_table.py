@@ -134,6 +134,7 @@ COMMANDS: Mapping[type, CommandProperties] = {
     c.IssueToken: _Row(Replan.NEVER, Scope.NAMED, _none, _NO_WITNESS),
     c.RevokeToken: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
     c.SetUser: _Row(Replan.NEVER, Scope.NAMED, _none, _NO_WITNESS),
+    c.ExpireUsers: _Row(Replan.NEVER, Scope.NAMED, _none, _NO_WITNESS),
     c.RemoveUser: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
     c.AddUserToken: _Row(Replan.NEVER, Scope.NAMED, _none, _NO_WITNESS),
     c.RedeemLoginCode: _Row(Replan.NEVER, Scope.NAMED, _none, _NO_WITNESS),

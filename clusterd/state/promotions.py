@@ -19,11 +19,13 @@ from clusterd.model.promotion import (
     score_attributes,
 )
 from clusterd.model.resource import Clone, primitives_of
+from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
 from clusterd.state.activity import instance_primitives, is_active, is_promoted
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.replicated import Replicated
 
+_RUNNING_PROMOTED = (ExitCode.PROMOTED, ExitCode.PROMOTED_DEGRADED)
 _Instance = list[NodeHistory]
 """The histories of the primitives of one active instance."""
 
@@ -92,6 +94,9 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
         for node, parts in instances.items()
         if all(map(is_promoted, parts)) and not (last and node in last.outdated)
     ]
+    if last is not None and (last.outdated or last.still_promoted):
+        found = (e for e in last.outdated if _is_still_promoted(state, clone, last, e))
+        last = replace(last, still_promoted=tuple(found))
     if not primaries:
         return last
     if last is None or last.node not in primaries:
@@ -100,11 +105,25 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
             node=primaries[0],
             outdated=() if last is None else (*last.outdated, last.node),
             scores=_higher_scores(state, clone, primaries[0]),
+            still_promoted=() if last is None else last.still_promoted,
         )
     if not last.outdated or not _is_healthy(instances[last.node]):
         return last
     replicas = {node for node, parts in instances.items() if _is_replica(parts)}
     return replace(last, outdated=tuple(e for e in last.outdated if e not in replicas))
+
+
+def _is_still_promoted(
+    state: Replicated, clone: Clone, last: Promotion, node: NodeName
+) -> bool:
+    """Tell whether a former primary was found running as one, and not demoted since."""
+    histories = (state.status.of(node, each.name) for each in primitives_of(clone))
+    return any(
+        each.last.code in _RUNNING_PROMOTED
+        or (node in last.still_promoted and may_be_promoted(each))
+        for each in histories
+        if each is not None and each.last is not None
+    )
 
 
 def _is_healthy(parts: _Instance) -> bool:

@@ -6,7 +6,7 @@ the text that version 0.1.0 recorded.
 
 from dataclasses import replace
 
-from clusterd.state.command import RemoveUser, SetUser
+from clusterd.state.command import ExpireUsers, RemoveUser, SetUser
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
@@ -33,6 +33,17 @@ def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
     event = entry("user-set", text, user.since_wall, author=user.author)
     changed = replace(without_tokens_of(state, user.name), users=tuple(users))
     return accept(changed, event)
+
+
+def expire_users(state: Replicated, command: ExpireUsers) -> tuple[Replicated, Reply]:
+    """End the validity of certificates. Roles and tokens stay."""
+    users = tuple(
+        replace(each, expires_wall=min(each.expires_wall, command.wall))
+        if each.fingerprint in command.fingerprints
+        else each
+        for each in state.users
+    )
+    return accept(replace(state, users=users))
 
 
 def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Reply]:

@@ -20,7 +20,7 @@ from clusterd.state.held_resources import leased_resources, unleased_resources
 from clusterd.state.hosts import hosts_of
 from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
 from clusterd.state.name_lists import abbreviate
-from clusterd.state.promotions import active_instances
+from clusterd.state.promotions import active_instances, is_outdated
 from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
@@ -243,7 +243,7 @@ def _resources(
             kind, cause = _cause(resource, state, failed)
             if kind != "resource-on-lost-node":
                 kind = "resource-failed"
-            hint = _failure_hint(resource, failed)
+            hint = _failure_hint(resource, state, failed)
             yield problem(kind, "error", name, text, cause, hint)
     for alike in short.values():
         yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike)
@@ -341,15 +341,21 @@ def _not_running(
         cause = "; ".join(filter(None, (blocked, cause)))
     hint = f"clusterctl explain {resource.name}"
     if kind == "resource-failed":
-        hint = _failure_hint(resource, failed)
+        hint = _failure_hint(resource, state, failed)
     severity: Severity = "warning" if word in ("starting", "stopping") else "error"
     return problem(kind, severity, resource.name, text, cause, hint)
 
 
-def _failure_hint(resource: Resource, failed: Failed) -> str:
-    """Suggest a cleanup, unless the agent has rejected its configuration."""
+def _failure_hint(resource: Resource, state: Replicated, failed: Failed) -> str:
+    """Suggest a cleanup, unless something has to be corrected first."""
     cleanup = f"clusterctl cleanup {resource.name}"
     found = _failures_of(resource, failed)
+    for each in found:
+        if is_outdated(state, resource.name, node := each.count.node):
+            return (
+                f"{node} is a former primary: make its data that of a replica,"
+                f" then: {cleanup}"
+            )
     fatal = [f for f in found if f.result and f.result.code is ExitCode.NOT_CONFIGURED]
     if not fatal:
         return cleanup

@@ -161,6 +161,7 @@ def _format_2_commands(cluster):
     )
     yield commands.RevokeUserToken(digest="session", is_logout=True, wall=wall)
     yield commands.Audit(action="secret set pem", node="n1", author="alice", wall=wall)
+    yield commands.ExpireUsers(fingerprints=("ab",), wall=wall)
     yield commands.SetSecret(name="pem", stamp="0123", node="n1", wall=wall)
     yield commands.SetTiming(profile=FAST, initial=DEFAULT, wall=wall)
     changed_at = cluster.replicated.index

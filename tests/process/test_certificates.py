@@ -45,7 +45,9 @@ def test_cluster_survives_an_expired_certificate_and_a_ca_rotation() -> None:
         kept = [(each.directory / "secrets/db").read_text() for each in (first, second)]
         assert kept == ["hunter2", "hunter2"]
 
+        first.must("user", "create", "alice")
         output = first.must("cluster", "key", "rotate", "--yes", "-o", "json")
+        assert "(expired)" in first.must("user", "list").stdout
         second.stop()
         second.start()
         first.wait("both trust the new keys", lambda: _are_both_online(first))

@@ -22,6 +22,7 @@ pytestmark = [
 ]
 
 RULES = ROOT / "packaging/prometheus/clusterd.rules.yaml"
+BY_KIND = {e["alert"] for e in yaml.safe_load(RULES.read_text())["groups"][1]["rules"]}
 JOB = "demo"
 """Not `clusterd...`, so that the rules must recognize the daemons by their metrics."""
 CONFIGURATION = """\
@@ -107,9 +108,10 @@ class Prometheus:
         }
 
     def wait_for(self, *alerts: str) -> None:
-        """Wait until exactly these alerts are firing."""
+        """Wait until exactly these alerts of the first group are firing."""
         try:
-            self.nodes[0].wait(f"{alerts}", lambda: self.firing() == set(alerts))
+            wanted = set(alerts)
+            self.nodes[0].wait(f"{alerts}", lambda: self.firing() - BY_KIND == wanted)
         except Exception as error:
             error.add_note(f"firing: {self.firing()}")
             raise
@@ -183,6 +185,7 @@ def test_lost_node_alerts_and_so_does_the_loss_of_all_nodes(prometheus):
 
     last.end()
     prometheus.wait_for("ClusterError node-down node n3", "ClusterDaemonUnreachable")
+    rest[0].wait("its own alert", lambda: "ClusterNodeOffline" in prometheus.firing())
     for each in rest:
         each.end()
     prometheus.wait_for("ClusterUnreachable")

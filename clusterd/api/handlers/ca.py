@@ -18,9 +18,9 @@ from clusterd.model.activity import may_be_active
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.remote_placement import placement_refusal
 from clusterd.model.user import Role
-from clusterd.state.command import RevokeToken
+from clusterd.state.command import ExpireUsers, RevokeToken
 from clusterd.state.enrolment import check_convertible
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.replicated import Replicated
 
 methods = MethodGroup("Cluster CA")
@@ -41,12 +41,15 @@ async def rotate_ca(
     if context.state().remotes:
         _require_voter(context)
     await audit(context, "CA rotation")
+    issued = tuple(each.fingerprint for each in context.state().users)
     rotating = context.backend.rotate_ca(leaves_out_online="remotes" in override)
     rotation, state = await context.await_change(rotating), context.state()
+    author, wall = context.request.author, context.backend.now_wall()
     if state.format >= FORMAT_2 and state.tokens:
         # A token's secret would still be accepted from a client that ignores the CA.
-        author, wall = context.request.author, context.backend.now_wall()
         await context.commit(RevokeToken(author=author, wall=wall))
+    if state.format >= FORMAT_3 and issued:
+        await context.commit(ExpireUsers(fingerprints=issued, wall=wall))
     return {
         "fingerprint": rotation.fingerprint,
         "users": [each.name for each in state.users],

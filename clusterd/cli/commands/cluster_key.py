@@ -57,7 +57,8 @@ def rotate(session: Session, override: tuple[str, ...]) -> None:
     Use this after a machine was stolen or given away, because every full member holds
     the CA key. All nodes must be online, except remote members: those that are not are
     left out and must join again. Resources keep running. Remote users need new
-    credentials, and join tokens become invalid.
+    credentials, and join tokens become invalid. Web and API tokens stay valid; `user
+    token list` shows them.
 
     Examples:
       clusterctl node remove node3         remove the lost machine first
@@ -141,6 +142,7 @@ def _print_rotation(session: Session, rotation: AuthorityDocument) -> None:
             f"user {each} needs new credentials: clusterctl user create {each}"
             " --role ROLE (`clusterctl user list` shows the role)"
         )
+    session.inform("web and API tokens stay valid: clusterctl user token list")
     if left_out := rotation.get("left_out"):
         session.write(f"left out: {', '.join(left_out)}")
         session.inform(

@@ -8,7 +8,7 @@ Nor does it order a promotion after a probe that is already running on another n
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 
-from clusterd.model.activity import may_be_active, may_be_promoted
+from clusterd.model.activity import may_be_active, prevents_promotion
 from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.reason import Reason
@@ -86,10 +86,11 @@ class Exclusions:
         clone = self.context.clones.get(name)
         if action.task == "promote" and clone is not None:
             names = [each.name for each in clone.copies] or [name]
+            last = self.context.state.status.promotion_of(clone.name)
             others = [
                 each
                 for other in names
-                for each in self._left(other, may_be_promoted)
+                for each in self._left(other, lambda e: prevents_promotion(e, last))
                 if (other, each.node) != (name, node)
             ]
             limit = clone.promoted_maximum

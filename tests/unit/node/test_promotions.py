@@ -7,7 +7,7 @@ import pytest
 from clusterd.api.change import Author
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.handlers.resources import move
-from clusterd.executor.inputs import Noticed
+from clusterd.executor.inputs import AgentExited, Noticed
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import MemberState, Proof
 from clusterd.model.status import Operation
@@ -191,6 +191,46 @@ def test_last_primary_is_promoted_after_a_power_cut_of_all_nodes(text):
     assert primaries(world) == [N2]
     assert world.computers[N1].runs_of("promote") == []
     assert problems(world) == {}
+
+
+def refuse(world, node, found):
+    """Make the agent report exit code `found`, and refuse to change anything."""
+    for action, status in (("monitor", found), ("demote", 1), ("stop", 1)):
+        exited = AgentExited(run="", status=status, wall=0.0)
+        world.computers[node].faults["db", action] = exited
+
+
+def test_crashed_former_primary_that_cannot_be_stopped_blocks_only_itself():
+    world = failed_over()
+    power_off(world, N2, N3)
+    refuse(world, N1, found=9)
+
+    boot(world, N1, N2, N3)
+    assert primaries(world) == [N2]
+    assert problems(world)["resource-failed"]["next"].startswith("n1 is a former")
+
+    power_off(world, N2)
+    world.until(lambda: primaries(world) == [N3], within=20.0)
+
+
+def test_former_primary_that_runs_as_one_and_cannot_be_stopped_blocks_promotions():
+    world = failed_over()
+    power_off(world, N2, N3)
+    refuse(world, N1, found=8)
+
+    boot(world, N1, N2, N3)
+
+    assert primaries(world) == []
+
+
+def test_last_primary_that_cannot_be_stopped_blocks_promotions():
+    world = database(n1=10, n2=5, n3=5)
+    refuse(world, N1, found=9)
+
+    world.run(30.0)
+
+    assert primaries(world) == [N1]
+    assert world.computers[N1].runs_of("stop")
 
 
 def test_last_primary_wins_a_tie_with_a_replica():

@@ -43,17 +43,24 @@ def may_be_promoted(history: NodeHistory | None) -> bool:
 
 
 def prevents_promotion(history: NodeHistory | None, last: Promotion | None) -> bool:
-    """Tell whether an instance counts against its clone's limit of promoted ones.
+    """Tell whether an instance counts against its clone's limit of promoted ones."""
+    return may_be_promoted(history) and not is_crashed_primary(history, last)
 
-    Agents refuse to demote and stop a former primary that has crashed. It was released
-    before its successor was promoted, so it counts only if it was found running since.
+
+def is_crashed_primary(history: NodeHistory | None, last: Promotion | None) -> bool:
+    """Tell whether this is a former primary that is down, although its stop has failed.
+
+    Agents refuse to stop a primary that has crashed. It was released before its
+    successor was promoted, and no probe has found it running as a primary since.
     """
     if history is None or history.last is None or last is None:
-        return may_be_promoted(history)
-    is_replaced = history.node in last.outdated
-    if is_replaced and history.last.operation == "stop" and history.last.is_failure:
-        return history.node in last.still_promoted
-    return may_be_promoted(history)
+        return False
+    return (
+        history.last.operation == "stop"
+        and history.last.is_failure
+        and history.node in last.outdated
+        and history.node not in last.still_promoted
+    )
 
 
 def _left_promoted(last: OperationResult) -> bool:

@@ -6,6 +6,7 @@ Parameters, options and timeouts are the scheduler's resolved values (INP-85, IN
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from clusterd.model.activity import is_crashed_primary
 from clusterd.model.agent import RELOAD
 from clusterd.model.cib import Op
 from clusterd.model.exclusive import ORPHAN_POLICY
@@ -29,6 +30,7 @@ _NOTIFIED_TASKS = ("notify", "start", "stop", "promote", "demote")
 _STARTING_TASKS = ("start", "migrate_from")
 _UPDATING_TASKS = (*_STARTING_TASKS, RELOAD)
 _ENDING_TASKS = ("stop", "demote")
+_ACTIVE_LISTS = ("active", "promoted", "master", "unpromoted", "slave")
 
 
 def build_operation(context: DecisionContext, action: Action) -> Operation | None:
@@ -225,8 +227,33 @@ def _notify_meta(context: DecisionContext, action: Action) -> Iterator[Pair]:
         else str(context.name(leaf))
         for leaf in leaves(context.world)
     }
-    for key, text in action.notify_tables.items():
+    for key, text in _without_crashed(context, action).items():
         if key.endswith("_resource") and text.strip():
             yield key, " ".join(names.get(each, each) for each in text.split(" "))
         else:
             yield key, text
+
+
+def _without_crashed(context: DecisionContext, action: Action) -> dict[str, str]:
+    """List crashed former primaries as inactive: agents wait for the active ones."""
+    tables, status = dict(action.notify_tables), context.state.status
+    clone = action.resource and context.clones.get(base_name(action.resource))
+    last = status.promotion_of(clone.name) if clone else None
+    if action.resource is None or last is None or not last.outdated:
+        return tables
+    crashed = {
+        leaf.id
+        for leaf in action.resource.top.leaves()
+        for node in leaf.active
+        if is_crashed_primary(context.history(leaf, node), last)
+    }
+    if not crashed:
+        return tables
+    for word in _ACTIVE_LISTS:
+        keys = f"notify_{word}_resource", f"notify_{word}_uname"
+        pairs = zip(*(tables[key].split() for key in keys), strict=False)
+        kept = [pair for pair in pairs if pair[0] not in crashed]
+        for column, key in enumerate(keys):
+            tables[key] = " ".join(pair[column] for pair in kept) or " "
+    inactive = {*tables["notify_inactive_resource"].split(), *crashed}
+    return tables | {"notify_inactive_resource": " ".join(sorted(inactive))}

@@ -201,7 +201,7 @@ def refuse(world, node, found):
 
 
 def test_crashed_former_primary_that_cannot_be_stopped_blocks_only_itself():
-    world = failed_over()
+    world = failed_over(PLAIN.replace("promotable", "notify: true, promotable"))
     power_off(world, N2, N3)
     refuse(world, N1, found=9)
 
@@ -211,6 +211,9 @@ def test_crashed_former_primary_that_cannot_be_stopped_blocks_only_itself():
 
     power_off(world, N2)
     world.until(lambda: primaries(world) == [N3], within=20.0)
+    (promote,) = (e for e in world.computers[N3].executed if e.action == "promote")
+    active = promote.environment["OCF_RESKEY_CRM_meta_notify_active_uname"].split()
+    assert (N1 in active, N3 in active) == (False, True)
 
 
 def test_former_primary_that_runs_as_one_and_cannot_be_stopped_blocks_promotions():

@@ -14,7 +14,7 @@ from clusterd.safety.timing import PROFILES
 from scripts.lab.cluster import ROOT
 from scripts.lab.rack import cgroup2_root
 from scripts.lab.storm.campaign import Campaign, Options
-from scripts.lab.storm.commands import COMMANDS
+from scripts.lab.storm.commands import COMMANDS, default_commands
 from scripts.lab.storm.faults import FAULTS
 from scripts.lab.storm.schedule import ROLES, Placement
 from scripts.lab.storm.workload import VOTERS
@@ -26,6 +26,8 @@ def main() -> int:
     given = parser.parse_args()
     if given.package and not given.package.is_file():
         parser.error(f"--package: {given.package} is not a file")
+    if extra := {*(given.commands or ())} - {*default_commands(given.postgresql)}:
+        parser.error(f"--commands: {', '.join(sorted(extra))} needs --postgresql")
     if os.geteuid() != 0 or cgroup2_root() is None:
         sys.exit("the storm boots hosts with systemd, which needs root and cgroup v2")
     if not all(map(shutil.which, ("systemctl", "dbus-daemon"))):
@@ -38,12 +40,13 @@ def main() -> int:
             is_package_kept=given.package is not None,
             seed=given.seed,
             rounds=given.round or rounds,
-            commands=given.commands,
+            commands=given.commands or default_commands(given.postgresql),
             faults=given.faults,
             placement=given.placement,
             siege=given.siege,
             timing=given.timing,
             has_fencing=given.fencing,
+            has_postgres=given.postgresql,
             keeps_going=given.keep_going,
             timeout=given.timeout,
             logs=given.logs,
@@ -86,7 +89,6 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--commands",
         type=_names_from(COMMANDS),
-        default=tuple(COMMANDS),
         metavar="A,B",
         help=f"commands to choose from: {', '.join(COMMANDS)}",
     )
@@ -113,6 +115,7 @@ def _parser() -> argparse.ArgumentParser:
     )
     add("--timing", choices=PROFILES, default="", help="timing profile of the cluster")
     add("--fencing", action="store_true", help="configure a fence device")
+    add("--postgresql", action="store_true", help="also run a replicated PostgreSQL")
     add(
         "--timeout",
         type=_positive,

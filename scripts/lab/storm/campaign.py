@@ -16,7 +16,7 @@ from pathlib import Path
 from clusterd.api.client import ApiError
 from scripts.lab.host import LabError
 from scripts.lab.storm import schedule
-from scripts.lab.storm.commands import COMMANDS
+from scripts.lab.storm.commands import default_commands
 from scripts.lab.storm.faults import FAULTS
 from scripts.lab.storm.inspection import ViolationError, current_placement
 from scripts.lab.storm.rounds import RoundRunner
@@ -41,6 +41,7 @@ class Options:
     siege: int | None
     timing: str
     has_fencing: bool
+    has_postgres: bool
     keeps_going: bool
     timeout: int
     logs: Path
@@ -51,8 +52,9 @@ def replay_command(options: Options, number: int, placement: Placement) -> str:
     values = {
         "seed": options.seed,
         "round": number,
-        "placement": ",".join(placement.values()),
-        "commands": options.commands != tuple(COMMANDS) and ",".join(options.commands),
+        "placement": ",".join(placement[each] for each in schedule.ROLES),
+        "commands": options.commands != default_commands(options.has_postgres)
+        and ",".join(options.commands),
         "faults": options.faults != tuple(FAULTS) and ",".join(options.faults),
         "siege": options.siege or False,
         "timing": options.timing or False,
@@ -61,7 +63,10 @@ def replay_command(options: Options, number: int, placement: Placement) -> str:
     words = [
         f"--{name}={value}" for name, value in values.items() if value is not False
     ]
-    return shlex.join(["scripts/storm", *words, *["--fencing"] * options.has_fencing])
+    words += ["--fencing"] * options.has_fencing + [
+        "--postgresql"
+    ] * options.has_postgres
+    return shlex.join(["scripts/storm", *words])
 
 
 class Campaign:
@@ -74,6 +79,8 @@ class Campaign:
         self._failures: list[str] = []
         self._writes = 0
         self._fenced = 0
+        self._rows = 0
+        self._rebuilt = 0
 
     def run(self) -> int:
         """Run the rounds, print a summary, and return the exit status."""
@@ -89,6 +96,8 @@ class Campaign:
             f"in {time.monotonic() - began:.0f} s; "
             f"{self._writes} acknowledged writes, {self._fenced} nodes fenced"
         )
+        if self._options.has_postgres:
+            _say(f"{self._rows} acknowledged rows, {self._rebuilt} servers rebuilt")
         for failure in self._failures:
             _say(f"\n{failure}")
         return status or int(bool(self._failures))
@@ -110,12 +119,15 @@ class Campaign:
                 options.package,
                 timing=options.timing,
                 has_fencing=options.has_fencing,
+                has_postgres=options.has_postgres,
             ) as site:
                 runner = RoundRunner(site, options.timeout, log)
                 runner.arrange(options.placement)
                 _say(f"new cluster after {time.monotonic() - began:.0f} s")
                 while self._pending and self._run_round(runner, self._pending[0]):
                     pass
+                self._rows += len(site.postgres.acknowledged) if site.postgres else 0
+                self._rebuilt += site.rebuilt
         except _ERRORS as error:
             self._failures.append(f"no cluster: {error}\n  logs: {directory}")
         finally:

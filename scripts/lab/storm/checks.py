@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from scripts.lab.storm.commands import Step
+from scripts.lab.storm.postgres import SERVER
 from scripts.lab.storm.sightings import PROMOTED, Response, Views
 from scripts.lab.storm.workload import (
     MANAGED_FILE,
@@ -73,7 +74,7 @@ def expectations(state: Tree) -> list[Expectation]:
         section, parent = _parent(config, name)
         definition = config[section][parent]
         is_stopped = value_at(definition, "meta/target-role") == "stopped"
-        hosts = frozenset() if is_stopped else _allowed_hosts(state, parent)
+        hosts = frozenset() if is_stopped else allowed_hosts(state, parent)
         found.append(
             Expectation(
                 resource=name,
@@ -89,7 +90,7 @@ def expectations(state: Tree) -> list[Expectation]:
             )
     for name, balancer in (config.get("load-balancers") or {}).items():
         address, port = balancer["address"], balancer["listeners"]["http"]["port"]
-        hosts = _allowed_hosts(state, name)
+        hosts = allowed_hosts(state, name)
         found += [
             Expectation(
                 resource=name, parent=name, activity=f"address {address}", hosts=hosts
@@ -127,7 +128,8 @@ def _parent(config: Tree, name: str) -> tuple[str, str]:
     return "resources", name
 
 
-def _allowed_hosts(state: Tree, parent: str) -> frozenset[str]:
+def allowed_hosts(state: Tree, parent: str) -> frozenset[str]:
+    """Return the nodes that a top-level resource may run on."""
     return frozenset(
         node
         for node in (NODES if parent == "pages" else VOTERS)
@@ -196,6 +198,8 @@ def check_files(state: Tree, views: Views) -> list[str]:
                     f"not in effect: {path} on {host} is {text!r}, not {texts[0]!r}"
                 )
         found += [f"left behind: {e} on {host}" for e in view.files if e not in wanted]
+    if len({view.files.get(SECRET_FILE) for view in views.values()} - {None}) > 1:
+        found.append("not in effect: the hosts have different values of the secret")
     if len({view.ca for view in views.values()}) > 1 and not state["is_rotating"]:
         listed = ", ".join(f"{host} {view.ca}" for host, view in views.items())
         found.append(f"not in effect: the hosts trust different CAs: {listed}")
@@ -313,6 +317,8 @@ def check_status(
     found = []
     for each in _primitives(status["resources"]):
         name = each["name"].partition(":")[0]
+        if name == SERVER:  # `postgres` checks it, and `pg-ip` shows its primary.
+            continue
         if each["state"] not in ("started", "stopped"):
             found.append(f"{each['name']} is {each['state']}")
         if each["state"] == "started" and not each["agent"].startswith(_FENCE_AGENTS):
@@ -325,6 +331,18 @@ def check_status(
         if claimed != seen:
             found.append(f"{name} is shown on {claimed}, but is on {seen}")
     return [f"status on {status['node']}: {each}" for each in found]
+
+
+def check_secret_notice(status: Tree, views: Views) -> list[str]:
+    """Check that `status` reports a process that has an old value of the secret."""
+    if any(each["kind"] == "secret-not-loaded" for each in status["problems"]):
+        return []
+    return [
+        f"false OK: {each.program} on {host} has an old secret, unknown to `status`"
+        for host, view in views.items()
+        for each in view.processes
+        if each.secret not in ("", view.files.get(SECRET_FILE))
+    ]
 
 
 def _primitives(resources: Sequence[Tree]) -> Iterator[Tree]:

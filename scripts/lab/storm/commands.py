@@ -162,6 +162,10 @@ def _move(name: str) -> Steps:
     ]
 
 
+def _move_postgres(context: Context) -> list[Step]:
+    return [Step(line=f"move pg {context.other}", moves=("pg-ip", context.other))]
+
+
 def _restart(words: str, program: str) -> Steps:
     return lambda _: [Step(line=f"resource restart {words}", restarts=(program,))]
 
@@ -343,4 +347,12 @@ COMMANDS = {
     "attribute": Command("any", _set_attribute),
     "timing": Command("voter", _change_timing),
     "hand-over": Command("coordinator", _hand_over),
+    "pg-move": Command("pg", _move_postgres),
+    "pg-ban": Command("pg", _ban("pg")),
+    "pg-standby": Command("pg", _standby()),
 }
+
+
+def default_commands(has_postgres: bool) -> tuple[str, ...]:  # noqa: FBT001
+    """Return the commands that a storm can use."""
+    return tuple(k for k, v in COMMANDS.items() if has_postgres or v.subject != "pg")

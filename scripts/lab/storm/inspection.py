@@ -1,11 +1,12 @@
 """Collect what the checks need from a running cluster, and wait until they pass."""
 
+import contextlib
 import time
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 
 from clusterd.api.client import ApiError
-from scripts.lab.storm import checks
+from scripts.lab.storm import checks, postgres, verdicts
 from scripts.lab.storm.checks import Expectation
 from scripts.lab.storm.schedule import ROLES, Placement
 from scripts.lab.storm.sightings import Response, Views
@@ -47,6 +48,8 @@ def inspect(
         if is_managed:
             found += checks.check_resources(expected, views, site.impaired)
             found = found or _check_services(site, state, expected, views)
+            found += _check_postgres(site, state, absent, has_faults=has_faults)
+            _watch_outage(site, found, healthy)
         if found or has_faults:
             return found
         found += checks.check_processes(views, is_managed=is_managed)
@@ -55,9 +58,61 @@ def inspect(
             found += checks.check_nodes(status, state)
             if is_managed and node != REMOTE:
                 found += checks.check_status(status, expected, views)
+                found += checks.check_secret_notice(status, views)
+            if is_managed and status["health"] == "FAILED":
+                found.append(f"false alarm: status on {node} says FAILED")
     except ApiError as error:
         return [f"the API fails: {error}"]
     return found
+
+
+def _watch_outage(site: Site, found: list[str], healthy: Views) -> None:
+    """Raise ViolationError if a service has been down for long while a node says OK."""
+    down = [e for e in found if e.startswith("not served") or e.endswith("on no host")]
+    healths = {}
+    for node in VOTERS if down else ():
+        with contextlib.suppress(ApiError):
+            if node in healthy:
+                healths[node] = site.ask(node, "status")["health"]
+    if unreported := site.outage.check(down, healths):
+        raise ViolationError(*unreported)
+
+
+def _check_postgres(
+    site: Site, state: Tree, absent: Collection[str], *, has_faults: bool
+) -> list[str]:
+    """Check the roles and the rows, and rebuild a server that has diverged."""
+    if (database := site.postgres) is None:
+        return []
+    allowed = checks.allowed_hosts(state, postgres.CLONE)
+    for node in () if has_faults else database.diverged(allowed):
+        site.rebuild_postgres(node)
+    if len(allowed - site.impaired) < 2:
+        return []  # A commit needs a replica.
+    found = postgres.check_roles(database.roles(absent), allowed, site.impaired)
+    try:
+        if lost := database.lost_rows():
+            raise ViolationError(f"{lost} acknowledged rows are lost")
+    except OSError:
+        return [*found, "not served: PostgreSQL refuses queries"]
+    return found if database.is_served else [*found, "not served: no row is written"]
+
+
+def check_verdicts(site: Site, node: str) -> list[str]:
+    """Check that every interface of a node says OK about a cluster that is whole."""
+    try:
+        return list(verdicts.check_whole(node, read_verdicts(site, node)))
+    except ApiError as error:
+        return [f"the API fails: {error}"]
+
+
+def read_verdicts(site: Site, node: str) -> dict[str, str]:
+    """Return the health according to each interface of a node. Raises ApiError."""
+    with site.start_command(node, "status --check", "") as check:
+        health, metrics = site.ask(node, "health"), site.ask(node, "metrics")
+        status = site.ask(node, "status")
+        check.communicate()
+    return verdicts.of_documents(status, check.returncode, health, metrics["text"])
 
 
 def _check_services(
@@ -117,6 +172,8 @@ def current_placement(site: Site) -> Placement:
     """Return the node of each role, in a cluster that passes the checks."""
     expected, views = checks.expectations(site.committed()), site.observer.view()
     found = {role: checks.location(expected, views, role) for role in ROLES}
+    if site.postgres:
+        found["pg"] = checks.location(expected, views, "pg-ip")
     found["coordinator"] = {site.read("status")["coordinator"]}
     if lacking := [role for role, nodes in found.items() if not nodes & set(VOTERS)]:
         raise ViolationError(f"between rounds: no node has {', '.join(lacking)}")

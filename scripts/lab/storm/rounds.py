@@ -16,6 +16,7 @@ from scripts.lab.storm.inspection import (
     Check,
     ViolationError,
     await_clean,
+    check_verdicts,
     current_placement,
     inspect,
 )
@@ -77,6 +78,12 @@ class RoundRunner:
             # The round has passed. Its fail counts must not affect the next one.
             site.ctl("cleanup --yes --wait")
             self._await_recovery("after cleanup")
+        await_clean(
+            site,
+            "after the round",
+            lambda: check_verdicts(site, plan.client),
+            timeout=self.timeout,
+        )
 
     def _run_step(self, step: Step, client: str, faults: Sequence[Injection]) -> bool:
         """Run a step and check its outcome; return whether it has taken effect."""

@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import json
+import os
 import shlex
 import shutil
 import subprocess
@@ -18,9 +19,10 @@ from clusterd.api.protocol import Fault, Json
 from scripts.lab import power_switch
 from scripts.lab.host import LabError
 from scripts.lab.rack import NETWORK, Host, Rack, call
-from scripts.lab.storm import workload
+from scripts.lab.storm import postgres, workload
 from scripts.lab.storm.commands import INPUT
 from scripts.lab.storm.observer import Observer
+from scripts.lab.storm.verdicts import OutageWatch
 from scripts.lab.storm.workload import NODES, REMOTE, VOTERS, Tree
 
 _SOCKET = "/run/clusterd/api.sock"
@@ -40,6 +42,9 @@ class Site:
         self.rack = rack
         self.observer = observer
         self.hosts = {each.name: each for each in rack.hosts}
+        self.postgres: postgres.Postgres | None = None
+        self.rebuilt = 0
+        self.outage = OutageWatch()
         self.fenced: list[str] = []
         self.impaired: set[str] = set()
         """The nodes that have a fault now; requests avoid them."""
@@ -52,7 +57,8 @@ class Site:
 
     def start_command(self, node: str, line: str, text: str) -> subprocess.Popen[str]:
         """Start `clusterctl` on a node, with `text` as its input file and stdin."""
-        file = self.rack.shared / Path(INPUT).name
+        # A command without input must not replace that of one that is running.
+        file = self.rack.shared / Path(INPUT).name if text else Path(os.devnull)
         file.write_text(text)
         enter = self.hosts[node].login_command()
         with file.open() as stdin:
@@ -66,11 +72,18 @@ class Site:
                 start_new_session=True,
             )
 
-    def ctl(self, line: str, text: str = "", node: str = VOTERS[0]) -> str:
-        """Run a `clusterctl` command that must succeed, and return its output."""
+    def ctl(
+        self,
+        line: str,
+        text: str = "",
+        node: str = VOTERS[0],
+        *,
+        may_fail: bool = False,
+    ) -> str:
+        """Run a `clusterctl` command, and return its output."""
         process = self.start_command(node, line, text)
         output = process.communicate(timeout=_COMMAND_TIMEOUT)[0]
-        if process.returncode:
+        if process.returncode and not may_fail:
             raise LabError(f"clusterctl {line}: exit {process.returncode}: {output}")
         return output
 
@@ -121,6 +134,16 @@ class Site:
             "timing": status["timing"],
         }
 
+    def rebuild_postgres(self, node: str) -> None:
+        """Bring back a server as the how-to describes."""
+        self.ctl(f"resource ban {postgres.CLONE} {node} --yes --no-wait")
+        self.ctl("wait", may_fail=True)
+        script = postgres.COPY.replace("SOURCE", postgres.ADDRESS)
+        self.hosts[node].run("sh", "-ec", script)
+        self.ctl(f"cleanup {postgres.CLONE} --yes --wait", may_fail=True)
+        self.ctl(f"resource unban {postgres.CLONE} {node} --yes --no-wait")
+        self.rebuilt += 1
+
     def switch_power(self, _feed: str, action: str, node: str) -> int:
         """Execute a request of the fence agent."""
         if action == "status" and self.hosts[node].pid is None:
@@ -142,6 +165,8 @@ class Site:
             target = shared / f"image{path}"
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, target)
+        if self.postgres:
+            postgres.add_agent(shared / "image")
         (shared / "install").write_text(
             f"echo 'd {workload.DATABASES}' >/etc/tmpfiles.d/storm.conf\n"
         )
@@ -171,6 +196,9 @@ class Site:
         self.ctl(f"wait {REMOTE} --for online")
         self.ctl(f"secret set {workload.SECRET}", _FIRST_SECRET)
         config = workload.first_configuration()
+        if self.postgres:
+            self.postgres.start()
+            postgres.add_to(config)
         if has_fencing:
             config["cluster"]["properties"] = {"fencing-action": "off"}
             config["resources"]["power"] = {
@@ -203,7 +231,12 @@ def _hold_name(hold: Tree) -> str:
 
 @contextlib.contextmanager
 def running_site(
-    directory: Path, package: Path, *, timing: str, has_fencing: bool
+    directory: Path,
+    package: Path,
+    *,
+    timing: str,
+    has_fencing: bool,
+    has_postgres: bool,
 ) -> Iterator[Site]:
     """Provide a new cluster. Afterwards `directory` has the journals of its hosts."""
     with contextlib.ExitStack() as stack:
@@ -211,6 +244,9 @@ def running_site(
         observer = Observer(rack)
         stack.callback(observer.stop)
         site = Site(rack, observer)
+        if has_postgres:
+            site.postgres = postgres.Postgres(rack)
+            stack.callback(site.postgres.stop)
         server = power_switch.FenceServer(rack.shared / "power", site.switch_power)
         stack.callback(server.stop)
         site.install(package)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from scripts.lab.storm import checks
+from scripts.lab.storm import checks, postgres, verdicts
 from scripts.lab.storm.commands import Step
 from scripts.lab.storm.sightings import HostView, Process, Response, held_twice
 from scripts.lab.storm.workload import (
@@ -163,12 +163,13 @@ def test_commit_is_whole_or_unacknowledged(now, is_acknowledged, violations):
 def test_old_secret_stray_file_and_other_ca_are_reported():
     files = {**FILES, checks.SECRET_FILE: "old", "/etc/storm/.tmp": ""}
 
-    secret, stray, authority = checks.check_files(
+    secret, stray, values, authority = checks.check_files(
         STATE, hosts("n2", files=files, ca="other")
     )
 
     assert "on n2 is 'old', not 'TOKEN=first'" in secret
     assert stray == "left behind: /etc/storm/.tmp on n2"
+    assert "different values of the secret" in values
     assert "different CAs" in authority
 
 
@@ -282,3 +283,52 @@ def test_without_a_majority_a_healthy_node_may_be_lost_but_not_fenced():
     assert checks.check_losses(["n3"], ["n2", "n3"], {"n1", "n2"}) == [
         "n3 was fenced for no reason"
     ]
+
+
+def test_old_secret_of_a_process_must_be_in_the_status():
+    views = hosts("n2", files={**FILES, checks.SECRET_FILE: "TOKEN=new"})
+    notice = {"problems": [{"kind": "secret-not-loaded"}]}
+
+    (found,) = checks.check_secret_notice({"problems": []}, views)
+
+    assert found.startswith("false OK: page on n2")
+    assert checks.check_secret_notice(notice, views) == []
+    assert checks.check_secret_notice({"problems": []}, CORRECT) == []
+
+
+def test_outage_counts_only_while_a_node_keeps_saying_ok():
+    watch, down = verdicts.OutageWatch(), ["not served: web"]
+    assert watch.check(down, {"n1": "OK"}) == []
+    watch.since -= verdicts.NOTICE_SECONDS
+
+    assert watch.check(down, {"n1": "OK", "n2": "FAILED"}) == [
+        "false OK: status on n1, but not served: web"
+    ]
+    assert watch.check(down, {"n1": "FAILED"}) == watch.check(down, {"n1": "OK"}) == []
+
+
+def test_each_interface_that_disagrees_is_named():
+    health = {"checks": [{"check": "status", "verdict": "ok"}]}
+    metrics = 'clusterd_health{state="OK"} 0.0\nclusterd_health{state="FAILED"} 1.0\n'
+
+    found = verdicts.of_documents({"health": "OK"}, 1, health, metrics)
+
+    assert list(verdicts.check_whole("n1", found)) == [
+        "false alarm: status --check on n1 says DEGRADED",
+        "false alarm: the metrics on n1 says FAILED",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("roles", "impaired", "violation"),
+    [
+        ({"n1": postgres.PRIMARY, "n2": postgres.REPLICA}, (), ""),
+        ({"n1": postgres.PRIMARY}, ("n2",), ""),
+        ({"n1": postgres.PRIMARY, "n2": postgres.DETACHED}, (), "n2 is not streaming"),
+        ({"n1": postgres.PRIMARY, "n2": postgres.PRIMARY}, ("n2",), "has 2 primaries"),
+    ],
+)
+def test_postgresql_needs_one_primary_and_its_replicas(roles, impaired, violation):
+    found = postgres.check_roles(roles, ("n1", "n2"), impaired)
+
+    assert [each.endswith(violation) for each in found] == [True] * bool(violation)

@@ -1,0 +1,225 @@
+"""A real PostgreSQL in the storm: Debian's `pgsqlms` agent, with a writing client.
+
+The roles and rows are read from the servers, in their own protocol.
+"""
+
+import contextlib
+import itertools
+import socket
+import struct
+import tempfile
+import threading
+import time
+from collections.abc import Collection, Mapping
+from pathlib import Path
+
+from scripts.lab.address_observer import socket_in
+from scripts.lab.rack import NETWORK, Rack, call
+from scripts.lab.storm.workload import VOTERS, Tree
+
+CLONE, SERVER = "pg", "postgres"
+ADDRESS = f"{NETWORK}.60"
+PRIMARY, REPLICA, DETACHED = "promoted", "streaming", "not streaming"
+REBUILD_AFTER = 12.0
+"""Seconds that a server gets to follow a new primary by itself."""
+_BIN, _DATA = "/usr/lib/postgresql/15/bin", "/srv/pg/data"
+_PAUSE, _TIMEOUT = 0.1, 1.0
+_AS_POSTGRES = "cd /; runuser -u postgres --"
+_FIRST_PRIMARY = f"""
+install -d -o postgres /srv/pg
+{_AS_POSTGRES} {_BIN}/initdb --no-sync --auth=trust --wal-segsize=1 {_DATA}
+cat >>{_DATA}/postgresql.conf <<END
+listen_addresses = '*'
+unix_socket_directories = '/tmp'
+shared_buffers = 8MB
+wal_keep_size = 32MB
+synchronous_standby_names = 'ANY 1 (*)'
+wal_retrieve_retry_interval = 1s
+include '/etc/storm-pg.conf'
+END
+cat >{_DATA}/pg_hba.conf <<END
+local all all trust
+host all all all trust
+host replication all samehost reject
+host replication all all trust
+END
+echo 'CREATE TABLE t (n int)' | ({_AS_POSTGRES} {_BIN}/postgres --single -D {_DATA})
+"""
+_OWN_SETTINGS = f"""
+echo "primary_conninfo = 'host={ADDRESS} application_name=$(hostname) \
+connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=2 keepalives_interval=1'" \
+>/etc/storm-pg.conf
+"""
+_CONTROL = f"{_AS_POSTGRES} {_BIN}/pg_ctl -D {_DATA} -l /srv/pg/log"
+COPY = f"""
+rm -rf {_DATA}; install -d -o postgres /srv/pg
+{_AS_POSTGRES} {_BIN}/pg_basebackup -c fast -h SOURCE -D {_DATA}
+{_AS_POSTGRES} touch {_DATA}/standby.signal
+"""
+"""Replaces the data of a stopped server with that of SOURCE."""
+_ROLE = f"""
+SELECT CASE WHEN NOT pg_is_in_recovery() THEN '{PRIMARY}' ELSE coalesce(
+  (SELECT status FROM pg_stat_wal_receiver WHERE status = '{REPLICA}'), '{DETACHED}'
+) END
+"""  # noqa: S608
+
+
+def add_agent(image: Path) -> None:
+    """Unpack the agent into the hosts' image; its package would install Pacemaker."""
+    with tempfile.TemporaryDirectory() as directory:
+        download = (
+            'cd "$0" && apt-get download resource-agents-paf && dpkg -x *.deb "$1"'
+        )
+        call("sh", "-c", download, directory, image.resolve())
+
+
+def add_to(config: Tree) -> None:
+    """Add the clone and its address to the storm's configuration."""
+    monitors = [
+        {"interval": "3s", "role": "promoted"},
+        {"interval": "4s", "role": "unpromoted"},
+    ]
+    config["resources"][SERVER] = {
+        "agent": "ocf:heartbeat:pgsqlms",
+        "params": {"bindir": _BIN, "pgdata": _DATA},
+        "operations": {"monitor": monitors},
+    }
+    config["resources"]["pg-ip"] = {
+        "agent": "clusterd:VIP",
+        "params": {"ip": ADDRESS, "prefix": "24"},
+    }
+    config["clones"][CLONE] = {"resource": SERVER, "promotable": True, "notify": True}
+    order = {"first": CLONE, "then": "pg-ip", "symmetrical": False}
+    config["constraints"] |= {
+        "colocation": [{"resource": "pg-ip", "with": CLONE, "with-role": "promoted"}],
+        "order": [
+            {**order, "first-action": "promote", "then-action": "start"},
+            {**order, "first-action": "demote", "then-action": "stop"},
+        ],
+    }
+
+
+def check_roles(
+    roles: Mapping[str, str], allowed: Collection[str], impaired: Collection[str]
+) -> list[str]:
+    """Check that one server is the primary, and that the others follow it."""
+    found = [
+        f"not in effect: PostgreSQL on {host} is {roles.get(host, 'down')}"
+        for host in sorted({*allowed} - {*impaired})
+        if roles.get(host) not in (PRIMARY, REPLICA)
+    ]
+    found += [
+        f"left behind: PostgreSQL on {host}"
+        for host in sorted(roles.keys() - {*allowed, *impaired})
+    ]
+    if (count := list(roles.values()).count(PRIMARY)) != 1:
+        found.append(f"not in effect: PostgreSQL has {count} primaries")
+    return found
+
+
+class Postgres:
+    """The three servers. A thread writes rows, and remembers the acknowledged ones."""
+
+    def __init__(self, rack: Rack) -> None:
+        self._rack = rack
+        self._hosts = {e.name: e for e in rack.hosts if e.name in VOTERS}
+        self.acknowledged: list[str] = []
+        self._written_at = 0.0
+        self._followed: dict[str, tuple[str, float]] = {}
+        """The primary's timeline when each server last had a role, and the time."""
+        self._ended = threading.Event()
+        self._thread = threading.Thread(target=self._write, daemon=True)
+
+    def start(self) -> None:
+        """Create the servers, leave them stopped, and start the client."""
+        first, *others = self._hosts.values()
+        for each in self._hosts.values():
+            each.run("sh", "-ec", _OWN_SETTINGS)
+        first.run("sh", "-ec", f"{_FIRST_PRIMARY}\n{_CONTROL} start")
+        for each in others:
+            each.run("sh", "-ec", COPY.replace("SOURCE", first.address))
+        first.run("sh", "-ec", f"{_CONTROL} stop")
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Stop the client."""
+        self._ended.set()
+        if self._thread.is_alive():
+            self._thread.join()
+
+    @property
+    def is_served(self) -> bool:
+        """Whether a write was acknowledged just now."""
+        return time.monotonic() < self._written_at + _TIMEOUT
+
+    def roles(self, absent: Collection[str] = ()) -> dict[str, str]:
+        """Return the role of each server that answers."""
+        found = {}
+        for name, host in self._hosts.items():
+            with contextlib.suppress(OSError):
+                if name not in absent and host.pid is not None:
+                    (found[name],) = self._query(host.address, _ROLE)
+        return found
+
+    def lost_rows(self) -> int:
+        """Count the acknowledged rows that the primary lacks. Raises OSError."""
+        wanted = set(self.acknowledged)
+        return len(wanted - set(self._query(ADDRESS, "TABLE t")))
+
+    def diverged(self, allowed: Collection[str]) -> list[str]:
+        """Return the servers that do not follow, and have missed a promotion.
+
+        With this agent, only they may need an operator.
+        """
+        roles, now = self.roles(), time.monotonic()
+        try:
+            position = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
+            (timeline,) = self._query(ADDRESS, position)
+        except OSError:
+            return []
+        found = []
+        for name in self._hosts:
+            last, since = self._followed.get(name, (timeline, now))
+            if roles.get(name) in (PRIMARY, REPLICA):
+                self._followed[name] = (timeline, now)
+            elif name not in allowed or last == timeline:
+                self._followed[name] = (last, now)
+            elif now > since + REBUILD_AFTER:
+                self._followed[name] = (timeline, now)
+                found.append(name)
+        return found
+
+    def _write(self) -> None:
+        for number in itertools.count(1):
+            if self._ended.wait(_PAUSE):
+                return
+            with contextlib.suppress(OSError):
+                self._query(ADDRESS, f"INSERT INTO t VALUES ({number})")  # noqa: S608
+                self.acknowledged.append(str(number))
+                self._written_at = time.monotonic()
+
+    def _query(self, address: str, text: str) -> list[str]:
+        """Return the only column of a statement's rows. Raises OSError."""
+        kind = (socket.AF_INET, socket.SOCK_STREAM, 0)
+        with socket_in(self._rack.switch_pid, *kind) as client:
+            client.settimeout(_TIMEOUT)
+            client.connect((address, 5432))
+            _exchange(client, b"", struct.pack("!i", 3 << 16) + b"user\0postgres\0\0")
+            return _exchange(client, b"Q", text.encode() + b"\0")
+
+
+def _exchange(client: socket.socket, kind: bytes, body: bytes) -> list[str]:
+    client.sendall(kind + struct.pack("!i", len(body) + 4) + body)
+    rows = []
+    with client.makefile("rb") as stream:
+        while len(head := stream.read(5)) == 5:
+            kind, size = struct.unpack("!ci", head)
+            text = stream.read(size - 4)
+            if kind == b"Z":
+                return rows
+            # A notice says that the wait for a synchronous replica was cancelled.
+            if kind in b"EN":
+                break
+            if kind == b"D":
+                rows.append(text[6:].decode())
+    raise ConnectionError("the statement failed")

@@ -38,10 +38,12 @@ class Kind:
     """The resource whose move changes the server at the address."""
 
 
-def _configuration(agent, params, **clone):
+def _configuration(agent, params, monitors=(), **clone):
     """Return the example's configuration with another agent."""
     found = yaml.safe_load(EXAMPLE.read_text())
     found["resources"]["server"] = {"agent": f"ocf:heartbeat:{agent}", "params": params}
+    if monitors:
+        found["resources"]["server"]["operations"] = {"monitor": monitors}
     del found["resources"]["postgres"]
     found["clones"]["db"] |= {"resource": "server", **clone}
     return found
@@ -91,6 +93,8 @@ _PGSQL = {
     " keepalives_idle=2 keepalives_interval=1",
     "restart_on_promote": False,
 }
+_PGSQL_MONITORS = [{"interval": "4s"}, {"interval": "3s", "role": "promoted"}]
+"""Its monitors elect the primary and choose the synchronous replica."""
 _PREPARE_PGSQL = f"""
 {_ASYNCHRONOUS}  # This agent manages both settings.
 sed -i /primary_conninfo/d {_PG_CONFIG}/conf.d/cluster.conf
@@ -163,7 +167,7 @@ KINDS = {
         setup=[*_INSTALL_PAF, *_PG_SETUP, (ALL, _ASYNCHRONOUS)], **_PAF
     ),
     "pgsql": Kind(
-        configuration=_configuration("pgsql", _PGSQL),
+        configuration=_configuration("pgsql", _PGSQL, _PGSQL_MONITORS),
         setup=[*_PG_SETUP, (ALL, _PREPARE_PGSQL)],
         **_PG,
     ),
@@ -191,7 +195,7 @@ KINDS = {
             "galera",
             _MYSQL
             | {"wsrep_cluster_address": "gcomm://n1,n2,n3", "check_user": "root"},
-            **{"promoted-max": 3, "notify": False},
+            **{"promoted-max": 3, "notify": False, "meta": {"release": "process"}},
         ),
         setup=[(ALL, _PREPARE_MYSQL.replace("SETTINGS", _GALERA))],
         followers="mariadb -Ne \"SHOW STATUS LIKE 'wsrep_cluster_size'\""

@@ -101,8 +101,11 @@ def _cib(host, configuration):
     resources, constraints = (SubElement(root, e) for e in ("resources", "constraints"))
     clone = SubElement(resources, "clone", id="db")
     _values(clone, "meta_attributes", options)
-    _primitive(host, clone, name, server["agent"].split(":")[-1], server["params"])
-    _primitive(host, resources, "db-ip", "IPaddr2", {"ip": VIP})
+    monitors = server.get("operations", {}).get("monitor", ())
+    intervals = {each.get("role") == "promoted": each["interval"] for each in monitors}
+    agent = server["agent"].split(":")[-1]
+    _primitive(host, clone, name, agent, server["params"], intervals)
+    _primitive(host, resources, "db-ip", "IPaddr2", {"ip": VIP}, {})
     with_primary = {"with-rsc": "db", "with-rsc-role": "Promoted", "score": "INFINITY"}
     SubElement(constraints, "rsc_colocation", with_primary, id="with", rsc="db-ip")
     for number, order in enumerate(configuration["constraints"]["order"]):
@@ -120,7 +123,7 @@ def _values(parent, tag, values):
         )
 
 
-def _primitive(host, parent, name, agent, params):
+def _primitive(host, parent, name, agent, params, intervals):
     kind = {"class": "ocf", "provider": "heartbeat", "type": agent}
     primitive = SubElement(parent, "primitive", kind, id=name)
     _values(primitive, "instance_attributes", params)
@@ -134,6 +137,8 @@ def _primitive(host, parent, name, agent, params):
         if each.role == "unpromoted" and has_plain:
             continue
         values = {"timeout": f"{each.timeout:g}s", "interval": f"{each.interval:g}s"}
+        if each.name == "monitor" and intervals:
+            values["interval"] = intervals[each.role == "promoted"]
         if each.role:
             values["role"] = each.role.capitalize()
         SubElement(operations, "op", values, id=f"{name}-{number}", name=each.name)

@@ -1,6 +1,7 @@
 """Until an upgrade is finalized, the log and the state are those of the release."""
 
 import os
+import re
 import subprocess
 import sys
 from dataclasses import replace
@@ -11,7 +12,7 @@ import pytest
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.host.agent_metadata import load_agent_metadata
-from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice
+from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
 from clusterd.node.machine import NodeMachine
 from clusterd.sim.run import Product, run_scenario
 from clusterd.sim.scenario import Theme, draw
@@ -130,10 +131,15 @@ def shipped_metadata(tmp_path_factory):
 def test_configuration_fits_the_released_format(release, file, shipped_metadata):
     text = file.read_text()
     named = load(text, file=file.name, metadata=None).agents
+    words = tuple(Parameter(name=each) for each in {*re.findall(r"(\w+):", text)})
     roles = tuple(
-        OperationAdvice(name=e, timeout=20.0) for e in ("promote", "demote", "notify")
+        OperationAdvice(name=e, timeout=20.0)
+        for e in ("promote", "demote", "notify", "monitor")
     )
-    foreign = {str(name): AgentMetadata(name=name, operations=roles) for name in named}
+    foreign = {
+        str(name): AgentMetadata(name=name, parameters=words, operations=roles)
+        for name in named
+    }
     loaded = load(text, file=file.name, metadata=foreign | shipped_metadata)
     assert loaded.configuration is not None, loaded.diagnostics
 

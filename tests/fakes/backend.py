@@ -661,7 +661,9 @@ class FakeBackend:
         if (operation.node, name, operation.operation) in self.failing:
             code, reason = ExitCode.GENERIC_ERROR, "cannot bind :443"
         elif operation.operation == "monitor":
-            code = ExitCode.SUCCESS if key in self.running else ExitCode.NOT_RUNNING
+            is_promoted = operation.expected == ExitCode.PROMOTED
+            running = ExitCode.PROMOTED if is_promoted else ExitCode.SUCCESS
+            code = running if key in self.running else ExitCode.NOT_RUNNING
         elif operation.operation == "start":
             self.running.add(key)
         elif operation.operation == "stop":

@@ -38,6 +38,7 @@ resources:
     agent: clusterd:Process
     meta: {release: process}
   postgres:
+    operations: {monitor: [{interval: 10s}, {interval: 9s, role: promoted}]}
     agent: clusterd:Stateful
     params: {password: first-password}
     meta: {release: stop}

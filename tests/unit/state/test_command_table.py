@@ -16,5 +16,5 @@ def test_commands_about_credentials_make_no_plan_outdated():
         row for kind, row in COMMANDS.items() if any(w in kind.__name__ for w in words)
     ]
 
-    assert len(rows) == 8
+    assert len(rows) == 9
     assert {(each.replan, each.scope) for each in rows} == {(Replan.NEVER, Scope.NAMED)}

@@ -52,7 +52,13 @@ def backend() -> FakeBackend:
 
 
 def promoted(backend: FakeBackend) -> list[str]:
-    """Return the promoted nodes once the cluster has converged."""
+    """Return the promoted nodes once the cluster has converged.
+
+    The agent updates its scores meanwhile; a stale one would not move the role.
+    """
+    backend.settle()
+    step = backend.replicated.index
+    backend.rate("db", n1=3000 + step, n2=2000 + step, n3=1000 + step)
     backend.settle()
     clone = backend.replicated.configuration.top_of(ResourceName("ms"))
     assert isinstance(clone, Clone)

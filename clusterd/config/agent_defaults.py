@@ -88,7 +88,9 @@ def with_role_monitors(
 
     def complete(primitive: Primitive) -> Primitive:
         known = metadata.get(str(primitive.agent))
-        for role in unmonitored_roles(primitive) if known else ():
+        if known is None:
+            return primitive
+        for role in unmonitored_roles(primitive):
             spec = _role_monitor(primitive, role, known.operations, defaults)
             primitive = replace(primitive, operations=(*primitive.operations, spec))
         return primitive

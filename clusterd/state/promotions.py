@@ -41,7 +41,7 @@ def track_promotions(state: Replicated) -> Replicated:
 def is_outdated(state: Replicated, resource: ResourceName, node: NodeName) -> bool:
     """Tell whether only an operator may promote the clone of `resource` on `node`."""
     top = state.configuration.top_of(resource)
-    last = top and state.status.promotion_of(top.name)
+    last = state.status.promotion_of(top.name) if top else None
     return last is not None and node in last.outdated
 
 

@@ -73,7 +73,7 @@ def _has_configured_scores(state: Replicated, clone: Clone) -> bool:
     configuration, names = state.configuration, names_within(clone)
     attributes = {f"master-{each}" for each in names}
     for node in configuration.nodes:
-        if any(attributes & e.attributes.keys() for e in (node, *node.rules)):
+        if attributes & set(node.attributes).union(*(e.attributes for e in node.rules)):
             return True
     for each in configuration.constraints:
         if isinstance(each, Colocation) and each.score > 0:

@@ -60,6 +60,8 @@ CIB = """\
     <primitive id="disk" class="ocf" provider="linbit" type="drbd">
       <instance_attributes id="i"><nvpair id="i1" name="drbd_resource" value="r0"/>
       </instance_attributes>
+      <operations><op id="m1" name="monitor" interval="29s" role="Master"/>
+        <op id="m2" name="monitor" interval="31s" role="Slave"/></operations>
     </primitive>
   </master></resources>
   <constraints>

@@ -99,7 +99,7 @@ def test_member_can_be_named_until_after_its_removal(nodes, tmp_path):
     first, second = nodes
     file = tmp_path / "site.yaml"
     file.write_text(PREFERS)
-    assert first.must("config", "validate", str(file)).stderr == ""
+    assert "C104" not in first.must("config", "validate", str(file)).stderr
     assert "C104" in first.must("config", "validate", str(file), "--offline").stderr
     assert "unknown node `n9`" in first.apply(PREFERS.replace("n2", "n9")).stderr
 

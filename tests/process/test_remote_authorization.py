@@ -185,11 +185,13 @@ def test_its_files_have_no_ca_key_log_or_data_of_other_resources(nodes):
     ca_key = (voter.data / "tls/ca.key").read_text().splitlines()[2]
 
     names = {str(each.relative_to(remote.directory)) for each in files}
-    generic = ("data/tools", "data/reserve/", "run/")
+    generic = ("data/tools", "data/reserve/", "run/", "secrets/.revisions/")
     assert {each for each in names if not each.startswith(generic)} == {
         *("data/node.json", "data/view.json", "secrets/worker", "log"),
         *("data/tls/ca.crt", "data/tls/node.crt", "data/tls/node.key"),
+        "data/secrets.json",
     }
+    assert len(list((remote.directory / "secrets/.revisions").iterdir())) == 1
     for file in files:
         text = file.read_text(errors="replace")
         assert not any(each in text for each in (*HIDDEN, ca_key)), file

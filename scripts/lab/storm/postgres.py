@@ -210,7 +210,7 @@ class Postgres:
 
 def _exchange(client: socket.socket, kind: bytes, body: bytes) -> list[str]:
     client.sendall(kind + struct.pack("!i", len(body) + 4) + body)
-    rows = []
+    rows: list[str] = []
     with client.makefile("rb") as stream:
         while len(head := stream.read(5)) == 5:
             kind, size = struct.unpack("!ci", head)

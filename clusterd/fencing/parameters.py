@@ -6,8 +6,8 @@ from difflib import get_close_matches
 
 from clusterd.fencing.agent_input import agent_parameters
 from clusterd.fencing.device import Delay, Device, HostCheck
-from clusterd.fencing.hosts import HostMapError, parse_host_list, parse_host_map
 from clusterd.fencing.traits import AgentTraits
+from clusterd.model.fence_hosts import HostMapError, parse_host_list, parse_host_map
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import ResourceName
 

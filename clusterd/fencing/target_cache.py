@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 from clusterd.fencing.agent_result import Answer, has_succeeded
 from clusterd.fencing.device import Device, HostCheck
-from clusterd.fencing.hosts import parse_listing
+from clusterd.model.fence_hosts import parse_listing
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
 

@@ -7,9 +7,9 @@ The node uses these functions to instruct its guard, and the coordinator uses th
 decide how long a failover waits. Sharing them keeps both sides in agreement.
 """
 
-from clusterd.fencing.hosts import may_target
 from clusterd.model.activity import may_be_active
 from clusterd.model.exclusive import is_unleased, release_in_force
+from clusterd.model.fence_hosts import may_target
 from clusterd.model.membership import Member, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import GuardRule, Protection, StopStep, Suspension

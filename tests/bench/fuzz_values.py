@@ -20,10 +20,10 @@ from clusterd.cli.durations import parse_future, parse_past
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.simulation_events import parse_result, parse_timestamp
 from clusterd.config import values
-from clusterd.fencing.hosts import HostMapError, parse_host_map, parse_listing
 from clusterd.host import guard_protocol, runner_protocol
 from clusterd.model.agent import AgentName
 from clusterd.model.cib import Expression
+from clusterd.model.fence_hosts import HostMapError, parse_host_map, parse_listing
 from clusterd.model.rule_matching import compares
 from clusterd.net.addresses import split_address
 from clusterd.net.errors import NetworkError

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.fencing.hosts import (
+from clusterd.model.fence_hosts import (
     ENTRIES_MAX,
     HostMapError,
     parse_host_list,

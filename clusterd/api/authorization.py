@@ -17,6 +17,8 @@ _AUDITED_ARGUMENTS = (
 )
 """The arguments that are logged; others may be long or secret."""
 _AUDITED_LENGTH = 1000
+_AGENT_READS = ("settings", "cib-sections", "state")
+"""The audited methods through which the agents' tools read."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,9 +71,10 @@ def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note
         if request.args.get(key)
     ]
     author = request.author or "unknown user"
-    # Agents set attributes on every monitor, which would flood the journal. They use
-    # the local socket, so a user with a name cannot hide a request this way.
-    is_agent = not caller.name and request.args.get("agent")
+    # Agents read and set attributes on every monitor, which would flood the journal.
+    # They use the local socket, so a user with a name cannot hide a request this way.
+    is_read = request.verb in _AGENT_READS and author.startswith("agent ")
+    is_agent = not caller.name and (is_read or request.args.get("agent"))
     return Note(
         name="audit",
         level=Level.DEBUG if is_agent else Level.NOTICE,

@@ -106,6 +106,16 @@ def test_user_cannot_hide_a_request_from_the_journal(user, level):
     assert audit_note(caller, request, Done(data={})).level is level
 
 
+@pytest.mark.parametrize(
+    ("verb", "level"), [("settings", Level.DEBUG), ("ban", Level.NOTICE)]
+)
+def test_reads_of_an_agent_stay_out_of_the_journal(verb, level):
+    caller = Caller(role=Role.ADMIN, origin="test")
+    request = Request(verb=verb, author="agent db", args={"resource": "db"})
+
+    assert audit_note(caller, request, Done(data={})).level is level
+
+
 def test_login_cannot_use_up_a_request_id():
     api = Lbaas(role=Role.READ)
     code = add_token(api.backend, Role.READ, kind=TokenKind.LOGIN)

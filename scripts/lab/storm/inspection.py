@@ -10,7 +10,7 @@ from scripts.lab.storm import checks, postgres, verdicts
 from scripts.lab.storm.checks import Expectation
 from scripts.lab.storm.schedule import ROLES, Placement
 from scripts.lab.storm.sightings import Response, Views
-from scripts.lab.storm.site import Site
+from scripts.lab.storm.site import DASHBOARD_NODE, Site
 from scripts.lab.storm.workload import APP_PORT, NODES, REMOTE, VOTERS, Tree
 
 POLL_SECONDS = 0.25
@@ -69,11 +69,12 @@ def inspect(
 def _watch_outage(site: Site, found: list[str], healthy: Views) -> None:
     """Raise ViolationError if a service has been down for long while a node says OK."""
     down = [e for e in found if e.startswith("not served") or e.endswith("on no host")]
+    if down and not site.outage.is_due:
+        return
     healths = {}
-    for node in VOTERS if down else ():
+    for node in sorted(healthy.keys() & set(VOTERS)) if down else ():
         with contextlib.suppress(ApiError):
-            if node in healthy:
-                healths[node] = site.ask(node, "status")["health"]
+            healths |= read_verdicts(site, node)
     if unreported := site.outage.check(down, healths):
         raise ViolationError(*unreported)
 
@@ -101,7 +102,7 @@ def _check_postgres(
 def check_verdicts(site: Site, node: str) -> list[str]:
     """Check that every interface of a node says OK about a cluster that is whole."""
     try:
-        return list(verdicts.check_whole(node, read_verdicts(site, node)))
+        return list(verdicts.check_whole(read_verdicts(site, node)))
     except ApiError as error:
         return [f"the API fails: {error}"]
 
@@ -112,7 +113,11 @@ def read_verdicts(site: Site, node: str) -> dict[str, str]:
         health, metrics = site.ask(node, "health"), site.ask(node, "metrics")
         status = site.ask(node, "status")
         check.communicate()
-    return verdicts.of_documents(status, check.returncode, health, metrics["text"])
+    found = verdicts.of_documents(status, check.returncode, health, metrics["text"])
+    found = {f"{interface} on {node}": each for interface, each in found.items()}
+    if DASHBOARD_NODE not in site.impaired:
+        found["the dashboard"] = verdicts.of_page(site.dashboard())
+    return found
 
 
 def _check_services(

@@ -30,7 +30,6 @@ install -d -o postgres /srv/pg
 {_AS_POSTGRES} {_BIN}/initdb --no-sync --auth=trust --wal-segsize=1 {_DATA}
 cat >>{_DATA}/postgresql.conf <<END
 listen_addresses = '*'
-unix_socket_directories = '/tmp'
 shared_buffers = 8MB
 wal_keep_size = 32MB
 synchronous_standby_names = 'ANY 1 (*)'
@@ -43,7 +42,8 @@ host all all all trust
 host replication all samehost reject
 host replication all all trust
 END
-echo 'CREATE TABLE t (n int)' | ({_AS_POSTGRES} {_BIN}/postgres --single -D {_DATA})
+echo 'CREATE TABLE t (n int)' |
+  ({_AS_POSTGRES} {_BIN}/postgres --single -D {_DATA} -c synchronous_commit=local)
 """
 _OWN_SETTINGS = f"""
 echo "primary_conninfo = 'host={ADDRESS} application_name=$(hostname) \

@@ -2,10 +2,12 @@
 
 import base64
 import contextlib
+import http.client
 import json
 import os
 import shlex
 import shutil
+import socket
 import subprocess
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -17,6 +19,7 @@ import yaml
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Fault, Json
 from scripts.lab import power_switch
+from scripts.lab.address_observer import socket_in
 from scripts.lab.host import LabError
 from scripts.lab.rack import NETWORK, Host, Rack, call
 from scripts.lab.storm import postgres, workload
@@ -26,6 +29,8 @@ from scripts.lab.storm.verdicts import OutageWatch
 from scripts.lab.storm.workload import NODES, REMOTE, VOTERS, Tree
 
 _SOCKET = "/run/clusterd/api.sock"
+DASHBOARD_NODE = VOTERS[0]
+_DASHBOARD = ("127.0.0.1", 7440)
 _INSTALL = """
 rm -f /usr/sbin/policy-rc.d
 dpkg --install --no-triggers --force-unsafe-io /lab/clusterd.deb
@@ -49,6 +54,7 @@ class Site:
         self.impaired: set[str] = set()
         """The nodes that have a fault now; requests avoid them."""
         self._committed: tuple[int, Tree] = (0, {})
+        self._web_token = ""
         self.secrets = {_FIRST_SECRET}
         """The values that the secret may have on a host. A `secret set` that fails
         may still take effect, and is repeated."""
@@ -106,6 +112,23 @@ class Site:
     def read(self, method: str, **args: Json) -> Tree:
         """Return a document from the first healthy voter that answers."""
         return cast("Tree", self.request(method, args))
+
+    def dashboard(self) -> str:
+        """Return the dashboard's first page, or "" if it does not answer."""
+        if (pid := self.hosts[DASHBOARD_NODE].pid) is None:
+            return ""
+        client = http.client.HTTPConnection(*_DASHBOARD)
+        try:
+            client.sock = socket_in(pid, socket.AF_INET, socket.SOCK_STREAM, 0)
+            client.sock.settimeout(5.0)
+            client.sock.connect(_DASHBOARD)
+            headers = {"Authorization": f"Bearer {self._web_token}"}
+            client.request("GET", "/", headers=headers)
+            return client.getresponse().read().decode()
+        except (OSError, http.client.HTTPException):
+            return ""
+        finally:
+            client.close()
 
     def committed(self) -> Tree:
         """Return what administrators have set, in the form of `Step.changes`."""
@@ -194,6 +217,10 @@ class Site:
             token = json.loads(self.ctl(f"cluster token -o json {option}"))["token"]
             self.ctl(f"cluster join {token}", node=node)
         self.ctl(f"wait {REMOTE} --for online")
+        self.hosts[DASHBOARD_NODE].run("systemctl", "enable", "--now", "clusterd-web")
+        self.ctl("user create observer --role read")
+        token = self.ctl("user token observer -o json")
+        self._web_token = json.loads(token)["token"]
         self.ctl(f"secret set {workload.SECRET}", _FIRST_SECRET)
         config = workload.first_configuration()
         if self.postgres:

@@ -1,19 +1,21 @@
-"""Check that `status`, its check, `cluster health` and the metrics match the services.
+"""Check that every interface that reports the cluster's health matches the services.
 
-The alert rules and the dashboard are computed from the metrics and from `status`.
+The alert rules are computed from the metrics.
 """
 
 import re
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from scripts.lab.storm.workload import Tree
 
 NOTICE_SECONDS = 20.0
 """How long a service may be down unreported: a monitor's interval and its timeout."""
+_SAMPLE_SECONDS = 3.0
 _BY_EXIT_CODE = {0: "OK", 1: "DEGRADED", 2: "FAILED"}
 _METRIC = re.compile(r'^clusterd_health\{state="(\w+)"\} 1', re.MULTILINE)
+_PAGE = re.compile(r'data-health="([^"]+)"')
 
 
 def of_documents(
@@ -30,27 +32,38 @@ def of_documents(
     }
 
 
-def check_whole(node: str, verdicts: Mapping[str, str]) -> Iterator[str]:
+def of_page(page: str) -> str:
+    """Return the health that a page of the dashboard shows."""
+    return found[1] if (found := _PAGE.search(page)) else "nothing"
+
+
+def check_whole(verdicts: Mapping[str, str]) -> Iterator[str]:
     """Check a cluster that serves, and has no fault, hold or fail count."""
     for interface, health in verdicts.items():
         if health != "OK":
-            yield f"false alarm: {interface} on {node} says {health}"
+            yield f"false alarm: {interface} says {health}"
 
 
 @dataclass(slots=True)
 class OutageWatch:
-    """Finds a service that stays down while a node keeps saying OK."""
+    """Finds a service that stays down while an interface keeps saying OK."""
 
-    since: float | None = None
+    since: dict[str, float] = field(default_factory=dict)
+    """The interfaces that say OK during the outage, and when each began to."""
+    sampled_at: float = 0.0
+
+    @property
+    def is_due(self) -> bool:
+        """Whether to ask the interfaces again; that takes CPU time from the nodes."""
+        return time.monotonic() > self.sampled_at + _SAMPLE_SECONDS
 
     def check(self, down: list[str], healths: Mapping[str, str]) -> list[str]:
-        """Take a sample of the unserved requests, and of the health on each node."""
-        nodes = [node for node, health in healths.items() if health == "OK"]
-        if not down or not nodes:
-            self.since = None
-            return []
-        now = time.monotonic()
-        self.since = self.since or now
-        if now < self.since + NOTICE_SECONDS:
-            return []
-        return [f"false OK: status on {', '.join(nodes)}, but {e}" for e in down]
+        """Take a sample of the unserved requests, and of each interface's health."""
+        now = self.sampled_at = time.monotonic()
+        self.since = {
+            name: self.since.get(name, now)
+            for name, health in healths.items()
+            if down and health == "OK"
+        }
+        wrong = [name for name, at in self.since.items() if now > at + NOTICE_SECONDS]
+        return [f"false OK: {name}, but {each}" for name in wrong for each in down]

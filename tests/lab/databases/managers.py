@@ -136,7 +136,11 @@ def _primitive(host, parent, name, agent, params, intervals):
             continue
         if each.role == "unpromoted" and has_plain:
             continue
-        values = {"timeout": f"{each.timeout:g}s", "interval": f"{each.interval:g}s"}
+        # Two monitors need different intervals.
+        interval = each.interval + (
+            each.name == "monitor" and has_plain and not each.role
+        )
+        values = {"timeout": f"{each.timeout:g}s", "interval": f"{interval:g}s"}
         if each.name == "monitor" and intervals:
             values["interval"] = intervals[each.role == "promoted"]
         if each.role:

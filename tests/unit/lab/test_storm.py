@@ -299,10 +299,10 @@ def test_old_secret_of_a_process_must_be_in_the_status():
 def test_outage_counts_only_while_a_node_keeps_saying_ok():
     watch, down = verdicts.OutageWatch(), ["not served: web"]
     assert watch.check(down, {"n1": "OK"}) == []
-    watch.since -= verdicts.NOTICE_SECONDS
+    watch.since["n1"] -= verdicts.NOTICE_SECONDS
 
-    assert watch.check(down, {"n1": "OK", "n2": "FAILED"}) == [
-        "false OK: status on n1, but not served: web"
+    assert watch.check(down, {"n1": "OK", "n2": "FAILED", "n3": "OK"}) == [
+        "false OK: n1, but not served: web"
     ]
     assert watch.check(down, {"n1": "FAILED"}) == watch.check(down, {"n1": "OK"}) == []
 
@@ -313,10 +313,11 @@ def test_each_interface_that_disagrees_is_named():
 
     found = verdicts.of_documents({"health": "OK"}, 1, health, metrics)
 
-    assert list(verdicts.check_whole("n1", found)) == [
-        "false alarm: status --check on n1 says DEGRADED",
-        "false alarm: the metrics on n1 says FAILED",
+    assert list(verdicts.check_whole(found)) == [
+        "false alarm: status --check says DEGRADED",
+        "false alarm: the metrics says FAILED",
     ]
+    assert verdicts.of_page('<div id="status" data-health="NO QUORUM">') == "NO QUORUM"
 
 
 @pytest.mark.parametrize(

@@ -95,9 +95,26 @@ def targets_by_resource(
     return found
 
 
+@IdentityCache
+def promotion_targets(
+    configuration: Configuration,
+) -> Mapping[ResourceName, Sequence[LocationTarget]]:
+    """Return the locations for the promoted role of each clone that has some."""
+    found: dict[ResourceName, list[LocationTarget]] = {}
+    for each in location_targets(configuration):
+        if each.role is Role.PROMOTED:
+            found.setdefault(each.top, []).append(each)
+    return found
+
+
 def attribute_score(attributes: Mapping[str, str], name: str) -> int | None:
     """Return the score in a node attribute; None if it is missing or no number."""
-    return leading_int(attributes.get(name, "").replace("INFINITY", str(INFINITY)))
+    return read_score(attributes.get(name, ""))
+
+
+def read_score(text: str) -> int | None:
+    """Return a score that an agent or a tool has written; None if it is no number."""
+    return leading_int(text.replace("INFINITY", str(INFINITY)))
 
 
 class AllowedNodes:
@@ -127,13 +144,17 @@ class AllowedNodes:
         A ban counts only if its rule is known to pass.
         """
         found = list(self._applying(node))
-        if any(applies and each.score <= -INFINITY for each, applies in found):
+        if _has_ban(found):
             return False
         if self._is_exclusive:
             found = [e for e in found if e[0].location.discovery is Discovery.EXCLUSIVE]
         elif self._is_symmetric:
             return True
         return any_of([applies for each, applies in found if each.score >= 0])
+
+    def forbids(self, node: NodeName) -> bool:
+        """Tell whether a location with the score -INFINITY applies to the node."""
+        return _has_ban(self._applying(node))
 
     def prefers(self, node: NodeName) -> bool:
         """Tell whether a location with a positive score applies to the node."""
@@ -154,3 +175,7 @@ class AllowedNodes:
                 yield each, None
             else:
                 yield each._replace(score=score), True
+
+
+def _has_ban(found: Iterable[tuple[LocationTarget, bool | None]]) -> bool:
+    return any(applies and each.score <= -INFINITY for each, applies in found)

@@ -10,11 +10,17 @@ from functools import cached_property, partial
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.configuration import Configuration
 from clusterd.model.identity_cache import IdentityCache
-from clusterd.model.locations import AllowedNodes, targets_by_resource
+from clusterd.model.locations import (
+    AllowedNodes,
+    promotion_targets,
+    read_score,
+    targets_by_resource,
+)
 from clusterd.model.names import NodeName
 from clusterd.model.remote_placement import is_interpreted, labels_of
 from clusterd.model.resource import Resource, names_within
-from clusterd.model.rule_matching import RuleFacts
+from clusterd.model.rule_matching import RuleFacts, evaluate
+from clusterd.model.score import INFINITY
 from clusterd.model.status import HoldKind
 from clusterd.state.attributes import attributes_of
 from clusterd.state.hosts import selected_nodes
@@ -27,6 +33,34 @@ def is_banned(resource: Resource, node: NodeName, state: Replicated) -> bool:
     A remote member counts as banned unless a constraint selects it.
     """
     return Bans(resource, state).covers(node)
+
+
+def is_promotion_banned(clone: Resource, node: NodeName, state: Replicated) -> bool:
+    """Tell whether the operator keeps only the promoted role of `clone` off `node`."""
+    names, configuration = names_within(clone), state.configuration
+    return any(
+        each.is_promotion and each.node == node and each.resource in names
+        for each in state.status.holds
+    ) or AllowedNodes(
+        configuration,
+        promotion_targets(configuration).get(clone.name, ()),
+        partial(_facts, state),
+    ).forbids(node)
+
+
+def banning_constraint(resource: Resource, node: NodeName, state: Replicated) -> str:
+    """Return the id of a tool's constraint that keeps any role off `node`, or ""."""
+    names = names_within(resource)
+    for hold in state.status.holds:
+        if (found := hold.constraint) is None or hold.resource not in names:
+            continue
+        if (rule := found.rule) is None:
+            score, applies = found.get("score"), found.get("node") == node
+        else:
+            score, applies = rule.score, bool(evaluate(rule, _facts(state, node)))
+        if applies and (read_score(score or "") or 0) <= -INFINITY:
+            return found.id
+    return ""
 
 
 class Bans:

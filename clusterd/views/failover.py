@@ -27,7 +27,7 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.resource_state import in_maintenance, in_standby
-from clusterd.views.bans import is_banned
+from clusterd.views.bans import is_banned, is_promotion_banned
 from clusterd.views.promotion import promotion_obstacles
 
 NEEDS_FENCING = (
@@ -148,9 +148,13 @@ def _of_clone(
     running = active_instances(state, clone)
     if not running.keys() & primaries:
         return
-    replicas = [e for e in _targets([clone], primaries, state) if e in running]
+    replicas = [
+        each
+        for each in _targets([clone], primaries, state)
+        if each in running and not is_promotion_banned(clone, each, state)
+    ]
     if cause := promotion_obstacles(state, clone, replicas):
-        hint = "check the replication; the agent's monitor sets the promotion scores"
+        hint = "check the replication; the agent decides which replica can be promoted"
         yield Obstacle(resource=clone.name, cause=cause, hint=hint)
     elif replicas and needs_fencing:
         yield Obstacle(resource=clone.name, cause=NEEDS_FENCING, hint=_FENCING_HINT)

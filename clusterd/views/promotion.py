@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from clusterd.model.constraint import Colocation, SetColocation
-from clusterd.model.locations import location_targets
+from clusterd.model.locations import promotion_targets
 from clusterd.model.names import NodeName
 from clusterd.model.promotion import promotion_score, unmonitored_roles
 from clusterd.model.resource import Clone, Role, names_within, primitives_of
@@ -11,6 +11,7 @@ from clusterd.state.documents import ProblemDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances, is_outdated
 from clusterd.state.replicated import Replicated
+from clusterd.views.bans import banning_constraint
 from clusterd.views.problem_document import problem
 
 
@@ -32,6 +33,8 @@ def promotion_obstacles(
     found: dict[str, list[str]] = {}
     for node in nodes:
         why = score_obstacle(state, clone, node)
+        if constraint := banning_constraint(clone, node, state):
+            why = f"excluded by constraint {constraint}"
         if is_outdated(state, clone.name, node):
             why = "a former primary that may lack data"
         if not why:
@@ -83,8 +86,5 @@ def _has_configured_scores(state: Replicated, clone: Clone) -> bool:
             e.role is Role.PROMOTED and names.intersection(e.members) for e in each.sets
         ):
             return True
-    return any(
-        (each.top, each.role) == (clone.name, Role.PROMOTED)
-        and (each.score > 0 or each.score_attribute)
-        for each in location_targets(configuration)
-    )
+    targets = promotion_targets(configuration).get(clone.name, ())
+    return any(each.score > 0 or each.score_attribute for each in targets)

@@ -86,7 +86,7 @@ def _node_row(
 
 
 def _lease(node: NodeDocument) -> str:
-    if not (lease := node["lease"]):
+    if not (lease := node["lease"]) or node["state"] == "witness":  # It needs none.
         return ""
     how = f" ({lease['enforcement']})" if lease["enforcement"] else ""
     return f"{'valid' if lease['valid'] else 'EXPIRED'}{how}"

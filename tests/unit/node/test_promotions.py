@@ -6,6 +6,7 @@ import pytest
 
 from clusterd.api.change import Author
 from clusterd.api.errors import RequestRefusedError
+from clusterd.api.handlers.cib import set_constraint
 from clusterd.api.handlers.resources import move
 from clusterd.executor.inputs import AgentExited, Noticed
 from clusterd.model.attribute import AttributeChange, AttributeKind
@@ -385,6 +386,33 @@ def test_status_reports_that_no_replica_can_be_promoted():
     assert found["cause"] == "n2: promotion score -1000; n3: no promotion score"
     rate(world, n3=0)
     assert problems(world) == {}
+
+
+def test_status_reports_the_constraint_of_a_fence_handler():
+    world = database(n1=10, n2=5, n3=5)
+    others = {"id": "e", "attribute": "#uname", "operation": "ne", "value": "n1"}
+    promoted = {"id": "r", "role": "Master", "score": "-INFINITY"}
+    rule = ["rule", promoted, [["expression", others, []]]]
+    element = ["rsc_location", {"id": "outdated", "rsc": "dbs"}, [rule]]
+
+    author = Author(name="root", wall=WALL)
+    change = set_constraint(
+        world.state(N1), author, name="outdated", element=element, resource=None
+    )
+    world.request(N1, change.commands[0])
+    world.run(2.0)
+
+    found = problems(world)["no-failover"]
+    assert found["cause"] == "n2, n3: excluded by constraint outdated"
+
+
+def test_replica_that_the_operator_keeps_unpromoted_is_no_failover_target():
+    ban = "{resource: dbs, role: promoted, avoids: n2, score: mandatory}"
+    text = f"{PLAIN}nodes: {{n2: {{}}}}\nconstraints: {{location: [{ban}]}}\n"
+
+    world = database(text, n1=10, n2=5)
+
+    assert problems(world)["no-failover"]["cause"] == "n3: no promotion score"
 
 
 def test_scores_from_constraints_count_as_a_failover_target():

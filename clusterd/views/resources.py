@@ -409,11 +409,12 @@ def _moved_note(
     """Say who moved the resource here, unless it has restarted since."""
     since = document["since_wall"]
     starts = 0
+    # A group has no start events of its own.
+    parts = resource.members if isinstance(resource, Group) else (resource,)
+    started = {each.name for each in parts[:1]}
     for event in reversed(state.history):
-        if event.resource != resource.name:
-            continue
-        starts += event.kind == "started"
-        if event.kind == "move":
+        starts += event.kind == "started" and event.resource in started
+        if event.kind == "move" and event.resource == resource.name:
             is_current = since is not None and since >= event.at_wall and starts <= 1
             message = f' "{event.cause}"' if event.cause else ""
             here = not event.node or document["nodes"] == [event.node]

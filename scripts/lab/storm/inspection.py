@@ -71,7 +71,7 @@ def _watch_outage(site: Site, found: list[str], healthy: Views) -> None:
     down = [e for e in found if e.startswith("not served") or e.endswith("on no host")]
     if down and not site.outage.is_due:
         return
-    healths = {}
+    healths: dict[str, str] = {}
     for node in sorted(healthy.keys() & set(VOTERS)) if down else ():
         with contextlib.suppress(ApiError):
             healths |= read_verdicts(site, node)

@@ -127,7 +127,9 @@ def shipped_metadata(tmp_path_factory):
 
 
 @each_release
-@pytest.mark.parametrize("file", CONFIGURATIONS, ids=lambda file: file.name)
+@pytest.mark.parametrize(
+    "file", CONFIGURATIONS, ids=lambda e: f"{e.parent.name}-{e.name}"
+)
 def test_configuration_fits_the_released_format(release, file, shipped_metadata):
     text = file.read_text()
     named = load(text, file=file.name, metadata=None).agents

@@ -160,6 +160,15 @@ class AllowedNodes:
         """Tell whether a location with a positive score applies to the node."""
         return any(applies and each.score > 0 for each, applies in self._applying(node))
 
+    def scores(self, node: NodeName) -> Iterator[tuple[str, int]]:
+        """Yield the name and the highest possible score of each location on a node."""
+        for each, applies in self._applying(node):
+            if applies:
+                yield each.location.name, each.score
+            elif applies is None:
+                best = INFINITY if each.score_attribute else max(0, each.score)
+                yield each.location.name, best
+
     def _applying(self, node: NodeName) -> Iterator[tuple[LocationTarget, bool | None]]:
         yield from ((each, True) for each in self._by_node.get(node.lower(), ()))
         if not self._ruled:

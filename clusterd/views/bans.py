@@ -5,6 +5,7 @@ real decision. A rule that node attributes do not decide, such as a date, matche
 node here.
 """
 
+from collections.abc import Iterator
 from functools import cached_property, partial
 
 from clusterd.model.attribute import AttributeKind
@@ -26,6 +27,8 @@ from clusterd.state.attributes import attributes_of
 from clusterd.state.hosts import selected_nodes
 from clusterd.state.replicated import Replicated
 
+_PROMOTED = ("Promoted", "Master")
+
 
 def is_banned(resource: Resource, node: NodeName, state: Replicated) -> bool:
     """Tell whether a location constraint or a ban keeps `resource` off `node`.
@@ -37,30 +40,38 @@ def is_banned(resource: Resource, node: NodeName, state: Replicated) -> bool:
 
 def is_promotion_banned(clone: Resource, node: NodeName, state: Replicated) -> bool:
     """Tell whether the operator keeps only the promoted role of `clone` off `node`."""
-    names, configuration = names_within(clone), state.configuration
+    names = names_within(clone)
     return any(
         each.is_promotion and each.node == node and each.resource in names
         for each in state.status.holds
-    ) or AllowedNodes(
-        configuration,
-        promotion_targets(configuration).get(clone.name, ()),
-        partial(_facts, state),
-    ).forbids(node)
+    ) or _promotion_locations(clone, state).forbids(node)
 
 
-def banning_constraint(resource: Resource, node: NodeName, state: Replicated) -> str:
-    """Return the id of a tool's constraint that keeps any role off `node`, or ""."""
-    names = names_within(resource)
+def promotion_constraints(
+    clone: Resource, node: NodeName, state: Replicated
+) -> Iterator[tuple[str, int]]:
+    """Yield the id and score of each constraint that affects a promotion on `node`.
+
+    These are the configured ones and those that tools have created.
+    """
+    yield from _promotion_locations(clone, state).scores(node)
+    names = names_within(clone)
     for hold in state.status.holds:
         if (found := hold.constraint) is None or hold.resource not in names:
             continue
-        if (rule := found.rule) is None:
-            score, applies = found.get("score"), found.get("node") == node
-        else:
-            score, applies = rule.score, bool(evaluate(rule, _facts(state, node)))
-        if applies and (read_score(score or "") or 0) <= -INFINITY:
-            return found.id
-    return ""
+        role, text = found.get("role"), found.get("score")
+        applies = found.get("node") == node
+        if (rule := found.rule) is not None:
+            role, text = rule.role or role, rule.score
+            applies = bool(evaluate(rule, _facts(state, node)))
+        score = read_score(text or "") or 0
+        if applies and (role in _PROMOTED or score <= -INFINITY):
+            yield found.id, score
+
+
+def _promotion_locations(clone: Resource, state: Replicated) -> AllowedNodes:
+    targets = promotion_targets(state.configuration).get(clone.name, ())
+    return AllowedNodes(state.configuration, targets, partial(_facts, state))
 
 
 class Bans:

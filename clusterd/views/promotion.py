@@ -1,29 +1,34 @@
 """Tell why an instance of a promotable clone cannot be promoted or is not monitored."""
 
 from collections.abc import Iterable, Iterator
+from functools import reduce
 
 from clusterd.model.constraint import Colocation, SetColocation
-from clusterd.model.locations import promotion_targets
 from clusterd.model.names import NodeName
 from clusterd.model.promotion import promotion_score, unmonitored_roles
 from clusterd.model.resource import Clone, Role, names_within, primitives_of
+from clusterd.model.score import INFINITY, add_scores
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances, is_outdated
 from clusterd.state.replicated import Replicated
-from clusterd.views.bans import banning_constraint
+from clusterd.views.bans import promotion_constraints
 from clusterd.views.problem_document import problem
 
 
 def score_obstacle(state: Replicated, clone: Clone, node: NodeName) -> str:
-    """Say why the agent's score rules out a promotion on `node`; empty if it does not.
+    """Say why the scores rule out a promotion on `node`; empty if they do not.
 
-    If the configuration provides scores, only the scheduler can tell.
+    The agent's score and the constraints' are added, as in the scheduler (PLC-119).
     """
-    score = promotion_score(clone, state.status.attributes_on(node))
-    if (score is not None and score >= 0) or _has_configured_scores(state, clone):
+    own = promotion_score(clone, state.status.attributes_on(node))
+    added = dict(promotion_constraints(clone, node, state))
+    base = INFINITY if _has_other_scores(state, clone) else -1 if own is None else own
+    if reduce(add_scores, added.values(), base) >= 0:
         return ""
-    return "no promotion score" if score is None else f"promotion score {score}"
+    if negative := [name for name, score in added.items() if score < 0]:
+        return f"excluded by constraint {', '.join(negative)}"
+    return "no promotion score" if own is None else f"promotion score {own}"
 
 
 def promotion_obstacles(
@@ -33,8 +38,6 @@ def promotion_obstacles(
     found: dict[str, list[str]] = {}
     for node in nodes:
         why = score_obstacle(state, clone, node)
-        if constraint := banning_constraint(clone, node, state):
-            why = f"excluded by constraint {constraint}"
         if is_outdated(state, clone.name, node):
             why = "a former primary that may lack data"
         if not why:
@@ -72,7 +75,8 @@ def unmonitored_problems(state: Replicated) -> Iterator[ProblemDocument]:
             )
 
 
-def _has_configured_scores(state: Replicated, clone: Clone) -> bool:
+def _has_other_scores(state: Replicated, clone: Clone) -> bool:
+    """Tell whether the configuration adds scores that only the scheduler computes."""
     configuration, names = state.configuration, names_within(clone)
     attributes = {f"master-{each}" for each in names}
     for node in configuration.nodes:
@@ -86,5 +90,4 @@ def _has_configured_scores(state: Replicated, clone: Clone) -> bool:
             e.role is Role.PROMOTED and names.intersection(e.members) for e in each.sets
         ):
             return True
-    targets = promotion_targets(configuration).get(clone.name, ())
-    return any(each.score > 0 or each.score_attribute for each in targets)
+    return False

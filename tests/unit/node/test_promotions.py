@@ -388,13 +388,12 @@ def test_status_reports_that_no_replica_can_be_promoted():
     assert problems(world) == {}
 
 
-def test_status_reports_the_constraint_of_a_fence_handler():
-    world = database(n1=10, n2=5, n3=5)
+def constrain_replicas(world, score):
+    """Add a constraint for every node but n1, as DRBD's fence handler does."""
     others = {"id": "e", "attribute": "#uname", "operation": "ne", "value": "n1"}
-    promoted = {"id": "r", "role": "Master", "score": "-INFINITY"}
+    promoted = {"id": "r", "role": "Master", "score": score}
     rule = ["rule", promoted, [["expression", others, []]]]
     element = ["rsc_location", {"id": "outdated", "rsc": "dbs"}, [rule]]
-
     author = Author(name="root", wall=WALL)
     change = set_constraint(
         world.state(N1), author, name="outdated", element=element, resource=None
@@ -402,8 +401,62 @@ def test_status_reports_the_constraint_of_a_fence_handler():
     world.request(N1, change.commands[0])
     world.run(2.0)
 
-    found = problems(world)["no-failover"]
-    assert found["cause"] == "n2, n3: excluded by constraint outdated"
+
+def located(**scores):
+    """Return a configuration with a score for the promoted role on these nodes."""
+    locations = "".join(
+        f"    - {{name: on-{node}, resource: dbs, role: promoted, node: {node},"
+        f" score: {score}}}\n"
+        for node, score in scores.items()
+    )
+    nodes = "nodes: {n1: {}, n2: {}, n3: {}}\n"
+    return f"{PLAIN}{nodes}constraints:\n  location:\n{locations}"
+
+
+@pytest.mark.parametrize(
+    ("configured", "agent", "tool", "cause"),
+    [
+        ({}, 5, "-INFINITY", "n2, n3: excluded by constraint outdated"),
+        ({}, 5, "-6", "n2, n3: excluded by constraint outdated"),
+        ({}, 5, "-5", None),
+        ({}, None, "1", None),
+        ({"n1": 50}, None, None, "n2, n3: no promotion score"),
+        ({"n1": 50}, -1000, None, "n2, n3: promotion score -1000"),
+        ({"n1": 50, "n2": 10}, -11, None, "n2, n3: promotion score -11"),
+        ({"n1": 50, "n2": 10}, -10, None, None),
+        ({"n2": -6}, 5, None, None),
+        ({"n2": -3, "n3": -3}, 5, "-2", None),
+        (
+            {"n2": -3, "n3": -3},
+            5,
+            "-3",
+            "n2: excluded by constraint on-n2, outdated;"
+            " n3: excluded by constraint on-n3, outdated",
+        ),
+    ],
+)
+def test_status_is_ok_exactly_if_the_scores_allow_a_failover(
+    configured, agent, tool, cause
+):
+    text = located(**configured) if configured else PLAIN
+    world = database(text, n1=10, n2=agent, n3=agent)
+    if tool:
+        constrain_replicas(world, tool)
+    assert primaries(world) == [N1]
+
+    reported = problems(world).get("no-failover", {}).get("cause")
+    power_off(world, N1)
+    world.run(20.0)
+
+    assert reported == cause
+    assert bool(primaries(world)) == (cause is None)
+
+
+def test_move_to_a_replica_that_a_constraint_excludes_is_refused():
+    world = database(located(n2=-100), n1=10, n2=5)
+
+    with pytest.raises(RequestRefusedError, match="excluded by constraint on-n2"):
+        request_move(world, N2)
 
 
 def test_replica_that_the_operator_keeps_unpromoted_is_no_failover_target():
@@ -416,12 +469,7 @@ def test_replica_that_the_operator_keeps_unpromoted_is_no_failover_target():
 
 
 def test_scores_from_constraints_count_as_a_failover_target():
-    locations = "".join(
-        f"    - {{resource: dbs, role: promoted, node: {node}, score: {score}}}\n"
-        for node, score in (("n1", 20), ("n2", 10))
-    )
-    nodes = "nodes: {n1: {}, n2: {}}\n"
-    world = database(f"{PLAIN}{nodes}constraints:\n  location:\n{locations}")
+    world = database(located(n1=20, n2=10))
 
     assert problems(world) == {}
     request_move(world, N2)

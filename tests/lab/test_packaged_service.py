@@ -147,9 +147,9 @@ def test_stopping_the_drain_unit_puts_the_node_in_standby_until_reboot(
     assert (hold["kind"], hold["until_reboot"]) == ("standby", True)
 
 
-def test_container_scopes_stop_after_the_drain_unit(host: SystemdHost) -> None:
+def test_containers_and_sessions_stop_after_the_drain_unit(host: SystemdHost) -> None:
     """Units stop in reverse start order, hence `Before=`."""
-    for engine in ("libpod", "docker"):
+    for engine in ("libpod", "docker", "session"):
         order, scope = f"{engine}-.scope.d/clusterd.conf", f"{engine}-5e12.scope"
         host.add({order: (UNITS / order).read_text()})
         words = ("systemd-run", "--scope", f"--unit={scope}", "systemctl", "show")

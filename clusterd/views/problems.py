@@ -20,7 +20,7 @@ from clusterd.state.held_resources import leased_resources, unleased_resources
 from clusterd.state.hosts import hosts_of
 from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
 from clusterd.state.name_lists import abbreviate
-from clusterd.state.promotions import active_instances, is_outdated
+from clusterd.state.promotions import active_instances
 from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
@@ -39,6 +39,7 @@ from clusterd.views.problem_document import problem
 from clusterd.views.promotion import (
     outdated_hint,
     promotion_obstacles,
+    repair_hint,
     unmonitored_problems,
 )
 from clusterd.views.protection import watchdog_problems
@@ -350,12 +351,8 @@ def _failure_hint(resource: Resource, state: Replicated, failed: Failed) -> str:
     """Suggest a cleanup, unless something has to be corrected first."""
     cleanup = f"clusterctl cleanup {resource.name}"
     found = _failures_of(resource, failed)
-    for each in found:
-        if is_outdated(state, resource.name, node := each.count.node):
-            return (
-                f"{node} is a former primary: make its data that of a replica,"
-                f" then: {cleanup}"
-            )
+    if repair := repair_hint(state, resource, [each.count.node for each in found]):
+        return f"{repair}, then: {cleanup}"
     fatal = [f for f in found if f.result and f.result.code is ExitCode.NOT_CONFIGURED]
     if not fatal:
         return cleanup

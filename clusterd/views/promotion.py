@@ -6,8 +6,9 @@ from functools import reduce
 from clusterd.model.constraint import Colocation, SetColocation
 from clusterd.model.names import NodeName
 from clusterd.model.promotion import promotion_score, unmonitored_roles
-from clusterd.model.resource import Clone, Role, names_within, primitives_of
+from clusterd.model.resource import Clone, Resource, Role, names_within, primitives_of
 from clusterd.model.score import INFINITY, add_scores
+from clusterd.state.activity import promoted_nodes
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances, is_outdated
@@ -57,6 +58,19 @@ def outdated_hint(state: Replicated, clone: Clone) -> str:
         f" changes instead: clusterctl move {clone.name} {nodes[-1]}"
         " --override outdated"
     )
+
+
+def repair_hint(state: Replicated, resource: Resource, failed: list[NodeName]) -> str:
+    """Say whose data to keep, if a last or former primary is on a `failed` node."""
+    last = state.status.promotion_of(resource.name)
+    if last is None or not isinstance(resource, Clone):
+        return ""
+    if last.node in failed and not promoted_nodes(resource, state):
+        return f"{last.node} was promoted last: keep its data, correct its failure"
+    for node in failed:
+        if node in last.outdated:
+            return f"{node} is a former primary: make its data that of a replica"
+    return ""
 
 
 def unmonitored_problems(state: Replicated) -> Iterator[ProblemDocument]:

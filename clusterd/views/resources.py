@@ -266,13 +266,22 @@ def _named_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
 
 
 def _instance_names(clone: Clone, hosts: list[Member], state: Replicated) -> list[str]:
-    """Return each host's instance name; a host without history gets a free one."""
+    """Return each host's instance name, or a free one if it has none of its own.
+
+    A stopped instance loses its name when that has been used on another node since.
+    """
     child = clone.child.name
-    histories = [state.status.of(each.name, child) for each in hosts]
-    taken = {each.instance for each in histories if each}
+    own: dict[NodeName, str] = {}
+    taken: set[str] = set()
+    present = {each.name for each in hosts if _is_present(clone, each, state)}
+    for node in sorted((each.name for each in hosts), key=lambda e: e not in present):
+        history = state.status.of(node, child)
+        if history and (node in present or history.instance not in taken):
+            own[node] = history.instance
+            taken.add(history.instance)
     names = (f"{child}:{number}" for number in range(len(hosts)))
     free = (name for name in names if name not in taken)
-    return [each.instance if each else next(free) for each in histories]
+    return [own.get(each.name) or next(free) for each in hosts]
 
 
 def _is_present(clone: Clone, member: Member, state: Replicated) -> bool:

@@ -79,11 +79,14 @@ def boot(world, *nodes):
     world.run(15.0)
 
 
-def problems(world):
+def status(world):
     machine = world.machine(alive(world))
     local = local_view(machine.facts(world.now), machine.state, machine.settings)
-    found = status_document(machine.state, local, WALL)["problems"]
-    return {each["kind"]: each for each in found}
+    return status_document(machine.state, local, WALL)
+
+
+def problems(world):
+    return {each["kind"]: each for each in status(world)["problems"]}
 
 
 def request_move(world, node, **options):
@@ -215,6 +218,21 @@ def test_crashed_former_primary_that_cannot_be_stopped_blocks_only_itself():
     (promote,) = (e for e in world.computers[N3].executed if e.action == "promote")
     active = promote.environment["OCF_RESKEY_CRM_meta_notify_active_uname"].split()
     assert (N1 in active, N3 in active) == (False, True)
+
+
+def test_status_names_the_last_primary_if_neither_primary_can_start():
+    world = failed_over()
+    rate(world, n3=-1000)
+    power_off(world, N2, N3)
+    for node in (N1, N2):
+        world.computers[node].failing.add("start")
+
+    boot(world, N1, N2, N3)
+
+    assert primaries(world) == []
+    assert problems(world)["resource-failed"]["next"].startswith("n2 was promoted last")
+    (clone,) = status(world)["resources"]
+    assert len({each["name"] for each in clone["members"]}) == 3
 
 
 def test_former_primary_that_runs_as_one_and_cannot_be_stopped_blocks_promotions():

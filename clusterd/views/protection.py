@@ -83,15 +83,18 @@ def watchdog_problems(
         hint = "load its driver, or unset RuntimeWatchdogSec in systemd; then reboot"
         yield problem("watchdog-unusable", "warning", "watchdog", text, cause, hint)
     virtual = {e.name: e for e in online if is_unaccepted_watchdog(state, e)}
-    for each in protection:
-        member = virtual.get(NodeName(each["node"] or ""))
-        is_leased = each["basis"] not in ("maintenance", "unleased")
-        if member is None or each["release"] != Release.FENCE.value or not is_leased:
-            continue
-        name = each["resource"]
-        text = f"{name} does not fail over from {member.name} by its watchdog"
-        if trusted_watchdog(state, member):
-            text = f"{name} may run twice if {member.name} is paused"
+    affected = {
+        (top.name, NodeName(each["node"] or "")): None
+        for each in protection
+        if each["node"] in virtual
+        and each["release"] == Release.FENCE.value
+        and each["basis"] not in ("maintenance", "unleased")
+        and (top := state.configuration.top_of(ResourceName(each["resource"])))
+    }
+    for name, node in affected:
+        text = f"{name} does not fail over from {node} by its watchdog"
+        if trusted_watchdog(state, virtual[node]):
+            text = f"{name} may run twice if {node} is paused"
         yield problem(
             "watchdog-virtual", "warning", name, text, _VM_WATCHDOG, _VM_WATCHDOG_HINT
         )

@@ -73,6 +73,16 @@ def test_failover_relies_on_a_virtual_watchdog_only_with_consent(
     assert is_lost is not fails_over
 
 
+def test_group_gets_one_warning():
+    world = with_watchdogs(VIRTUAL)
+    second = "  export: {agent: test:Echo, meta: {release: fence}}\n"
+    apply(world, f"{disk()}{second}groups: {{nfs: {{members: [disk, export]}}}}\n")
+
+    assert [each["text"] for each in problems(world)] == [
+        "nfs does not fail over from n3 by its watchdog"
+    ]
+
+
 def upgraded(text):
     log = admitted(N1, N2, N3)
     log.accepted(Finalize(format=FORMAT_2, version="0.2.0"))

@@ -17,8 +17,6 @@ _AUDITED_ARGUMENTS = (
 )
 """The arguments that are logged; others may be long or secret."""
 _AUDITED_LENGTH = 1000
-_AGENT_READS = ("settings", "cib-sections", "state")
-"""The audited methods through which the agents' tools read."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,7 +61,13 @@ def require_role(caller: Caller, verb: str, needed: Role, *, when: str = "") -> 
     )
 
 
-def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note:
+def audit_note(
+    caller: Caller,
+    request: Request,
+    response: Done | Fault,
+    *,
+    is_agent_read: bool = False,
+) -> Note:
     """Return the journal entry that records a request, its author and its outcome."""
     arguments = [
         f"{key}={request.args[key]}"[:_AUDITED_LENGTH]
@@ -73,7 +77,7 @@ def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note
     author = request.author or "unknown user"
     # Agents read and set attributes on every monitor, which would flood the journal.
     # They use the local socket, so a user with a name cannot hide a request this way.
-    is_read = request.verb in _AGENT_READS and author.startswith("agent ")
+    is_read = is_agent_read and author.startswith("agent ")
     is_agent = not caller.name and (is_read or request.args.get("agent"))
     return Note(
         name="audit",

@@ -72,6 +72,8 @@ class Method:
     """The arguments that the context reads, such as `request_id`."""
     is_audited: bool = False
     """Audit it although role `read` may call it."""
+    is_agent_read: bool = False
+    """Agents' tools read through it, so their requests are logged at level debug."""
     is_isolated: bool = False
     """The whole handler runs in a request worker; see `RequestContext.isolated`."""
     has_dry_run: bool = False

@@ -119,7 +119,8 @@ class ApiServer(ABC):
         method = METHODS.get(request.verb)
         is_audited = method is None or method.is_audited or method.role is not Role.READ
         if self._log is not None and is_audited:
-            self._log(audit_note(caller, request, response))
+            is_read = method is not None and method.is_agent_read
+            self._log(audit_note(caller, request, response, is_agent_read=is_read))
 
     async def close(self) -> None:
         """Stop listening and close all connections."""

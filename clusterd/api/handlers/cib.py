@@ -56,7 +56,7 @@ class _Sections(TypedDict):
     epoch: int
 
 
-@methods.add("cib-sections", PARAMETER_ROLE)
+@methods.add("cib-sections", PARAMETER_ROLE, is_agent_read=True)
 async def get_cib_sections(context: RequestContext) -> _Sections:
     """Return the scheduler's resources and constraints as CIB elements.
 

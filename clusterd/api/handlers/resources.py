@@ -76,7 +76,7 @@ _CLEARED_KINDS = {
 _STOP_WITHOUT_FENCING = (OnFail.BLOCK, OnFail.IGNORE)
 
 
-@methods.add("settings", PARAMETER_ROLE, remote=Remote.SERVED)
+@methods.add("settings", PARAMETER_ROLE, remote=Remote.SERVED, is_agent_read=True)
 async def get_settings(context: RequestContext, *, resource: ResourceName) -> Settings:
     """Return the effective settings of a resource, including inherited values."""
     return effective_settings(resource, context.view(context.state()))

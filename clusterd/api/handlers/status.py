@@ -50,7 +50,7 @@ async def get_status(context: RequestContext) -> StatusDocument:
     return await read_status(context.backend, context.state())
 
 
-@methods.add("state", PARAMETER_ROLE)
+@methods.add("state", PARAMETER_ROLE, is_agent_read=True)
 async def get_state(context: RequestContext) -> Annotated[Json, Replicated]:
     """Return the complete replicated state, for debugging and `explain`.
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clusterd.api.authorization import Caller, audit_note
+from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Done, Request
 from clusterd.model.note import Level
 from clusterd.model.status import Operation
@@ -112,8 +113,11 @@ def test_user_cannot_hide_a_request_from_the_journal(user, level):
 def test_reads_of_an_agent_stay_out_of_the_journal(verb, level):
     caller = Caller(role=Role.ADMIN, origin="test")
     request = Request(verb=verb, author="agent db", args={"resource": "db"})
+    is_read = METHODS[verb].is_agent_read
 
-    assert audit_note(caller, request, Done(data={})).level is level
+    note = audit_note(caller, request, Done(data={}), is_agent_read=is_read)
+
+    assert note.level is level
 
 
 def test_login_cannot_use_up_a_request_id():

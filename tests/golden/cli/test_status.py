@@ -146,6 +146,19 @@ def test_wide_status_and_history_match_golden(golden) -> None:
     golden(CASES / "wide_and_history.txt", output + "\n")
 
 
+@pytest.mark.parametrize(("state", "is_shown"), [("online", True), ("witness", False)])
+def test_wide_status_shows_no_lease_of_a_witness(state: str, *, is_shown: bool) -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    document = status_document(backend.state(), backend.live(), backend.now_wall())
+    document["nodes"][0]["state"] = state
+
+    wide = render_status(
+        document, StatusLayout(calendar=time.gmtime, width=120, is_wide=True)
+    )
+
+    assert ("valid (nft)" in plain_text(wide)) is is_shown
+
+
 def test_health_matches_golden(golden) -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     well = asyncio.run(collect_vitals(backend))

@@ -3,7 +3,7 @@
 usage: scripts/test [--lab | --all] [--long [--restart]] [PYTEST ARGUMENTS]
 
   (default)  the fast tier on all cores, then the smoke tier
-  --lab      the process tier and the lab tier, side by side if run as root
+  --lab      the process, databases and lab tiers; as root, the last beside the others
   --all      the fast and smoke tiers, then those of --lab
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
@@ -238,9 +238,9 @@ def _stages(arguments: Sequence[str]) -> list[str]:
     ):
         return [SELECTION]
     if "--lab" in arguments:
-        return ["process", "lab"]
+        return ["process", "databases", "lab"]
     if "--all" in arguments or "--long" in arguments:
-        return ["fast", "smoke", "process", "lab"]
+        return ["fast", "smoke", "process", "databases", "lab"]
     return ["fast", "smoke"]
 
 
@@ -275,7 +275,7 @@ def _summarize(stages: Sequence[str], results: Sequence[StageResult]) -> None:
     for stage in stages[len(results) :]:
         _print(f"{stage}: not run, because the previous stage stopped early")
     if stages == ["fast", "smoke"]:
-        _print("process, lab: not run; use scripts/test --lab")
+        _print("process, databases, lab: not run; use scripts/test --lab")
     # A module that is skipped as a whole appears in every stage; count it once.
     skipped = {t: why for each in results for t, why in each.tests("skipped").items()}
     for reason, count in Counter(skipped.values()).most_common():

@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-TIERS = ("fast", "smoke", "process", "lab")
+TIERS = ("fast", "smoke", "process", "databases", "lab")
 LAB_PROGRAMS = ("bridge", "haproxy", "ip", "nft", "nsenter", "pgrep", "unshare")
 
 
@@ -21,8 +21,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def tier_of(item: pytest.Item) -> str:
     """Return the one tier that runs this test."""
-    marked = (e for e in ("smoke", "lab", "process") if item.get_closest_marker(e))
-    return next(marked, "fast")
+    markers = ("smoke", "databases", "lab", "process")
+    return next((e for e in markers if item.get_closest_marker(e)), "fast")
 
 
 @pytest.hookimpl(tryfirst=True)  # Before xdist reads the group markers.

@@ -11,7 +11,7 @@ from scripts.run_tests import read_journal
 
 ROOT = Path(__file__).resolve().parents[2]
 PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
-SETTINGS = "[pytest]\nmarkers =\n lab\n long\n process\n"
+SETTINGS = "[pytest]\nmarkers =\n databases\n lab\n long\n process\n"
 ENVIRONMENT = {
     "PYTHONPATH": str(ROOT),
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # Loading Hypothesis takes seconds.
@@ -40,6 +40,8 @@ def test_c():
 def test_d(): pytest.skip("no tool")
 @pytest.mark.lab
 def test_e(): pass
+@pytest.mark.databases
+def test_f(): pass
 """
 OVERLAPPING = """\
 import os, pathlib, pytest
@@ -54,6 +56,8 @@ def test_process():
     assert False
 @pytest.mark.lab
 def test_lab(): meet("w")
+@pytest.mark.databases
+def test_database(): pass
 """
 SKIPPING = """\
 import pytest
@@ -129,6 +133,7 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
 
     assert status == pytest.ExitCode.TESTS_FAILED
     assert "process: 0 passed, 1 failed" in summary
+    assert "databases: 1 passed, 0 failed" in summary
     assert "lab: 1 passed, 0 failed" in summary
     assert (project / "r").read_text() != (project / "w").read_text()
 

@@ -9,7 +9,11 @@ from tests.lab.databases.site import empty_site, running_site
 from tests.lab.howto.debian_cluster import form_cluster
 from tests.lab.howto.page import follow, section, shell
 
-pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("systemd")]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.databases,
+    pytest.mark.usefixtures("systemd"),
+]
 
 
 def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
@@ -59,3 +63,8 @@ def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_
 
         assert site.primary() is not former
         assert site.result().lost <= may_lose
+        if name == "redis":  # Its agent starts the server with `su`, in a session.
+            faults.reboot(site)
+            history = shell(site.entry(site.primary()), "clusterctl history")
+            assert "system shutdown" in history
+            assert "failed on" not in history[history.index("system shutdown") :]

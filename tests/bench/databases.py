@@ -37,14 +37,14 @@ def _run(kind: str, manager: str, left: list[str]) -> None:
             try:
                 FAULTS[fault](site)
                 site.repair()
-                outage, lost, rebuilt = site.result()
+                outage, lost, manual = site.result()
             except (LabError, AssertionError) as error:
                 notes = "\n".join(getattr(error, "__notes__", ()))
                 _print(
                     f"{label} {fault:18} FAILED: {error}; logs: {directory}\n{notes}"
                 )
                 return
-            figures = f"outage {outage:5.1f} s  lost {lost:4}  rebuilt {rebuilt}"
+            figures = f"outage {outage:5.1f} s  lost {lost:4}  manual {manual}"
             _print(f"{label} {fault:18} {figures}")
     shutil.rmtree(directory)
 

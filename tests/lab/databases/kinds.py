@@ -30,9 +30,11 @@ class Kind:
     is_follower: str
     """Succeeds on a server that follows a primary."""
     process: str
-    """The name of the server's processes."""
+    """A pattern for the names of the server's processes."""
     rebuild: str
     """Makes a stopped server a replica again."""
+    lock: str = ""
+    """A primary's file that keeps the agent from starting it again, until removed."""
     packages: tuple = ()
     moves: str = "db"
     """The resource whose move changes the server at the address."""
@@ -51,8 +53,9 @@ def _configuration(agent, params, monitors=(), **clone):
 
 _PG_DATA = "/var/lib/postgresql/15/main"
 _PG_CONFIG = "/etc/postgresql/15/main"
+_PGSQL_LOCK = "/var/lib/pgsql/tmp/PGSQL.lock"
 _PG_COPY = f"""
-rm -rf {_PG_DATA} /var/lib/pgsql/tmp/PGSQL.lock
+rm -rf {_PG_DATA} {_PGSQL_LOCK}
 su - postgres -c 'pg_basebackup -c fast -h {VIP} -U replicator -D 15/main'
 su - postgres -c 'touch 15/main/standby.signal'
 """
@@ -152,7 +155,7 @@ _MARIADB = {
     "create": "mariadb -e 'CREATE DATABASE shop;"
     " CREATE TABLE shop.t (n INT PRIMARY KEY)'",
     "read": f"mariadb -h {VIP} -u shop -Ne 'SELECT n FROM shop.t'",  # noqa: S608
-    "process": "mariadbd",
+    "process": "mysqld_safe|mariadbd",
     "rebuild": "",
 }
 _ACCOUNTS = {
@@ -169,6 +172,7 @@ KINDS = {
     "pgsql": Kind(
         configuration=_configuration("pgsql", _PGSQL, _PGSQL_MONITORS),
         setup=[*_PG_SETUP, (ALL, _PREPARE_PGSQL)],
+        lock=_PGSQL_LOCK,
         **_PG,
     ),
     "redis": Kind(

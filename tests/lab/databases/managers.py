@@ -12,6 +12,16 @@ from scripts.lab.topology import VIP
 from tests.lab.howto.debian_cluster import COROSYNC_UP, corosync_setup, form_cluster
 from tests.lab.howto.page import shell
 
+_CORRECT_CRM_ATTRIBUTE = """
+dpkg-divert --rename --divert /usr/sbin/crm_attribute.real /usr/sbin/crm_attribute
+install /dev/stdin /usr/sbin/crm_attribute <<'END'
+#!/bin/sh
+[ "$1 $2" = "-p -v" ] && shift && set -- -p "$OCF_RESOURCE_INSTANCE" "$@"
+exec /usr/sbin/crm_attribute.real "$@"
+END
+"""
+"""Pacemaker 2.1.5 reads `-p -v -INFINITY` as `-N FINITY`, so `pgsql` cannot start."""
+
 
 class Clusterd:
     packages = ()
@@ -22,8 +32,9 @@ class Clusterd:
         script = f"echo {text} >db.yaml; clusterctl config apply db.yaml --yes"
         shell(hosts.hosts["n1"], script)
 
-    def move(self, host, resource, node):
-        shell(host, f"clusterctl move {resource} {node} --wait")
+    def move(self, host, resource):
+        # With `pgsql`, the former primary then fails to start, and so does the command.
+        shell(host, f"clusterctl move {resource} --wait || true")
 
     def rebuild(self, host, script):
         ban = f"clusterctl resource {{}} db {host.name} --wait || true"
@@ -35,12 +46,17 @@ class Clusterd:
         )
         shell(host, "\n".join(steps))
 
+    def cleanup(self, host):
+        shell(host, "until clusterctl cleanup db; do sleep 1; done")
+
     def is_ready(self, host):
         """Tell whether it is idle, and could fail over. Failures are cleared first."""
         status = json.loads(shell(host, "clusterctl status -o json"))
-        if {each["kind"] for each in status["problems"]} == {"earlier-failure"}:
+        # After three faults within five minutes, a link counts as flapping.
+        kinds = {e["kind"] for e in status["problems"] if "flapping" not in e["text"]}
+        if kinds == {"earlier-failure"}:
             shell(host, "clusterctl cleanup")
-        return status["activity"] == "stable" and status["health"] == "OK"
+        return status["activity"] == "stable" and not kinds
 
     def describe(self, host):
         return shell(host, "clusterctl status -o wide; clusterctl history | tail -n 40")
@@ -55,6 +71,7 @@ class Pacemaker:
         hosts.on_all(
             "systemctl disable --now clusterd clusterd-drain\n"
             f"apt-get install -y {' '.join(self.packages)}\n{corosync_setup(hosts)}"
+            f"{_CORRECT_CRM_ATTRIBUTE}"
         )
         first = hosts.hosts["n1"]
         cib = shlex.quote(tostring(_cib(first, configuration), encoding="unicode"))
@@ -65,11 +82,11 @@ class Pacemaker:
             f"cibadmin --modify --allow-create --xml-text {cib}",
         )
 
-    def move(self, host, resource, node):
+    def move(self, host, resource):
         which = f"--resource {resource} {'--promoted' * (resource == 'db')}"
         shell(
             host,
-            f"crm_resource --move {which} --node {node}; crm_resource --wait\n"
+            f"crm_resource --move {which}; crm_resource --wait\n"
             f"crm_resource --clear --resource {resource}",
         )
 
@@ -81,12 +98,15 @@ class Pacemaker:
             f"{script}\ncrm_resource --cleanup; crm_resource --clear {where}",
         )
 
+    def cleanup(self, host):
+        shell(host, f"{COROSYNC_UP}\ncrm_resource --cleanup")
+
     def is_ready(self, host):
         if "Failed Resource Actions" in shell(host, "crm_mon -1"):
             shell(host, "crm_resource --cleanup")
             return False
         scores = shell(host, "crm_resource --wait; crm_simulate -Ls | grep promotion")
-        return sum(not e.split()[-1].startswith("-") for e in scores.splitlines()) == 3
+        return sum(not e.split()[-1].startswith("-") for e in scores.splitlines()) >= 2
 
     def describe(self, host):
         return shell(host, "crm_mon -1 -A -r")

@@ -29,8 +29,8 @@ class Result(NamedTuple):
     """The longest time between two acknowledgements, in seconds."""
     lost: int
     """Acknowledged writes that the database no longer has."""
-    rebuilt: int
-    """Servers that an operator had to bring back."""
+    manual: int
+    """Servers that an operator had to rebuild or unlock."""
 
 
 class Site:
@@ -38,7 +38,7 @@ class Site:
         self.hosts, self.kind, self.manager = hosts, kind, manager
         self._log = hosts.rack.directory / "acknowledged"
         self._writer = None
-        self._since, self._rebuilt = 0.0, 0
+        self._since, self._manual = 0.0, 0
 
     def start_writing(self):
         """Wait until the servers replicate, and start the client."""
@@ -82,12 +82,21 @@ class Site:
     def repair(self):
         """Rebuild the servers that do not come back as replicas."""
         with contextlib.suppress(LabError):
-            wait_until("two replicas", self._is_whole, REJOIN_SECONDS, 1.0)
+            wait_until("the replicas", self._has_settled, REJOIN_SECONDS, 1.0)
+        self.await_service()
+        self._wait("one host with the address", self.primary)
         for host in self.others(self.primary()):
             if not self._follows(host):
                 self.manager.rebuild(self.entry(host), self.kind.rebuild)
-                self._rebuilt += 1
+                self._manual += 1
         self.await_whole()
+
+    def unlock(self, host):
+        """Let the agent start the last primary, if it does not by itself."""
+        if self.kind.lock:
+            host.run("rm", self.kind.lock)
+            self.manager.cleanup(self.entry(host))
+            self._manual += 1
 
     def result(self):
         """Return what has happened since the previous call."""
@@ -97,9 +106,9 @@ class Site:
         result = Result(
             outage=max(b - a for a, b in pairwise([self._since, *writes.values()])),
             lost=len(writes.keys() - set(stored)),
-            rebuilt=self._rebuilt,
+            manual=self._manual,
         )
-        self._since, self._rebuilt = max(writes.values()), 0
+        self._since, self._manual = max(writes.values()), 0
         return result
 
     def boot(self, *hosts):
@@ -118,6 +127,15 @@ class Site:
             primary is not None
             and self._output(primary, self.kind.followers) == "2"
             and all(map(self._follows, self.others(primary)))
+        )
+
+    def _has_settled(self):
+        """Tell whether each other server follows the primary, or never will."""
+        if not self.kind.lock or (primary := self.primary()) is None:
+            return self._is_whole()
+        return all(
+            self._follows(each) or each.path(self.kind.lock).exists()
+            for each in self.others(primary)
         )
 
     def _follows(self, host):
@@ -139,11 +157,11 @@ class Site:
 
 
 def move(site):
+    """Let the manager choose the target: `pgsql` allows only one of the replicas."""
     primary = site.primary()
-    target = site.others(primary)[0]
-    site.manager.move(site.entry(primary), site.kind.moves, target.name)
+    site.manager.move(site.entry(primary), site.kind.moves)
     site.await_service()
-    assert site.primary() is target
+    assert site.primary() not in (primary, None)
 
 
 def reboot(site):
@@ -180,9 +198,11 @@ def primary_then_site(site):
     primary = site.primary()
     primary.power_off()
     site.await_service()
+    successor = site.primary()
     for host in site.others(primary):
         host.power_off()
     site.boot(*site.hosts.rack.hosts)
+    site.unlock(successor)
     site.await_service()
 
 

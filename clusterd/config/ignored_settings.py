@@ -1,6 +1,6 @@
 """Find Pacemaker settings that are accepted but have no effect on a running cluster."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from clusterd.model.configuration import Configuration, Properties
 from clusterd.model.constraint import Discovery, Location, RuledLocation
@@ -8,6 +8,7 @@ from clusterd.model.exclusive import release_of
 from clusterd.model.inheritance import ancestry
 from clusterd.model.property_table import PROPERTY_TABLE
 from clusterd.model.resource import Meta, OnFail, Primitive, Ruled, primitives_of
+from clusterd.model.rule_matching import expressions_in
 
 _FORWARDED = {each.pacemaker_names[0] for each in PROPERTY_TABLE if each.forwarded}
 _UNSUPPORTED_OPTIONS = ("migration-limit", "load-threshold")
@@ -24,6 +25,10 @@ def ignored_settings(configuration: Configuration) -> Iterator[str]:
     yield from _probes(configuration)
     rules = configuration.resource_default_rules
     yield from _meta("defaults", configuration.resource_defaults, rules)
+    yield from _node_tests("defaults", configuration.operation_defaults.rules)
+    yield from _node_tests("properties", configuration.properties.rules)
+    for node in configuration.nodes:
+        yield from _node_tests(node.name, node.rules)
     seen: set[str] = set()
     for primitive in configuration.primitives():
         for each in ancestry(configuration, primitive):
@@ -79,7 +84,19 @@ def _probes(configuration: Configuration) -> Iterator[str]:
             return
 
 
-def _meta(owner: str, meta: Meta, rules: Iterable[Ruled]) -> Iterator[str]:
+def _node_tests(owner: str, rules: Iterable[Ruled]) -> Iterator[str]:
+    """Warn of rules that test a node, but are evaluated without one (INP-100)."""
+    for rule in rules:
+        names = [*rule.meta, *rule.utilization, *rule.attributes]
+        if names and any(expressions_in(rule.when)):
+            yield (
+                f"`{owner}`: the rule that sets `{names[0]}` sees no node attributes;"
+                " only rules for `params` and locations can test them"
+            )
+
+
+def _meta(owner: str, meta: Meta, rules: Sequence[Ruled]) -> Iterator[str]:
+    yield from _node_tests(owner, rules)
     names = {*meta.extra, *(name for each in rules for name in each.meta)}
     if meta.requires is not None or "requires" in names:
         yield (
@@ -93,6 +110,7 @@ def _meta(owner: str, meta: Meta, rules: Iterable[Ruled]) -> Iterator[str]:
 
 def _primitive(configuration: Configuration, primitive: Primitive) -> Iterator[str]:
     name = primitive.name
+    yield from _node_tests(name, (r for e in primitive.operations for r in e.rules))
     if any(each.on_fail is OnFail.RESTART_CONTAINER for each in primitive.operations):
         yield (
             f"`{name}`: `on-fail: restart-container` restarts only the resource, not a"

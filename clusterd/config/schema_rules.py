@@ -174,7 +174,8 @@ def _ruled(name: str, place: str, *keys: str) -> Shape:
         title=f"{place}.rules[]",
         description="A rule: settings that apply only while a condition is true. If"
         " several matching rules set the same name, the first wins; a rule's value"
-        " overrides one set unconditionally.",
+        " overrides one set unconditionally. Only a rule for `params` can test node"
+        " attributes.",
         fields=(_WHEN, *(Field(key, Kind.TEXTS, _VALUES[key]) for key in keys)),
     )
 

@@ -24,7 +24,11 @@ from clusterd.model.inheritance import ancestry
 from clusterd.model.locations import LocationTarget, attribute_score, location_targets
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Role, Ruled, primitives_of
-from clusterd.model.rule_matching import attribute_passes, with_submatches
+from clusterd.model.rule_matching import (
+    attribute_passes,
+    expressions_in,
+    with_submatches,
+)
 from clusterd.model.status import Status
 
 _Labels = tuple[tuple[str, str], ...]
@@ -173,11 +177,11 @@ def is_interpreted(name: str) -> bool:
 def attribute_tests(configuration: Configuration) -> Iterator[Expression]:
     """Yield the tests of node attributes in all locations and rules."""
     for rule in _rules(configuration):
-        yield from _expressions(rule.when)
+        yield from expressions_in(rule.when)
     for each in configuration.constraints:
         if not isinstance(each, RuledLocation):
             continue
-        yield from _expressions(each.when)
+        yield from expressions_in(each.when)
         if each.score_attribute:
             yield Expression(attribute=each.score_attribute, operation="defined")
 
@@ -320,13 +324,5 @@ def _rules(configuration: Configuration) -> Iterator[Ruled]:
 
 def _tested(condition: Condition | None, submatches: tuple[str, ...]) -> Iterator[str]:
     """Yield the names of the attributes that a condition tests."""
-    for each in _expressions(condition):
+    for each in expressions_in(condition):
         yield with_submatches(each.attribute or "", submatches)
-
-
-def _expressions(condition: Condition | None) -> Iterator[Expression]:
-    if isinstance(condition, Expression):
-        yield condition
-    elif isinstance(condition, Rule):
-        for each in condition.conditions:
-            yield from _expressions(each)

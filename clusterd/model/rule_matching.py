@@ -5,7 +5,7 @@ A result is None if the given facts do not decide it. Any other result is also t
 """
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import eq, ge, gt, le, lt, ne
 from typing import Any
@@ -57,6 +57,15 @@ class RuleFacts:
     """Whether the node certainly lacks an attribute that is not in `attributes`."""
     agent: AgentName | None = None
     operation: OperationSpec | None = None
+
+
+def expressions_in(condition: Condition | None) -> Iterator[Expression]:
+    """Yield the tests of node attributes in a condition."""
+    if isinstance(condition, Expression):
+        yield condition
+    elif isinstance(condition, Rule):
+        for each in condition.conditions:
+            yield from expressions_in(each)
 
 
 def evaluate(

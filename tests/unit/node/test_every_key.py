@@ -358,7 +358,11 @@ for key, setting, more, observe, expected in META_EFFECTS:
     EFFECTS.append((f"meta.{key}", own, observe, expected))
     EFFECTS.append((f"defaults.{key}", default, observe, expected))
 
+ON_N1 = "when: {attribute: '#uname', value: n1}, "
 WARNINGS = {
+    "node-rule.when": f"nodes: {{n1: {{rules: [{{«{ON_N1}»attributes: {{k: v}}}}]}}}}",
+    "resource-rule.when": a(f"rules: [{{«{ON_N1}»meta: {{priority: 1}}}}]"),
+    "default-rule.when": f"defaults: {{rules: [{{«{ON_N1}»meta: {{priority: 1}}}}]}}",
     "properties.watchdog": properties("«watchdog: true»"),
     "properties.concurrent-fencing": properties("«concurrent-fencing: false»"),
     "properties.startup-fencing": properties("«startup-fencing: true»"),

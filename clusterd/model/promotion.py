@@ -1,6 +1,6 @@
 """Promotable clones: their monitors, promotion scores and last promotion."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from clusterd.model.attribute import AttributeKind, NodeAttribute
@@ -68,7 +68,7 @@ def score_attributes(
     clone: Clone, attributes: Iterable[NodeAttribute]
 ) -> tuple[NodeAttribute, ...]:
     """Return those attributes that are promotion scores of the clone."""
-    names = {f"master-{each.name}" for each in (clone.child, *primitives_of(clone))}
+    names = _score_names(clone)
     return tuple(
         each
         for each in attributes
@@ -77,13 +77,23 @@ def score_attributes(
 
 
 def promotion_score(clone: Clone, attributes: Iterable[NodeAttribute]) -> int | None:
-    """Return the clone's promotion score among one node's attributes, or None.
+    """Return the clone's promotion score among one node's attributes, or None."""
+    found = score_attributes(clone, attributes)
+    values = {e.name: e.value or "" for k in _SCORE_KINDS for e in found if e.kind is k}
+    return score_in(clone, values)
+
+
+def score_in(clone: Clone, values: Mapping[str, str]) -> int | None:
+    """Return the clone's promotion score among attribute values by name, or None.
 
     That of a group is the sum over its members, as in the scheduler (PLC-110).
     """
-    found = score_attributes(clone, attributes)
-    values = {e.name: e.value or "" for k in _SCORE_KINDS for e in found if e.kind is k}
-    scores = [attribute_score(values, name) or 0 for name in values]
+    names = _score_names(clone) & values.keys()
+    scores = [attribute_score(values, name) or 0 for name in names]
     if not scores:
         return None
     return max(scores) if clone.copies else sum(scores)
+
+
+def _score_names(clone: Clone) -> set[str]:
+    return {f"master-{each.name}" for each in (clone.child, *primitives_of(clone))}

@@ -69,6 +69,16 @@ def promotion_constraints(
             yield found.id, score
 
 
+def node_attributes(state: Replicated, node: NodeName) -> dict[str, str]:
+    """Return a node's attributes, except those that depend on the date."""
+    rules = [r for e in state.configuration.nodes if e.name == node for r in e.rules]
+    found = dict(_facts(state, node).attributes)
+    for rule in reversed(rules):
+        if rule.when is None:
+            found.update(rule.attributes)
+    return found | attributes_of(state.status, node, AttributeKind.TRANSIENT)
+
+
 def _promotion_locations(clone: Resource, state: Replicated) -> AllowedNodes:
     targets = promotion_targets(state.configuration).get(clone.name, ())
     return AllowedNodes(state.configuration, targets, partial(_facts, state))

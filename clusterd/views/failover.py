@@ -150,7 +150,7 @@ def _of_clone(
         return
     replicas = [
         each
-        for each in _targets([clone], primaries, state)
+        for each in _targets(_with_primaries(clone, state), primaries, state)
         if each in running and not is_promotion_banned(clone, each, state)
     ]
     if cause := promotion_obstacles(state, clone, replicas):

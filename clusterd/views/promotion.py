@@ -1,63 +1,79 @@
 """Tell why an instance of a promotable clone cannot be promoted or is not monitored."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterator
 from functools import reduce
 
-from clusterd.model.constraint import Colocation, SetColocation
+from clusterd.model.configuration import Configuration
+from clusterd.model.constraint import Colocation
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import NodeName
-from clusterd.model.promotion import promotion_score, unmonitored_roles
+from clusterd.model.promotion import score_in, unmonitored_roles
 from clusterd.model.resource import Clone, Resource, Role, names_within, primitives_of
 from clusterd.model.score import INFINITY, add_scores
-from clusterd.state.activity import promoted_nodes
+from clusterd.state.activity import is_active, is_promoted, promoted_nodes
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances, is_outdated
 from clusterd.state.replicated import Replicated
-from clusterd.views.bans import promotion_constraints
+from clusterd.views.bans import is_banned, node_attributes, promotion_constraints
 from clusterd.views.problem_document import problem
+from clusterd.views.relations import colocation_pairs
 
 
-def score_obstacle(state: Replicated, clone: Clone, node: NodeName) -> str:
+def score_obstacle(
+    state: Replicated, clone: Clone, node: NodeName, *, follows: bool = True
+) -> str:
     """Say why the scores rule out a promotion on `node`; empty if they do not.
 
     The agent's score and the constraints' are added, as in the scheduler (PLC-119).
+    `follows`: what the primary is colocated with also moves to `node`, if it may.
     """
-    own = promotion_score(clone, state.status.attributes_on(node))
-    added = dict(promotion_constraints(clone, node, state))
-    base = INFINITY if _has_other_scores(state, clone) else -1 if own is None else own
-    if reduce(add_scores, added.values(), base) >= 0:
+    own = score_in(clone, node_attributes(state, node))
+    added = [
+        *dict(promotion_constraints(clone, node, state)).items(),
+        *_colocation_scores(state, clone, node, follows=follows),
+    ]
+    if reduce(add_scores, (e for _, e in added), -1 if own is None else own) >= 0:
         return ""
-    if negative := [name for name, score in added.items() if score < 0]:
+    if negative := dict.fromkeys(name for name, score in added if score < 0):
         return f"excluded by constraint {', '.join(negative)}"
     return "no promotion score" if own is None else f"promotion score {own}"
 
 
 def promotion_obstacles(
-    state: Replicated, clone: Clone, nodes: Iterable[NodeName]
+    state: Replicated, clone: Clone, nodes: Collection[NodeName]
 ) -> str:
-    """Say why no instance on `nodes` can be promoted; empty if one can."""
+    """Say why no instance on `nodes` is sure to be promoted; empty if one is.
+
+    A resource that the primary is colocated with may move to any of the nodes, so an
+    instance that depends on its score suffices only if every other instance does.
+    """
+
+    def obstacle(node: NodeName, *, follows: bool) -> str:
+        if is_outdated(state, clone.name, node):
+            return "a former primary that may lack data"
+        return score_obstacle(state, clone, node, follows=follows)
+
+    if not all(obstacle(node, follows=False) for node in nodes):
+        return ""
     found: dict[str, list[str]] = {}
     for node in nodes:
-        why = score_obstacle(state, clone, node)
-        if is_outdated(state, clone.name, node):
-            why = "a former primary that may lack data"
-        if not why:
-            return ""
-        found.setdefault(why, []).append(node)
+        if why := obstacle(node, follows=True):
+            found.setdefault(why, []).append(node)
     return "; ".join(f"{abbreviate(where)}: {why}" for why, where in found.items())
 
 
 def outdated_hint(state: Replicated, clone: Clone) -> str:
-    """Say how to get a primary if a former one is running; empty if none is."""
+    """Say how to get a primary if a former one is outdated; empty if none is."""
     last = state.status.promotion_of(clone.name)
-    running = active_instances(state, clone)
-    if last is None or not (nodes := [e for e in last.outdated if e in running]):
+    if last is None or not last.outdated:
         return ""
-    return (
-        f"bring back the instance on {last.node}, which was promoted last; to lose its"
-        f" changes instead: clusterctl move {clone.name} {nodes[-1]}"
-        " --override outdated"
-    )
+    hint = f"bring back the instance on {last.node}, which was promoted last"
+    running = active_instances(state, clone)
+    if nodes := [each for each in last.outdated if each in running]:
+        move = f"clusterctl move {clone.name} {nodes[-1]} --override outdated"
+        return f"{hint}; to lose its changes instead: {move}"
+    return "" if last.node in running else hint
 
 
 def repair_hint(state: Replicated, resource: Resource, failed: list[NodeName]) -> str:
@@ -65,12 +81,17 @@ def repair_hint(state: Replicated, resource: Resource, failed: list[NodeName]) -
     last = state.status.promotion_of(resource.name)
     if last is None or not isinstance(resource, Clone):
         return ""
-    if last.node in failed and not promoted_nodes(resource, state):
+    former = next((node for node in failed if node in last.outdated), None)
+    if promoted_nodes(resource, state):
+        text = f"{former} is a former primary: make its data that of a replica"
+        return text if former else ""
+    if last.node in failed:
         return f"{last.node} was promoted last: keep its data, correct its failure"
-    for node in failed:
-        if node in last.outdated:
-            return f"{node} is a former primary: make its data that of a replica"
-    return ""
+    text = (
+        f"{last.node} was promoted last: bring it back, and keep the data on {former}"
+        " until there is a primary"
+    )
+    return text if former else ""
 
 
 def unmonitored_problems(state: Replicated) -> Iterator[ProblemDocument]:
@@ -89,19 +110,45 @@ def unmonitored_problems(state: Replicated) -> Iterator[ProblemDocument]:
             )
 
 
-def _has_other_scores(state: Replicated, clone: Clone) -> bool:
-    """Tell whether the configuration adds scores that only the scheduler computes."""
+def _colocation_scores(
+    state: Replicated, clone: Clone, node: NodeName, *, follows: bool
+) -> Iterator[tuple[str, int]]:
+    """Yield the name and score of each colocation that affects a promotion on `node`.
+
+    With `follows`, a resource that has to leave the primary's node counts as on `node`.
+    """
     configuration, names = state.configuration, names_within(clone)
-    attributes = {f"master-{each}" for each in names}
-    for node in configuration.nodes:
-        if attributes & set(node.attributes).union(*(e.attributes for e in node.rules)):
-            return True
-    for each in configuration.constraints:
-        if isinstance(each, Colocation) and each.score > 0:
-            if each.resource in names and each.role is Role.PROMOTED:
-                return True
-        elif isinstance(each, SetColocation) and any(
-            e.role is Role.PROMOTED and names.intersection(e.members) for e in each.sets
-        ):
-            return True
-    return False
+    for each in _promoted_colocations(configuration):
+        other = configuration.top_of(each.with_resource)
+        if each.resource not in names or other is None or other is clone:
+            continue
+        places = _nodes_in_role(state, other, each.with_role)
+        leaves = not set(places).isdisjoint(promoted_nodes(clone, state))
+        key = each.node_attribute or "#uname"
+        values = {node_attributes(state, place).get(key) for place in places}
+        is_there = node_attributes(state, node).get(key) in values
+        if follows and leaves and each.score > 0:
+            is_there = is_there or not is_banned(other, node, state)
+        if is_there:
+            yield each.name, each.score
+        elif each.score >= INFINITY:
+            yield each.name, -INFINITY
+
+
+@IdentityCache
+def _promoted_colocations(configuration: Configuration) -> list[Colocation]:
+    pairs = (pair for e in configuration.constraints for pair in colocation_pairs(e))
+    return [each for each in pairs if each.role is Role.PROMOTED]
+
+
+def _nodes_in_role(
+    state: Replicated, resource: Resource, role: Role | None
+) -> list[NodeName]:
+    status = state.status
+    return [
+        node
+        for part in primitives_of(resource)
+        for node in status.nodes_with(part.name)
+        if is_active(history := status.of(node, part.name))
+        and role is not (Role.UNPROMOTED if is_promoted(history) else Role.PROMOTED)
+    ]

@@ -1,6 +1,7 @@
 """List the order and colocation constraints as relations of top-level resources."""
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from itertools import islice, pairwise, product
 from typing import NamedTuple
 
@@ -15,6 +16,7 @@ from clusterd.model.constraint import (
     SetOrder,
 )
 from clusterd.model.identity_cache import IdentityCache
+from clusterd.model.names import ResourceName
 from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
 from clusterd.state.documents import RelationDocument, RelationKind
@@ -68,6 +70,34 @@ def prerequisites(configuration: Configuration) -> dict[str, list[str]]:
     return found
 
 
+def colocation_pairs(constraint: Constraint) -> Iterator[Colocation]:
+    """Yield the colocations of two resources that a constraint stands for."""
+    if isinstance(constraint, Colocation):
+        yield constraint
+    if not isinstance(constraint, SetColocation):
+        return
+    pair = partial(
+        Colocation, name=constraint.name, node_attribute=constraint.node_attribute
+    )
+    for each, primary, dependent in _within(constraint.sets):
+        yield pair(
+            resource=dependent,
+            role=each.role,
+            with_resource=primary,
+            with_role=each.role,
+            score=constraint.score if each.score is None else each.score,
+        )
+    for one, following in pairwise(constraint.sets):
+        for dependent, primary in product(one.members, following.members):
+            yield pair(
+                resource=dependent,
+                role=one.role,
+                with_resource=primary,
+                with_role=following.role,
+                score=constraint.score,
+            )
+
+
 def _binds_start(constraint: Constraint) -> bool:
     """Tell whether every dependent needs every primary to be running."""
     match constraint:
@@ -85,40 +115,28 @@ def _links(constraint: Constraint) -> Iterator[_Link]:
     match constraint:
         case Order():
             yield _order(constraint.first, constraint.then, constraint.kind)
-        case Colocation():
-            yield _colocation(
-                constraint.with_resource, constraint.resource, constraint.score
-            )
         case SetOrder(sets=sets):
             for each, first, then in _within(sets):
                 yield _order(first, then, each.kind or constraint.kind)
-            for first, then in _between(sets):
-                yield _order(first, then, constraint.kind)
-        case SetColocation(sets=sets):
-            for each, primary, dependent in _within(sets):
-                score = constraint.score if each.score is None else each.score
-                yield _colocation(primary, dependent, score)
-            for dependent, primary in _between(sets):
-                yield _colocation(primary, dependent, constraint.score)
+            for one, following in pairwise(sets):
+                for first, then in product(one.members, following.members):
+                    yield _order(first, then, constraint.kind)
         case _:
-            return
+            yield from map(_colocation, colocation_pairs(constraint))
 
 
-def _within(sets: Sequence[ResourceSet]) -> Iterator[tuple[ResourceSet, str, str]]:
+def _within(
+    sets: Sequence[ResourceSet],
+) -> Iterator[tuple[ResourceSet, ResourceName, ResourceName]]:
     for each in sets:
         if each.sequential is not False:
             yield from ((each, *pair) for pair in pairwise(each.members))
-
-
-def _between(sets: Sequence[ResourceSet]) -> Iterator[tuple[str, str]]:
-    for one, following in pairwise(sets):
-        yield from product(one.members, following.members)
 
 
 def _order(first: str, then: str, kind: OrderKind) -> _Link:
     return _Link(first, then, "order", kind is OrderKind.MANDATORY)
 
 
-def _colocation(primary: str, dependent: str, score: int) -> _Link:
-    kind: RelationKind = "colocation" if score >= 0 else "anti-colocation"
-    return _Link(primary, dependent, kind, abs(score) >= INFINITY)
+def _colocation(pair: Colocation) -> _Link:
+    kind: RelationKind = "colocation" if pair.score >= 0 else "anti-colocation"
+    return _Link(pair.with_resource, pair.resource, kind, abs(pair.score) >= INFINITY)

@@ -235,6 +235,25 @@ def test_status_names_the_last_primary_if_neither_primary_can_start():
     assert len({each["name"] for each in clone["members"]}) == 3
 
 
+@pytest.mark.parametrize("is_offline", [True, False], ids=["offline", "standby"])
+def test_status_advises_no_rebuild_while_the_last_primary_is_away(is_offline):
+    world = failed_over()
+    rate(world, n3=-1000)
+    power_off(world, N2, N3)
+    world.computers[N1].failing.add("start")
+
+    boot(world, N1, N3)
+    if not is_offline:
+        apply(world, attributed(n2="standby: true"))
+        boot(world, N2)
+
+    found = problems(world)
+    hint = found["resource-not-promoted"]["next"]
+    assert hint == "bring back the instance on n2, which was promoted last"
+    if not is_offline:
+        assert "keep the data on n1" in found["resource-failed"]["next"]
+
+
 def test_former_primary_that_runs_as_one_and_cannot_be_stopped_blocks_promotions():
     world = failed_over()
     power_off(world, N2, N3)
@@ -460,14 +479,87 @@ def test_status_is_ok_exactly_if_the_scores_allow_a_failover(
     world = database(text, n1=10, n2=agent, n3=agent)
     if tool:
         constrain_replicas(world, tool)
-    assert primaries(world) == [N1]
 
+    assert reported_and_real_failover(world) == (cause, cause is None)
+
+
+def reported_and_real_failover(world):
+    """Return the cause of `no-failover`, and whether the primary n1 is replaced."""
+    assert primaries(world) == [N1]
     reported = problems(world).get("no-failover", {}).get("cause")
     power_off(world, N1)
     world.run(20.0)
+    return reported, bool(primaries(world))
 
-    assert reported == cause
-    assert bool(primaries(world)) == (cause is None)
+
+def colocated(score, *, as_sets=False, ip_on=None):
+    """Return a configuration in which the primary follows `ip`."""
+    pair = "resource: dbs, role: promoted, with: ip"
+    if as_sets:
+        pair = "sets: [{members: [dbs], role: promoted}, {members: [ip]}]"
+    places = ", ".join(
+        f"{{resource: ip, node: {node}, score: {points}}}"
+        for node, points in (ip_on or {"n1": 20, "n2": 10}).items()
+    )
+    ip = "resources: {ip: {agent: test:Echo, meta: {release: process}}, "
+    return (
+        f"{PLAIN.replace('resources: {', ip)}nodes: {{n1: {{}}, n2: {{}}, n3: {{}}}}\n"
+        f"constraints: {{location: [{places}],"
+        f" colocation: [{{name: near, {pair}, score: {score}}}]}}\n"
+    )
+
+
+def attributed(**settings):
+    nodes = ", ".join(f"{node}: {{{text}}}" for node, text in settings.items())
+    return f"{PLAIN}nodes: {{{nodes}}}\n"
+
+
+SCORE = "attributes: {master-db: '10'}"
+RULED = f"rules: [{{{SCORE}}}]"
+LOW = "n2, n3: promotion score -1000"
+BANNED = "-INFINITY"
+
+
+@pytest.mark.parametrize(
+    ("text", "n2", "n3", "cause"),
+    [
+        (colocated(50), -1000, -1000, LOW),
+        (colocated(50, as_sets=True), -1000, -1000, LOW),
+        (colocated(50), -50, -50, None),
+        (colocated(50, as_sets=True), None, None, None),
+        (colocated(50), -1000, 0, None),
+        (colocated(50), -1000, -10, "n2: promotion score -1000"),
+        (colocated(50, ip_on={"n3": 500}), -1000, -10, None),
+        (
+            colocated(50, ip_on={"n2": 500}),
+            -51,
+            -10,
+            "n2: promotion score -51; n3: promotion score -10",
+        ),
+        (
+            colocated(50, ip_on={"n2": BANNED, "n3": BANNED}),
+            -10,
+            -10,
+            "n2, n3: promotion score -10",
+        ),
+        (colocated("mandatory"), -1000, -1000, None),
+        (colocated("mandatory"), BANNED, 5, "n2: promotion score -1000000"),
+        (
+            colocated(-50, ip_on={"n2": 500}),
+            5,
+            -1,
+            "n2: excluded by constraint near; n3: promotion score -1",
+        ),
+        (attributed(n1=SCORE), None, None, "n2, n3: no promotion score"),
+        (attributed(n2=SCORE), None, None, None),
+        (attributed(n2=SCORE), -1000, -1000, LOW),
+        (attributed(n2=RULED), None, None, None),
+    ],
+)
+def test_status_counts_colocations_and_configured_attributes(text, n2, n3, cause):
+    world = database(text, n1=100, n2=n2, n3=n3)
+
+    assert reported_and_real_failover(world) == (cause, cause is None)
 
 
 def test_move_to_a_replica_that_a_constraint_excludes_is_refused():

@@ -15,12 +15,13 @@ from tests.lab.debian import clusterd_package
 from tests.lab.howto.page import follow, section
 from tests.lab.vm.machines import CLIENT, virtual_machines
 
+PROGRAMS = ("qemu-system-x86_64", "qemu-img", "debootstrap", "ssh")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.long,
     pytest.mark.skipif(
-        not all(map(shutil.which, ("qemu-system-x86_64", "qemu-img", "debootstrap"))),
-        reason="needs qemu-system-x86, qemu-utils and debootstrap",
+        not all(map(shutil.which, PROGRAMS)),
+        reason="needs qemu-system-x86, qemu-utils, debootstrap and openssh-client",
     ),
 ]
 

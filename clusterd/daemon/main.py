@@ -94,6 +94,12 @@ def main() -> None:
 
 def _run(options: argparse.Namespace, handover: Handover) -> None:
     journal.configure(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
+    if (options.name or options.address) and not options.role:
+        text = (
+            "--name and --address apply only to a witness; give other nodes their name"
+            " and address with `clusterctl cluster init` or `join`"
+        )
+        journal.log(Note(name="option-ignored", level=Level.WARNING, text=text))
     _raise_open_file_limit()
     cgroup = _cgroup(options.cgroup)
     paths = Paths(
@@ -328,13 +334,13 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         " reads it from FILE",
     )
     parser.add_argument(
-        "--name", default="", help="name of this node (default: the host name)"
+        "--name", default="", help="name of a new witness (default: the host name)"
     )
     parser.add_argument(
         "--address",
         default="",
         metavar="HOST[:PORT]",
-        help="address at which other members reach this node",
+        help="address at which other members reach a new witness",
     )
     parser.add_argument(
         "--data",

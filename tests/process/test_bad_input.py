@@ -216,3 +216,11 @@ def test_fixed_agent_runs_after_cleanup(node: LocalDaemon) -> None:
     node.wait("a start", lambda: node.resource("bad")["state"] == "started")
     assert node.apply(GOOD).returncode == 0
     node.wait("its end", lambda: not state.exists())
+
+
+def test_witness_options_on_another_node_get_a_warning():
+    with machines("n1") as (lone,):
+        lone.stop()
+        lone.start("--address", "127.0.0.1")
+
+        assert "--name and --address apply only to a witness" in lone.log

@@ -201,10 +201,16 @@ def _number(result: "dict[str, Json]", name: str) -> float:
 
 def _get_setting(call: Call, name: str, options: "dict[str, str]") -> None:
     """Print the effective value of a setting, which may be inherited."""
-    table = call.api.request("settings", resource=name)[_setting_kind(options)]
-    value = table.get(options["get"]) if isinstance(table, dict) else None
+    kind, key = _setting_kind(options), options["get"]
+    value: Json = None
+    if call.is_teardown and name == call.agent and kind != "utilization":
+        # The daemon may be gone, and agents check their settings before every stop.
+        variable = f"CRM_meta_{key.replace('-', '_')}" if kind == "meta" else key
+        value = call.environment.get(f"OCF_RESKEY_{variable}")
+    if value is None:
+        value = _as_object(call.api.request("settings", resource=name)[kind]).get(key)
     if value is None:  # Pacemaker also exits with 0 here.
-        raise ToolError(OK, f"Attribute '{options['get']}' not found for '{name}'")
+        raise ToolError(OK, f"Attribute '{key}' not found for '{name}'")
     call.write_line(str(value))
 
 

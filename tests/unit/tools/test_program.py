@@ -259,6 +259,23 @@ def test_remote_members_are_shown_as_remote_and_not_as_peers(tmp_path: Path) -> 
     assert output("cibadmin -Q").count('remote_node="true"') == 2
 
 
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        ("-r db:1 --meta -g promoted-max", (0, "1\n")),
+        ("-r db -g port", (0, "5432\n")),
+        ("-r other -g port", (102, "")),
+    ],
+)
+def test_teardown_reads_its_own_settings_without_the_daemon(words, expected, tmp_path):
+    own = {"OCF_RESKEY_CRM_meta_promoted_max": "1", "OCF_RESKEY_port": "5432"}
+    environment = {**AGENT, **own, "CLUSTERD_TEARDOWN": "1"}
+
+    ended = run("crm_resource", words.split(), environment, str(tmp_path / "none"))
+
+    assert ended[:2] == expected
+
+
 def test_missing_daemon_exits_with_102(tmp_path: Path) -> None:
     status, out, words = run("crm_node", ["-l"], {}, str(tmp_path / "none"))
 

@@ -101,10 +101,14 @@ def _check_postgres(
 
 def check_verdicts(site: Site, node: str) -> list[str]:
     """Check that every interface of a node says OK about a cluster that is whole."""
+    found: list[str] = []
     try:
-        return list(verdicts.check_whole(read_verdicts(site, node)))
+        for each in dict.fromkeys((node, DASHBOARD_NODE)):
+            healths = read_verdicts(site, each)
+            found += verdicts.check_whole(healths, site.ask(each, "status"))
     except ApiError as error:
         return [f"the API fails: {error}"]
+    return found
 
 
 def read_verdicts(site: Site, node: str) -> dict[str, str]:
@@ -115,7 +119,7 @@ def read_verdicts(site: Site, node: str) -> dict[str, str]:
         check.communicate()
     found = verdicts.of_documents(status, check.returncode, health, metrics["text"])
     found = {f"{interface} on {node}": each for interface, each in found.items()}
-    if DASHBOARD_NODE not in site.impaired:
+    if node == DASHBOARD_NODE:
         found["the dashboard"] = verdicts.of_page(site.dashboard())
     return found
 

@@ -37,10 +37,15 @@ def of_page(page: str) -> str:
     return found[1] if (found := _PAGE.search(page)) else "nothing"
 
 
-def check_whole(verdicts: Mapping[str, str]) -> Iterator[str]:
-    """Check a cluster that serves, and has no fault, hold or fail count."""
+def check_whole(verdicts: Mapping[str, str], status: Tree) -> Iterator[str]:
+    """Check a node of a cluster that serves, and has no fault, hold or fail count.
+
+    A link that the faults have cut three times is rightly reported for five minutes.
+    """
+    texts = [each["text"] for each in status["problems"]]
+    is_flapping = texts and all(each.endswith(" is flapping") for each in texts)
     for interface, health in verdicts.items():
-        if health != "OK":
+        if not health.startswith("DEGRADED" if is_flapping else "OK"):
             yield f"false alarm: {interface} says {health}"
 
 

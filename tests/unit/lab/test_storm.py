@@ -313,8 +313,14 @@ def test_each_interface_that_disagrees_is_named():
 
     found = verdicts.of_documents({"health": "OK"}, 1, health, metrics)
 
-    assert list(verdicts.check_whole(found)) == [
+    assert list(verdicts.check_whole(found, {"problems": []})) == [
         "false alarm: status --check says DEGRADED",
+        "false alarm: the metrics says FAILED",
+    ]
+    flapping = {"problems": [{"text": "link 192.0.2.3:7447 to n3 is flapping"}]}
+    assert list(verdicts.check_whole(found, flapping)) == [
+        "false alarm: status says OK",
+        "false alarm: cluster health says OK",
         "false alarm: the metrics says FAILED",
     ]
     assert verdicts.of_page('<div id="status" data-health="NO QUORUM">') == "NO QUORUM"

@@ -19,9 +19,6 @@ CHANGES = frozenset(
 ACTIVATING = frozenset({"start", "promote", "migrate_from"})
 """Operations that start or promote the resource on this node."""
 
-ON_FAIL_WITHOUT_KILL = frozenset({"ignore", "block"})
-"""`on-fail` values that forbid killing the resource after a failed stop."""
-
 DEACTIVATING = frozenset({"stop", "migrate_to"})
 """Operations after which the resource is expected to be gone."""
 

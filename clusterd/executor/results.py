@@ -5,7 +5,8 @@ from dataclasses import replace
 from clusterd.agents.invocation import interpret_exit
 from clusterd.agents.ocf import AgentResult, log_lines, not_started, timed_out
 from clusterd.executor.inputs import AgentExited
-from clusterd.executor.job import ON_FAIL_WITHOUT_KILL, Job
+from clusterd.executor.job import Job
+from clusterd.model.backoff import ON_FAIL_WITHOUT_KILL
 from clusterd.model.names import NodeName
 from clusterd.model.result import ExitCode, OperationResult, Outcome, exit_code
 from clusterd.model.secrets import SecretMasker, secret_values

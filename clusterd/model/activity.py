@@ -48,19 +48,20 @@ def prevents_promotion(history: NodeHistory | None, last: Promotion | None) -> b
 
 
 def is_crashed_primary(history: NodeHistory | None, last: Promotion | None) -> bool:
-    """Tell whether this is a former primary that is down, although its stop has failed.
+    """Tell whether this is a primary that is down, although its stop has failed.
 
-    Agents refuse to stop a primary that has crashed. It was released before its
-    successor was promoted, and no probe has found it running as a primary since.
+    Agents refuse to stop a primary that has crashed. A former one was released before
+    its successor was promoted, and no probe has found it running as a primary since.
+    The last one was killed after the failed stop, which must be what releases it.
     """
     if history is None or history.last is None or last is None:
         return False
-    return (
-        history.last.operation == "stop"
-        and history.last.is_failure
-        and history.node in last.outdated
-        and history.node not in last.still_promoted
-    )
+    stop = history.last
+    if stop.operation != "stop" or not stop.is_failure:
+        return False
+    if history.node == last.node:
+        return last.has_crashed and last.ends_by_kill and stop.outcome is Outcome.DONE
+    return history.node in last.outdated and history.node not in last.still_promoted
 
 
 def _left_promoted(last: OperationResult) -> bool:

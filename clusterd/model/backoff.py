@@ -31,6 +31,8 @@ DEFAULT_FAILURE_POLICY = (3, 600.0)
 """The `migration-threshold` and `failure-timeout` that the loader fills in."""
 WIDER_RETRIES_FORMAT = 3
 """The log format from which failed stops and "not configured" are retried too."""
+ON_FAIL_WITHOUT_KILL = frozenset({"ignore", "block"})
+"""`on-fail` values that forbid killing the resource after a failed stop."""
 
 _POLICY_NAMES = frozenset(
     {"migration-threshold", "failure-timeout", "start-failure-is-fatal"}

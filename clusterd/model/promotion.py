@@ -31,6 +31,10 @@ class Promotion:
     """The promotion scores at that time of `node` and of the nodes that exceeded it."""
     still_promoted: tuple[NodeName, ...] = ()
     """The outdated instances that a probe has found running as a primary."""
+    ends_by_kill: bool = False
+    """A primary's release class is `process`, and a failed stop kills its processes."""
+    has_crashed: bool = False
+    """The agent on `node` has reported a failed primary, and no running one since."""
 
 
 def is_promotable(resource: Resource) -> bool:

@@ -8,17 +8,19 @@ from dataclasses import replace
 
 from clusterd.model.activity import may_be_promoted
 from clusterd.model.attribute import NodeAttribute
+from clusterd.model.backoff import ON_FAIL_WITHOUT_KILL, configured_on_fail
 from clusterd.model.configuration import Configuration
+from clusterd.model.exclusive import release_in_force
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import MemberState
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.promotion import (
     Promotion,
     has_one_primary,
     promotion_score,
     score_attributes,
 )
-from clusterd.model.resource import Clone, primitives_of
+from clusterd.model.resource import Clone, Release, primitives_of
 from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
 from clusterd.state.activity import instance_primitives, is_active, is_promoted
@@ -98,7 +100,7 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
         found = (e for e in last.outdated if _is_still_promoted(state, clone, last, e))
         last = replace(last, still_promoted=tuple(found))
     if not primaries:
-        return last
+        return last and _with_crash(state, clone, last)
     if last is None or last.node not in primaries:
         last = Promotion(
             clone=clone.name,
@@ -106,11 +108,43 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
             outdated=() if last is None else (*last.outdated, last.node),
             scores=_higher_scores(state, clone, primaries[0]),
             still_promoted=() if last is None else last.still_promoted,
+            ends_by_kill=last is not None and last.ends_by_kill,
         )
-    if not last.outdated or not _is_healthy(instances[last.node]):
-        return last
-    replicas = {node for node, parts in instances.items() if _is_replica(parts)}
-    return replace(last, outdated=tuple(e for e in last.outdated if e not in replicas))
+    if not _is_healthy(primary := instances[last.node]):
+        return _with_crash(state, clone, last)
+    return replace(
+        last,
+        outdated=tuple(
+            e
+            for e in last.outdated
+            if not (e in instances and _is_replica(instances[e]))
+        ),
+        ends_by_kill=all(_ends_by_kill(state.configuration, each) for each in primary),
+        has_crashed=False,
+    )
+
+
+def _with_crash(state: Replicated, clone: Clone, last: Promotion) -> Promotion:
+    """Record what the agent says of the last primary; a stop would replace it."""
+    found = (state.status.of(last.node, each.name) for each in primitives_of(clone))
+    histories = list(filter(None, found))
+    results = [e.failure or e.last for e in histories]
+    codes = {e.code for e in results if e and e.operation == "monitor"}
+    if ExitCode.PROMOTED_FAILED in codes:
+        return replace(last, has_crashed=True)
+    operations = {each.operation for e in histories for each in e.pending}
+    if "promote" in operations or not codes.isdisjoint(_RUNNING_PROMOTED):
+        return replace(last, has_crashed=False)
+    return last
+
+
+def _ends_by_kill(configuration: Configuration, history: NodeHistory) -> bool:
+    name = history_name(history.instance)
+    primitive = configuration.primitive(name)
+    stops = (e for e in (primitive.operations if primitive else ()) if e.name == "stop")
+    release = release_in_force(configuration, name, history)
+    on_fail = configured_on_fail(configuration, stops)
+    return release is Release.PROCESS and on_fail.isdisjoint(ON_FAIL_WITHOUT_KILL)
 
 
 def _is_still_promoted(

@@ -235,11 +235,15 @@ def _notify_meta(context: DecisionContext, action: Action) -> Iterator[Pair]:
 
 
 def _without_crashed(context: DecisionContext, action: Action) -> dict[str, str]:
-    """List crashed former primaries as inactive: agents wait for the active ones."""
+    """List crashed primaries as inactive: agents wait for the active ones."""
     tables, status = dict(action.notify_tables), context.state.status
     clone = action.resource and context.clones.get(base_name(action.resource))
     last = status.promotion_of(clone.name) if clone else None
-    if action.resource is None or last is None or not last.outdated:
+    if (
+        action.resource is None
+        or last is None
+        or not (last.outdated or last.has_crashed)
+    ):
         return tables
     crashed = {
         leaf.id

@@ -28,6 +28,7 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
 
         def rejoined():
             site.await_whole()
+            crash_a_primary_that_must_leave(site)
             assert site.result().lost == 0
 
         def site_fails():
@@ -45,6 +46,18 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
             "site-fails": site_fails,
         }
         follow(section(PAGE), hosts.hosts, hooks)
+
+
+def crash_a_primary_that_must_leave(site):
+    """Check that it fails over although the agent refuses to stop the server."""
+    former = site.primary()
+    update = "clusterctl resource update postgres --yes --meta migration-threshold="
+    shell(site.entry(former), f"{update}1")
+    faults.process_killed(site)
+    assert site.primary() is not former
+    site.manager.rebuild(site.entry(former), site.kind.rebuild)
+    shell(site.entry(former), update)
+    site.await_whole()
 
 
 @pytest.mark.parametrize(

@@ -220,6 +220,36 @@ def test_crashed_former_primary_that_cannot_be_stopped_blocks_only_itself():
     assert (N1 in active, N3 in active) == (False, True)
 
 
+@pytest.mark.parametrize("cause", ["process killed", "node away"])
+@pytest.mark.parametrize(
+    ("text", "found", "promoted"),
+    [
+        (PLAIN, 9, [N2]),
+        (PLAIN, 8, []),
+        (PLAIN.replace("release: process", "release: stop"), 9, []),
+        (DB.replace("OPERATIONS", ", operations: {stop: {on-fail: block}}"), 9, []),
+    ],
+    ids=["crashed", "still running", "class stop", "not killed"],
+)
+def test_last_primary_that_cannot_be_stopped_is_replaced_only_if_it_is_down(
+    cause, text, found, promoted
+):
+    world = database(text, n1=1001, n2=1000, n3=990)
+    refuse(world, N1, found)
+    if cause == "node away":  # It returns before the cluster has replaced it.
+        power_off(world, N1)
+        world.start(N1)
+    else:
+        (instance,) = world.computers[N1].active
+        world.feed(N1, Noticed(instance=instance, what="its process exited"))
+    rate(world, n2=2000)
+
+    world.run(30.0)
+
+    assert [each for each in primaries(world) if each != N1] == promoted
+    assert not promoted or any(each.forced for each in world.computers[N1].executed)
+
+
 def test_status_names_the_last_primary_if_neither_primary_can_start():
     world = failed_over()
     rate(world, n3=-1000)
@@ -262,16 +292,6 @@ def test_former_primary_that_runs_as_one_and_cannot_be_stopped_blocks_promotions
     boot(world, N1, N2, N3)
 
     assert primaries(world) == []
-
-
-def test_last_primary_that_cannot_be_stopped_blocks_promotions():
-    world = database(n1=10, n2=5, n3=5)
-    refuse(world, N1, found=9)
-
-    world.run(30.0)
-
-    assert primaries(world) == [N1]
-    assert world.computers[N1].runs_of("stop")
 
 
 def test_last_primary_wins_a_tie_with_a_replica():

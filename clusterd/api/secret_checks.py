@@ -1,4 +1,4 @@
-"""Check the new value of a secret against the load balancers that use it."""
+"""Check the new value of a secret against the load balancers and resources using it."""
 
 from datetime import UTC, datetime
 
@@ -6,7 +6,10 @@ from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, not_safe, usage_error
 from clusterd.api.proxy_checks import check_secret_value
 from clusterd.balancing.config_file import secret_uses
+from clusterd.model.inheritance import possible_params
+from clusterd.model.secrets import secret_references
 from clusterd.net.errors import CertificateError
+from clusterd.state.name_lists import abbreviate
 
 
 async def check_secret(
@@ -23,6 +26,18 @@ async def check_secret(
     is_known = name in state.secrets and state.secrets[name].stamp
     if value is None and not is_known and name not in context.backend.secret_names():
         warnings.append(f"this node had no secret {name}")
+    configuration = state.configuration
+    users = [
+        each.name
+        for each in (configuration.primitives() if value is None else ())
+        if any(
+            name in secret_references(e) for e in possible_params(configuration, each)
+        )
+    ]
+    if users:
+        warnings.append(
+            f"{abbreviate(users)} will fail until you run: clusterctl secret set {name}"
+        )
     uses = {  # One place for each way in which the secret is used.
         path[-1] == "ca": (balancer, path)
         for balancer in state.configuration.load_balancers

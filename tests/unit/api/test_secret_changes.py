@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.model.agent import AgentName
+from clusterd.model.resource import Primitive
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.reply import Refusal, Refused
 from clusterd.wire.command import state_to_bytes
@@ -81,3 +83,19 @@ def test_deleting_an_unknown_secret_warns(served):
     response = ask(served, "secret-set", name="typo")
 
     assert response["warnings"] == ["this node had no secret typo"]
+
+
+def test_deleting_a_secret_names_the_resources_that_need_it(served):
+    ask(served, "secret-set", name="db", value="x")
+    user = Primitive(
+        name="api", agent=AgentName.parse("test:Echo"), params={"pass": "secret:db"}
+    )
+    state = served.backend.replicated
+    configuration = replace(state.configuration, resources=(user,))
+    served.backend.replicated = replace(state, configuration=configuration)
+
+    response = ask(served, "secret-set", name="db")
+
+    assert response["warnings"] == [
+        "api will fail until you run: clusterctl secret set db"
+    ]

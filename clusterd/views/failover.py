@@ -111,7 +111,7 @@ def failover_obstacles(
     Of clones, only the promoted role of those with one primary fails over.
 
     A resource that the operator has confined to its node (by bans, pins, standby or a
-    one-node cluster) has none.
+    one-node cluster) has none, except a primary that is left without a replica.
     """
     if lacks_tiebreaker(state) and state.configuration.properties.fencing is not False:
         yield Obstacle(resource="the cluster", cause=TWO_NODES, hint=TWO_NODES_HINT)
@@ -148,6 +148,10 @@ def _of_clone(
     running = active_instances(state, clone)
     if not running.keys() & primaries:
         return
+    if len(running) == 1 and len(hosts_of(state, clone.name)) > 1:
+        cause = "no replica runs, so synchronous replication would also block writes"
+        hint = f"clusterctl explain {clone.name}"
+        yield Obstacle(resource=clone.name, cause=cause, hint=hint)
     replicas = [
         each
         for each in _targets(_with_primaries(clone, state), primaries, state)

@@ -14,6 +14,7 @@ resources:
     params: {ip: 203.0.113.10}
 
 clones:
+  # Without `notify`, every action of the agent fails.
   db: {resource: postgres, promotable: true, notify: true}
 
 constraints:

@@ -598,6 +598,16 @@ def test_replica_that_the_operator_keeps_unpromoted_is_no_failover_target():
     assert problems(world)["no-failover"]["cause"] == "n3: no promotion score"
 
 
+def test_primary_without_a_replica_is_reported_although_standby_is_deliberate():
+    world = database(n1=10, n2=5, n3=5)
+
+    apply(world, attributed(n2="standby: true"))
+    assert problems(world) == {}
+
+    apply(world, attributed(n2="standby: true", n3="standby: true"))
+    assert problems(world)["no-failover"]["cause"].startswith("no replica runs")
+
+
 def test_scores_from_constraints_count_as_a_failover_target():
     world = database(located(n1=20, n2=10))
 

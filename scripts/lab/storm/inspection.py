@@ -86,7 +86,8 @@ def _check_postgres(
     if (database := site.postgres) is None:
         return []
     allowed = checks.allowed_hosts(state, postgres.CLONE)
-    for node in () if has_faults else database.diverged(allowed):
+    # A server's time to follow by itself begins when the faults end.
+    for node in database.diverged(() if has_faults else allowed):
         site.rebuild_postgres(node)
     if len(allowed - site.impaired) < 2:
         return []  # A commit needs a replica.

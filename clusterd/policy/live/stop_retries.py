@@ -22,7 +22,7 @@ from clusterd.policy.world.action import Action
 
 
 def due_stops(context: DecisionContext) -> tuple[Operation, ...]:
-    """Return the stops to repeat now.
+    """Return the stops to repeat now, each after its own instance's notification.
 
     They come from a trial run in which the resources are failed but not blocked. So
     maintenance, unmanaged resources and the order of stops count as for any stop.
@@ -37,11 +37,12 @@ def due_stops(context: DecisionContext) -> tuple[Operation, ...]:
     trial = DecisionContext(state=state, decision=decide(to_cib(state), state.now_wall))
     order = order_actions(trial)
     stops = (
-        build_operation(trial, action)
+        build_operation(trial, each)
         for action in order.actions
         if action.task == "stop" and action.resource and action.node
         if (action.node.name, base_name(action.resource)) in due
         if _is_next(order, action)
+        for each in (*_own_notifications(order, action), action)
     )
     return tuple(each for each in stops if each is not None)
 
@@ -65,7 +66,7 @@ def _retryable_stops(
 def _unblocked(
     state: ClusterState, blocked: dict[tuple[NodeName, ResourceName], NodeHistory]
 ) -> ClusterState:
-    """Show each failed stop as a failed start, which the scheduler stops."""
+    """Show each failed stop as a failed start, which the scheduler recovers from."""
     changed = {}
     for place, history in blocked.items():
         assert history.failure is not None, "its stop has failed"
@@ -76,7 +77,26 @@ def _unblocked(
             code=ExitCode.GENERIC_ERROR,
         )
         changed[history_key(*place)] = with_only_result(history, start)
+    counts = tuple(
+        each
+        for each in state.status.fail_counts
+        if (each.node, history_name(each.instance)) not in blocked
+    )
+    state = replace(state, status=replace(state.status, fail_counts=counts))
     return with_histories(state, changed)
+
+
+def _own_notifications(order: ActionOrder, stop: Action) -> list[Action]:
+    """Return the notification in which an agent may repair what makes its stop fail.
+
+    `pgsqlms` does so only if the instance is to start again, which may have changed.
+    """
+    return [
+        each
+        for each in order.after[stop]
+        if (each.resource, each.node) == (stop.resource, stop.node)
+        and each.meta.get("notify_operation") == "stop"
+    ]
 
 
 def _is_next(order: ActionOrder, action: Action) -> bool:

@@ -81,3 +81,22 @@ def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_
             history = shell(site.entry(site.primary()), "clusterctl history")
             assert "system shutdown" in history
             assert "failed on" not in history[history.index("system shutdown") :]
+
+
+@pytest.mark.long
+def test_replica_that_crashes_before_a_standby_returns_without_a_cleanup(tmp_path):
+    with running_site(tmp_path, KINDS["pgsqlms"], Clusterd()) as site:
+        replica = site.others(site.primary())[0]
+        script = f"""
+        clusterctl maintenance on --yes --wait
+        pkill -KILL -x postgres
+        clusterctl standby {replica.name} --yes --no-wait
+        clusterctl maintenance off --yes --no-wait
+        until clusterctl status | grep -q 'stop failed'; do sleep 1; done
+        clusterctl online {replica.name} --yes --no-wait
+        """
+
+        shell(site.entry(replica), script)
+
+        site.await_whole()
+        assert site.result().lost == 0

@@ -266,3 +266,20 @@ def test_node_is_not_fenced_later_for_a_stop_that_has_since_succeeded():
     apply(world, _route().replace("groups:", switch))
 
     assert world.state(N1).fencings == ()
+
+
+def test_repeated_stop_follows_a_notification_that_lists_the_planned_start():
+    clone = "clones: {dbs: {resource: db, notify: true}}\n"
+    text = f"resources: {{db: {{agent: ocf:test:Echo}}}}\n{clone}"
+    world = running(text)
+    computer = world.computers[N1]
+    computer.failing.add("stop")
+    apply(world, f"{text}nodes: {{n1: {{standby: true}}}}\n")
+    apply(world, text)
+    computer.executed.clear()
+
+    world.until(lambda: computer.runs_of("stop"), within=60.0)
+
+    notify, stop = computer.executed[:2]
+    assert (notify.action, stop.action) == ("notify", "stop")
+    assert notify.environment["OCF_RESKEY_CRM_meta_notify_start_uname"] == N1

@@ -62,6 +62,9 @@ SELECT CASE WHEN NOT pg_is_in_recovery() THEN '{PRIMARY}' ELSE coalesce(
   (SELECT status FROM pg_stat_wal_receiver WHERE status = '{REPLICA}'), '{DETACHED}'
 ) END
 """  # noqa: S608
+_FOLLOWING = (
+    "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'"
+)
 
 
 def add_agent(image: Path) -> None:
@@ -175,12 +178,14 @@ class Postgres:
         try:
             position = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
             (timeline,) = self._query(ADDRESS, position)
+            # A diverged server calls itself streaming during each failed attempt.
+            following = self._query(ADDRESS, _FOLLOWING)
         except OSError:
             return []
         found = []
         for name in self._hosts:
             last, since = self._followed.get(name, (timeline, now))
-            if roles.get(name) in (PRIMARY, REPLICA):
+            if roles.get(name) == PRIMARY or name in following:
                 self._followed[name] = (timeline, now)
             elif name not in allowed or last == timeline:
                 self._followed[name] = (last, now)

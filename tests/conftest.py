@@ -49,9 +49,21 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="compare decisions with those of Pacemaker found in DIR",
     )
     parser.addoption(
+        "--haproxy",
+        type=Path,
+        default=None,
+        metavar="FILE",
+        help="run the tests of declared load balancers' agent with this HAProxy",
+    )
+    parser.addoption(
         "--releases",
         type=Path,
         default=None,
         metavar="DIR",
         help="check compatibility with the released versions found in DIR",
     )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if program := config.getoption("--haproxy"):
+        os.environ["CLUSTERD_TEST_HAPROXY"] = str(program.resolve(strict=True))

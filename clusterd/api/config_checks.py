@@ -51,7 +51,7 @@ from clusterd.model.rule_matching import resource_pattern
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.policy.remotes.hosting import coupling_resources
-from clusterd.state.formats import FORMAT_2, FORMAT_3
+from clusterd.state.formats import FORMAT_2, FORMAT_3, needs_format_3
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.failover import lacks_tiebreaker
@@ -206,12 +206,15 @@ def check_load_balancers(
     loaded: Loaded, text: str, file: str, log_format: int
 ) -> Loaded:
     """Reject load balancers while a member may be unable to read them."""
-    if loaded.configuration is None or log_format >= FORMAT_2:
+    if (new := loaded.configuration) is None:
         return loaded
-    new = loaded.configuration
-    subjects = [f"`load-balancers`: `{each.name}`" for each in new.load_balancers]
-    if new.balancer_api is not None:
-        subjects.append("`load-balancer-api`")
+    subjects = [
+        f"`load-balancers`: `{name}` has a setting that is new in 0.3, which"
+        for name in needs_format_3(new, log_format)
+    ]
+    if log_format < FORMAT_2:
+        subjects = [f"`load-balancers`: `{each.name}`" for each in new.load_balancers]
+        subjects += [] if new.balancer_api is None else ["`load-balancer-api`"]
     errors = [f"{each} needs a finalized upgrade" for each in subjects]
     return add_diagnostics(loaded, text, file, Code.BAD_VALUE, errors, _FINALIZE_HINT)
 

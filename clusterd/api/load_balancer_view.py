@@ -20,6 +20,7 @@ from clusterd.state.load_balancers.documents import (
     PoolServerDocument,
     ProxyDocument,
     TrafficDocument,
+    is_failing,
 )
 from clusterd.state.load_balancers.followed import (
     address_holder,
@@ -68,6 +69,7 @@ def balancer_document(
             "algorithm": pool.algorithm.value,
             "persistence": pool.persistence.value,
             "used": pool.name in used,
+            "selects_role": pool.selects_role,
             "members": [
                 _member(pool, each, own, rows)
                 for each in iter_servers(state, known, pool)
@@ -117,7 +119,12 @@ def _state_name(document: LoadBalancerDocument) -> BalancerStateName:
         return "down"
     is_impaired = (
         not all(served)
-        or any(each["health"] == "down" for members in pools for each in members)
+        or any(
+            is_failing(pool, each)
+            for pool in document["pools"]
+            for each in pool["members"]
+            if pool["used"]
+        )
         or any(each["error"] or each["trouble"] for each in document["proxies"])
         or any(each["node"] is None for each in document["addresses"])
     )
@@ -154,12 +161,11 @@ def _proxy(
 def _listener(
     listener: Listener, rows: _Rows, expiry: Mapping[str, float]
 ) -> ListenerDocument:
-    pools = (listener.pool, *(each.pool for each in listener.routes))
     return {
         "name": listener.name,
         "port": listener.port,
         "protocol": listener.protocol.value,
-        "pools": [each for each in dict.fromkeys(pools) if each],
+        "pools": [*listener.pools],
         "routes": len(listener.routes),
         "certificates": [
             {"secret": each, "expires_wall": expiry.get(each)} for each in listener.tls

@@ -20,7 +20,9 @@ async def check_secret(
     Raises RequestRefusedError.
     """
     # The planner imports the handlers for its workers, and should not hold OpenSSL.
-    from clusterd.net.pem_checks import check_ca_pem, check_server_pem  # noqa: PLC0415
+    from clusterd.net.pem_checks import check_ca_pem, check_crl_pem, check_server_pem  # noqa: PLC0415
+
+    checks = {"ca": check_ca_pem, "crl": check_crl_pem}
 
     state, warnings = context.state(), []
     is_known = name in state.secrets and state.secrets[name].stamp
@@ -39,12 +41,12 @@ async def check_secret(
             f"{abbreviate(users)} will fail until you run: clusterctl secret set {name}"
         )
     uses = {  # One place for each way in which the secret is used.
-        path[-1] == "ca": (balancer, path)
+        path[-1] if path[-1] in checks else "": (balancer, path)
         for balancer in state.configuration.load_balancers
         for used, path in secret_uses(balancer)
         if used == name
     }
-    for is_ca, (balancer, path) in uses.items():
+    for kind, (balancer, path) in uses.items():
         where = f"`load-balancers.{balancer.name}.{'.'.join(path[:3])}`"
         if value is None:
             raise not_safe(
@@ -52,23 +54,24 @@ async def check_secret(
                 "first remove the references to the secret from the configuration",
             )
         try:
-            validity = check_ca_pem(value) if is_ca else check_server_pem(value)
+            validity = checks.get(kind, check_server_pem)(value)
         except CertificateError as error:
-            raise _unusable(where, name, str(error), is_ca=is_ca) from None
+            raise _unusable(where, name, str(error), kind) from None
         is_loadable, rejected = await check_secret_value(context, balancer, name, value)
         reasons = [f"HAProxy on {node}: {text}" for node, text in rejected.items()]
         if reasons and not is_loadable:
-            raise _unusable(where, name, reasons[0], is_ca=is_ca)
+            raise _unusable(where, name, reasons[0], kind)
         warnings += reasons
         if not is_loadable:
             warnings.append(f"no node could check secret {name} with HAProxy")
         if problem := _validity_problem(*validity, context.backend.now_wall()):
-            warnings.append(f"the certificate in secret {name} {problem}")
+            noun = "revocation list" if kind == "crl" else "certificate"
+            warnings.append(f"the {noun} in secret {name} {problem}")
     return list(dict.fromkeys(warnings))
 
 
-def _unusable(where: str, name: str, why: str, *, is_ca: bool) -> RequestRefusedError:
-    files = "ca.pem" if is_ca else "chain.pem key.pem"
+def _unusable(where: str, name: str, why: str, kind: str) -> RequestRefusedError:
+    files = f"{kind}.pem" if kind else "chain.pem key.pem"
     return usage_error(
         f"{where} cannot use the new value of secret {name}: {why}; the secret was not"
         " changed",

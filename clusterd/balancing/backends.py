@@ -3,6 +3,7 @@
 import zlib
 from collections.abc import Sequence
 
+from clusterd.balancing import tls
 from clusterd.balancing.config_file import (
     ConfigFile,
     KeyPath,
@@ -66,7 +67,7 @@ def add_backend(
     """Append the backend of a pool."""
     balancer = spec.balancer
     path = pool_path(balancer, pool)
-    users = [each for each in balancer.listeners if _uses(each, pool)]
+    users = [each for each in balancer.listeners if pool.name in each.pools]
     scopes = [(balancer.raw, ()), (pool.raw, path)]
     file.section(f"backend {pool.name}", path)
     file.add(f"mode {pool.protocol.value}", path)
@@ -74,7 +75,14 @@ def add_backend(
     if pool.algorithm is Algorithm.SOURCE:
         file.add("hash-type consistent", (*path, "algorithm"))
     file.add(f"timeout server {duration(pool.timeout)}", path)
+    if pool.tunnel_timeout:
+        file.add(f"timeout tunnel {duration(pool.tunnel_timeout)}", path)
     _add_persistence(file, spec, pool, users, site, (*path, "persistence"))
+    # `timeout check` begins only after the connection is established.
+    if connect := pool.connect_timeout or (pool.check and pool.check.timeout):
+        file.add(f"timeout connect {duration(connect)}", path)
+    if tls.uses_tls(pool):
+        tls.add_server_defaults(file)
     if pool.check is not None:
         _add_check(file, balancer, pool.check, (*path, "check"))
     file.add_raw(scopes, "backend")
@@ -94,10 +102,6 @@ def add_backend(
             # `drain` and weight 0 would still accept persistent clients.
             words.append("disabled")
         file.add(" ".join(words), (*path, "members", str(server.member)), raw)
-
-
-def _uses(listener: Listener, pool: Pool) -> bool:
-    return pool.name in (listener.pool, *(each.pool for each in listener.routes))
 
 
 def server_ids(names: Sequence[str]) -> dict[str, int]:
@@ -150,8 +154,6 @@ def _add_persistence(
 def _add_check(
     file: ConfigFile, balancer: LoadBalancer, check: HealthCheck, path: KeyPath
 ) -> None:
-    # `timeout check` begins only after the connection is established.
-    file.add(f"timeout connect {duration(check.timeout)}", (*path, "timeout"))
     file.add(f"timeout check {duration(check.timeout)}", (*path, "timeout"))
     if not check.path:
         return
@@ -169,15 +171,16 @@ def _server_options(pool: Pool, member: PoolMember, site: Site) -> list[str]:
     # In a `single` pool, the cluster considers `backup` when it chooses the writer.
     if member.backup and pool.algorithm is not Algorithm.SINGLE:
         options.append("backup")
-    if pool.member_ca:
-        authority = quote(site.secret(pool.member_ca))
-        options.append(f"ssl verify required ca-file {authority}")
+    options += tls.server_options(pool, member, site)
     if pool.proxy_protocol:
-        options.append("send-proxy-v2")
+        is_text = pool.proxy_protocol_version == 1
+        options.append("send-proxy" if is_text else "send-proxy-v2")
     if (check := pool.check) is not None:
         interval = duration(check.interval)
         options.append(f"check inter {interval} fall {check.fall} rise {check.rise}")
-        # With `port`, HAProxy checks without TLS and without the PROXY header.
-        if check.port not in (0, member.port):
-            options.append(f"port {check.port}")
+        # With either, HAProxy checks without TLS and without the PROXY header.
+        if member.check_address not in ("", member.address):
+            options.append(f"addr {member.check_address}")
+        if (port := member.check_port or check.port) not in (0, member.port):
+            options.append(f"port {port}")
     return options

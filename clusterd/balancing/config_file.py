@@ -3,7 +3,13 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from clusterd.model.load_balancer import Listener, LoadBalancer, Pool, RawLines
+from clusterd.model.load_balancer import (
+    Listener,
+    LoadBalancer,
+    Pool,
+    RawLines,
+    secrets_of,
+)
 
 KeyPath = tuple[str, ...]
 """As `ProxyProblem.path`."""
@@ -27,6 +33,8 @@ class ConfigFile:
 
     def __init__(self) -> None:
         self.lines: list[Line] = []
+        self.attachments: dict[str, str] = {}
+        """The files that it needs in `Site.certificates` besides secrets, by name."""
 
     def text(self) -> str:
         """Return the contents of the file."""
@@ -77,8 +85,8 @@ def pool_path(balancer: LoadBalancer, pool: Pool) -> KeyPath:
 def secret_uses(balancer: LoadBalancer) -> Iterator[tuple[str, KeyPath]]:
     """Yield each use of a secret: its name and the key that names it."""
     for listener in balancer.listeners:
-        for index, name in enumerate(listener.tls):
-            yield name, (*listener_path(listener), "tls", str(index))
+        for name, keys in secrets_of(listener):
+            yield name, (*listener_path(listener), *keys)
     for pool in balancer.pools:
-        if pool.member_ca:
-            yield pool.member_ca, (*pool_path(balancer, pool), "member-tls", "ca")
+        for name, keys in secrets_of(pool):
+            yield name, (*pool_path(balancer, pool), *keys)

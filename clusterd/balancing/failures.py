@@ -30,6 +30,9 @@ def pool_failures(spec: ProxySpec, down: Collection[str]) -> dict[str, PoolFailu
             failing.setdefault(server.pool, []).append(server.name)
         elif members[server.pool][server.member].weight:
             serving.add(server.pool)
+    for pool in spec.balancer.pools:
+        if pool.selects_role and pool.name in serving:
+            failing.pop(pool.name, None)
     return {
         pool: PoolFailure(
             servers=tuple(failing[pool][:SERVERS_MAX]),

@@ -6,8 +6,11 @@ It therefore passes such a request to the current worker, through the relay sock
 """
 
 import re
+from dataclasses import astuple
 from urllib.parse import unquote
 
+from clusterd.balancing import tls
+from clusterd.balancing.clients import add_client_rules
 from clusterd.balancing.config_file import (
     ConfigFile,
     KeyPath,
@@ -29,6 +32,7 @@ from clusterd.model.load_balancer import (
     LoadBalancer,
     MatchField,
     MatchTest,
+    RedirectKind,
     Route,
     RouteMatch,
 )
@@ -38,8 +42,12 @@ RELAY_BACKEND = ":current-worker"
 """No listener or pool has a name that starts with a colon."""
 
 _POOL_HEADER = "X-Clusterd-Pool"
-_NETWORKS_PER_LINE = 8
-"""HAProxy reads at most 64 words from a line."""
+_HOST_WITHOUT_PORT = "req.fhdr(host),regsub(:[0-9]*$,)"
+_NAMED_FETCHES = {
+    MatchField.HEADER: "req.fhdr",
+    MatchField.COOKIE: "req.cook",
+    MatchField.CLIENT_SUBJECT: "ssl_c_s_dn",
+}
 _MATCH_METHODS = {
     MatchTest.EQUALS: "str",
     MatchTest.STARTS_WITH: "beg",
@@ -60,25 +68,20 @@ def add_frontend(
     file.add(f"mode {listener.protocol.value}", path)
     raw = raw_fragments(scopes, "bind")
     # `transparent` allows binding an address that is still on another node.
-    options = ["transparent"]
-    if listener.tls:
-        options += ["ssl", *(f"crt {quote(site.secret(e))}" for e in listener.tls)]
-        # HTTP/2 has no `Connection: close`, which a move of the address relies on.
-        options += ["alpn http/1.1"] if is_http else []
+    options = ["transparent", *tls.bind_options(file, listener, site)]
     options += [text for text, _ in raw]
     for address in balancer.addresses:
         endpoint = f"{host(address.ip)}:{listener.port}"
         file.add(f"bind {endpoint} {' '.join(options)}", path, raw)
     if listener.max_connections:
         file.add(f"maxconn {listener.max_connections}", (*path, "max-connections"))
-    file.add(f"timeout client {duration(listener.timeout)}", (*path, "timeout"))
+    idle = listener.timeouts.client or listener.timeout
+    file.add(f"timeout client {duration(idle)}", (*path, "timeout"))
+    if delay := listener.timeouts.inspect:
+        file.add(f"tcp-request inspect-delay {duration(delay)}", (*path, "timeouts"))
     if site.syslog:
         file.add(f"option {listener.protocol.value}log", path)
-    for start in range(0, len(listener.allow), _NETWORKS_PER_LINE):
-        networks = listener.allow[start : start + _NETWORKS_PER_LINE]
-        file.add(f"acl allowed src {' '.join(map(quote, networks))}", (*path, "allow"))
-    if listener.allow:
-        file.add("tcp-request connection reject unless allowed", (*path, "allow"))
+    add_client_rules(file, listener)
     if is_http:
         _add_http_rules(file, listener, site)
     file.add_raw(scopes, "frontend")
@@ -90,13 +93,14 @@ def add_frontend(
 
 def _add_http_rules(file: ConfigFile, listener: Listener, site: Site) -> None:
     path = listener_path(listener)
-    scheme = "https" if listener.tls else "http"
-    leaving = f"{{ dst -f {quote(site.leaving_addresses)} }}"
-    file.add(f"timeout http-request {duration(listener.timeout)}", (*path, "timeout"))
+    # Unlike `dst`, this is the real address also after a PROXY header.
+    leaving = f"{{ fc_dst -f {quote(site.leaving_addresses)} }}"
+    seconds = listener.timeouts.request or listener.timeouts.client or listener.timeout
+    file.add(f"timeout http-request {duration(seconds)}", (*path, "timeout"))
     file.add("option idle-close-on-response", path)
-    # Unlike `option forwardfor`, this removes the values that the client sent.
-    file.add("http-request set-header X-Forwarded-For %[src]", path)
-    file.add(f"http-request set-header X-Forwarded-Proto {scheme}", path)
+    if listener.hsts:
+        header = f"Strict-Transport-Security {quote_format(listener.hsts)}"
+        file.add(f"http-after-response set-header {header}", (*path, "hsts"))
     file.add(f"http-after-response set-header Connection close if {leaving}", path)
 
 
@@ -105,8 +109,12 @@ def _add_routes(file: ConfigFile, listener: Listener, site: Site) -> None:
     path = listener_path(listener)
     matches = [match for route in listener.routes for match in route.matches]
     if any(match.field is MatchField.HOST for match in matches):
-        bare = "req.fhdr(host),regsub(:[0-9]*$,),rtrim(.)"
-        file.add(f"http-request set-var(txn.host) {quote(bare)}", path)
+        bare = quote(f"{_HOST_WITHOUT_PORT},rtrim(.)")
+        file.add(f"http-request set-var(txn.host) {bare}", path)
+    if any(route.redirect_kind is RedirectKind.HTTPS for route in listener.routes):
+        file.add(
+            f"http-request set-var(txn.authority) {quote(_HOST_WITHOUT_PORT)}", path
+        )
     if any(match.field is MatchField.PATH for match in matches):
         _add_decoded_path(file, listener)
     unrouted: list[str] = []
@@ -159,6 +167,8 @@ def _add_acls(file: ConfigFile, route: Route, name: str, path: KeyPath) -> list[
 
 def _criterion(match: RouteMatch) -> str:
     value = match.value
+    if match.field is MatchField.CLIENT_CERTIFICATE:
+        return "ssl_c_used"
     if match.field is MatchField.HOST:
         sample = "var(txn.host) -i"
         if match.test in (MatchTest.EQUALS, MatchTest.ENDS_WITH):
@@ -169,8 +179,7 @@ def _criterion(match: RouteMatch) -> str:
             decoded = re.sub("//+", "/", unquote(value))
             value = decoded if decoded.isprintable() else value
     else:
-        name = "req.fhdr" if match.field is MatchField.HEADER else "req.cook"
-        sample = fetch(name, match.name)
+        sample = fetch(_NAMED_FETCHES[match.field], match.name)
     if not value:  # HAProxy has no empty word.
         return f"{sample} -m {'len 0' if match.test is MatchTest.EQUALS else 'found'}"
     return f"{sample} -m {_MATCH_METHODS[match.test]} -- {quote(value)}"
@@ -180,8 +189,19 @@ def _action(route: Route) -> str:
     if route.pool:
         return f"set-var(txn.pool) str({route.pool})"
     if route.redirect:
-        return f"redirect location {quote_format(route.redirect)}"
+        return f"redirect location {_location(route)} code {route.redirect_status}"
     return f"deny status {route.reject}"
+
+
+def _location(route: Route) -> str:
+    if route.redirect_kind is RedirectKind.URL:
+        return quote_format(route.redirect)
+    if route.redirect_kind is RedirectKind.PREFIX:
+        start = route.redirect.rstrip("/").replace("%", "%%")
+    else:
+        port = route.redirect.removeprefix("https")
+        start = f"https://%[var(txn.authority)]{port}"
+    return quote(f"{start}%[pathq]")
 
 
 def _relay_rule(site: Site) -> str:
@@ -192,7 +212,7 @@ def _relay_rule(site: Site) -> str:
 def add_relay(file: ConfigFile, balancer: LoadBalancer, site: Site) -> None:
     """Append both ends of the relay, if the load balancer has an HTTP listener."""
     timeouts = [
-        each.timeout
+        max(each.timeout, *astuple(each.timeouts))
         for each in balancer.listeners
         if each.protocol is ListenerProtocol.HTTP
     ]

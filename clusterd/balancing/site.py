@@ -1,5 +1,6 @@
 """Node-specific inputs for generating haproxy.cfg: paths, user and group, TLS files."""
 
+import hashlib
 from dataclasses import dataclass
 
 VERSION_VARIABLE = "CLUSTERD_VERSION"
@@ -24,7 +25,7 @@ class Site:
     """The uid and gid of the workers; None: those of the master."""
     syslog: str = ""
     """The syslog socket; empty: only state changes are logged, to stderr."""
-    hard_stop_after: float = 300.0
+    hard_stop_after: float = 0.0
     """Seconds until an old worker closes its connections; 0: never."""
     cookie_key: str = "hidden"
     version: str = ""
@@ -37,6 +38,11 @@ class Site:
     def peer_certificate(self) -> str:
         """The path of the copy of the peers' certificate and key."""
         return f"{self.certificates}/{PEER_FILE}"
+
+
+def derive_cookie_key(balancer: str, peer_certificate: str) -> str:
+    """Return a key that all nodes share and clients do not know. Must never change."""
+    return hashlib.sha256(f"cookie {balancer} {peer_certificate}".encode()).hexdigest()
 
 
 def secret_file(name: str) -> str:

@@ -71,7 +71,7 @@ def _shape(shape: Shape) -> dict[str, Json]:
     if shape.name == "member":
         schema["oneOf"] = _one_of("address", "resource")
     if shape.name == "route":
-        schema["oneOf"] = _one_of("pool", "redirect", "reject")
+        schema["oneOf"] = _one_of("pool", "redirect", "redirect-prefix", "reject")
     if shape.name == "condition":
         schema["oneOf"] = _one_of(*ONE_OF)
     return schema

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from clusterd.config.field import Field, Kind, Shape, choices_of
-from clusterd.model.load_balancer import Algorithm, ListenerProtocol, MatchTest
+from clusterd.model.load_balancer import Algorithm, Header, ListenerProtocol, MatchTest
 
 SECTION = "load-balancers"
 
@@ -12,6 +12,9 @@ TIMEOUT_MAX = 24 * 86400.0
 """Seconds. HAProxy counts milliseconds in 31 bits."""
 DEFAULT_PEERS_PORTS = range(20000, 30000)
 """Below Linux's ephemeral ports and Kubernetes' node ports."""
+TLS_VERSIONS = ("TLSv1.2", "TLSv1.3")
+ALPN_PROTOCOLS = ("h2", "http/1.1", "http/1.0")
+REDIRECT_STATUSES = (301, 302, 303, 307, 308)
 
 
 def _port(key: str, description: str, unset: str = "") -> Field:
@@ -35,6 +38,45 @@ def _time(key: str, description: str, default: str, minimum: float = 0.001) -> F
         minimum=minimum,
         maximum=TIMEOUT_MAX,
     )
+
+
+def _timeout(key: str, description: str, unset: str = "`timeout`") -> Field:
+    return replace(_time(key, description, ""), default=None, unset=unset)
+
+
+def _tls_options(prefix: str, alpn: str) -> tuple[Field, ...]:
+    return (
+        Field(
+            f"{prefix}versions",
+            Kind.TEXT_LIST,
+            "The allowed TLS versions: `TLSv1.2`, `TLSv1.3` or both.",
+            unset="both",
+        ),
+        Field(
+            f"{prefix}ciphers",
+            Kind.TEXT,
+            "The allowed ciphers, as OpenSSL names them, separated by colons. Names"
+            " that start with `TLS_` are for TLS 1.3, and the others for TLS 1.2. A"
+            " version for which none is listed keeps its defaults.",
+            unset="OpenSSL's defaults",
+        ),
+        Field(
+            "alpn",
+            Kind.TEXT_LIST,
+            "The protocols to offer, the preferred one first: `h2` (HTTP/2, which gRPC"
+            " needs), `http/1.1` or `http/1.0`. For TCP, any protocol name.",
+            unset=alpn,
+        ),
+    )
+
+
+_CRL = Field(
+    "crl",
+    Kind.TEXT,
+    "`secret:NAME` with a revocation list of every CA in the chain. Once a list has"
+    " expired, all certificates are refused.",
+    unset="no revocation check",
+)
 
 
 def _count(key: str, description: str, default: str) -> Field:
@@ -119,8 +161,8 @@ POOL_FIELDS = (
     Field(
         "members",
         Kind.SHORT_TABLES,
-        'The backend servers (pool members): `IP:PORT`, `"[IPv6]:PORT"` or a mapping.'
-        " The default port is the listener's.",
+        'The backend servers (pool members): `IP:PORT`, `"[IPv6]:PORT"`,'
+        " `DNS-NAME:PORT` or a mapping. The default port is the listener's.",
         shape="member",
         required=True,
     ),
@@ -157,8 +199,16 @@ POOL_FIELDS = (
     ),
     Field(
         "proxy-protocol",
+        Kind.TEXT,
+        "Send the client's address to the backend servers with the PROXY protocol:"
+        " `v1`, or `v2`, for which `true` also stands.",
+        default="false",
+    ),
+    Field(
+        "http2",
         Kind.FLAG,
-        "Send the client's address to the backend servers with the PROXY protocol.",
+        "Always speak HTTP/2 to the backend servers, as gRPC needs. To negotiate it,"
+        " use `member-tls.alpn` instead.",
         default="false",
     ),
 )
@@ -200,11 +250,50 @@ LISTENER = Shape(
             " the default.",
             unset="no TLS",
         ),
+        *_tls_options("tls-", "`http/1.1` for HTTP, none for TCP"),
+        Field(
+            "client-tls",
+            Kind.TABLE,
+            "Verify the certificates of clients.",
+            shape="client-tls",
+            unset="clients are not asked for one",
+        ),
+        Field(
+            "hsts",
+            Kind.TEXT,
+            "The value of the response header `Strict-Transport-Security`, such as"
+            " `max-age=31536000; includeSubDomains`.",
+            unset="the members' own header, if any",
+        ),
         Field(
             "allow",
             Kind.TEXT_LIST,
-            "The client addresses and networks that may connect.",
+            "The client addresses and networks that may connect. Behind one of the"
+            " `trusted-proxies`, this applies to the client that it names.",
             unset="all",
+        ),
+        Field(
+            "trusted-proxies",
+            Kind.TEXT_LIST,
+            "The networks of upstream proxies, such as a CDN. Their `X-Forwarded-For`"
+            " gives the client's address, through up to three of them, and their"
+            " `X-Forwarded-Proto` and `X-Forwarded-Port` are kept.",
+            unset="none; these headers are replaced",
+        ),
+        Field(
+            "accept-proxy-protocol",
+            Kind.FLAG,
+            "The `trusted-proxies` must send a PROXY header of version 1 or 2, and"
+            " their HTTP headers are not trusted. Other clients connect without one.",
+            default="false",
+        ),
+        Field(
+            "headers",
+            Kind.TEXT_LIST,
+            "Further request headers to set, replacing those of the client: "
+            + ", ".join(f"`{each}`" for each in choices_of(Header))
+            + ". Those with `SSL` need `tls`.",
+            unset="none",
         ),
         Field(
             "max-connections",
@@ -219,6 +308,7 @@ LISTENER = Shape(
             "How long a client or backend connection may be idle before it is closed.",
             "1m",
         ),
+        Field("timeouts", Kind.TABLE, "Separate timeouts.", shape="timeouts"),
         Field(
             "routes",
             Kind.LIST,
@@ -240,7 +330,12 @@ MEMBER = Shape(
     description="A pool member (backend server): a fixed `address`, or the nodes that"
     " run `resource`.",
     fields=(
-        Field("address", Kind.TEXT, 'An IP address, `IP:PORT` or `"[IPv6]:PORT"`.'),
+        Field(
+            "address",
+            Kind.TEXT,
+            'An IP address, `IP:PORT` or `"[IPv6]:PORT"`; or a DNS name with a dot,'
+            " which every node resolves every 30 s to one address.",
+        ),
         Field(
             "resource",
             Kind.RESOURCE,
@@ -275,6 +370,17 @@ MEMBER = Shape(
             "Use this backend server only while all non-backup servers are down.",
             default="false",
         ),
+        Field(
+            "check-address",
+            Kind.TEXT,
+            "With `address`: the IP address to which its health checks connect.",
+            unset="`address`",
+        ),
+        _port(
+            "check-port",
+            "The port to which its health checks connect.",
+            unset="`check.port`",
+        ),
     ),
 )
 
@@ -293,8 +399,80 @@ MEMBER_TLS = Shape(
         Field(
             "ca",
             Kind.TEXT,
-            "`secret:NAME` with the CA certificate that verifies the backend servers.",
+            "`secret:NAME` with the CA certificate that verifies the backend servers."
+            " Required unless `verify` is false.",
+        ),
+        Field(
+            "verify",
+            Kind.FLAG,
+            "With `false`, any certificate is accepted.",
+            default="true",
+        ),
+        Field(
+            "name",
+            Kind.TEXT,
+            "The host name to send as SNI, which the certificates must have.",
+            unset="a member's DNS name; for other members, no name is checked",
+        ),
+        Field(
+            "certificate",
+            Kind.TEXT,
+            "`secret:NAME` with a client certificate and its key, to present.",
+        ),
+        _CRL,
+        *_tls_options("", "none"),
+    ),
+)
+
+CLIENT_TLS = Shape(
+    name="client-tls",
+    title="client-tls",
+    description="Client certificates on a listener with `tls`. An invalid one always"
+    " ends the handshake.",
+    fields=(
+        Field(
+            "ca",
+            Kind.TEXT,
+            "`secret:NAME` with the CA certificates that verify the clients.",
             required=True,
+        ),
+        _CRL,
+        Field(
+            "required",
+            Kind.FLAG,
+            "With `false`, clients without a certificate may connect too.",
+            default="true",
+        ),
+    ),
+)
+
+TIMEOUTS = Shape(
+    name="timeouts",
+    title="timeouts",
+    description="A listener's timeouts. A pool that several listeners use gets the"
+    " longest `member`, `connect` and `tunnel` among them.",
+    fields=(
+        _timeout("client", "How long a client may be silent."),
+        _timeout("member", "How long a backend server may be silent."),
+        _timeout(
+            "connect",
+            "How long each attempt to connect to a backend server may take.",
+            "`check.timeout`, or 2s",
+        ),
+        _timeout(
+            "request",
+            "How long a client may take to send its HTTP headers.",
+            "`client`",
+        ),
+        _timeout(
+            "tunnel",
+            "How long a WebSocket or an established TCP connection may be idle.",
+            "`client` and `member`",
+        ),
+        _timeout(
+            "inspect",
+            "How long raw `tcp-request content` rules wait for data.",
+            "they do not wait",
         ),
     ),
 )
@@ -322,6 +500,20 @@ CHECK = Shape(
             "The port to which health checks connect.",
             unset="the backend server's port",
         ),
+        Field(
+            "tls",
+            Kind.FLAG,
+            "Whether to check over TLS. Without `member-tls`, the certificate is not"
+            " verified.",
+            unset="as `member-tls`, unless the check has another address or port",
+        ),
+        Field(
+            "selects-role",
+            Kind.FLAG,
+            "The check passes only on the members in one role, such as a database's"
+            " primary. The pool is then healthy while one member passes.",
+            default="false",
+        ),
         _time("interval", "Time between checks.", "2s", minimum=0.01),
         _time("timeout", "Time after which an unanswered health check fails.", "2s"),
         _count(
@@ -341,17 +533,19 @@ ROUTE = Shape(
     name="route",
     title="routes[]",
     description="A route: a rule that matches an HTTP request if all of its conditions"
-    " hold. Its action is exactly one of the keys `pool`, `redirect` and `reject`.",
+    " hold. Its action is exactly one of the keys `pool`, `redirect`, `redirect-prefix`"
+    " and `reject`.",
     fields=(
         Field(
             "host",
-            Kind.SHORT_TABLE,
-            "The host name that the request must have, without port.",
+            Kind.SHORT_TABLES,
+            "The host name that the request must have, without port. Several conditions"
+            " on the host or the path must be written as mappings.",
             shape="match",
         ),
         Field(
             "path",
-            Kind.SHORT_TABLE,
+            Kind.SHORT_TABLES,
             "A prefix that the URL path must have. Before the comparison, the path is"
             " percent-decoded and repeated slashes are merged. If a route combines"
             " `path` with `reject`, paths with `.` or `..` segments or invalid escapes"
@@ -361,12 +555,39 @@ ROUTE = Shape(
         Field("header", Kind.SHORT_TABLES, 'A header: `"NAME: VALUE"`.', shape="match"),
         Field("cookie", Kind.SHORT_TABLES, "A cookie: `NAME=VALUE`.", shape="match"),
         Field(
+            "client-subject",
+            Kind.SHORT_TABLES,
+            "A field of the subject of the client's certificate, such as `OU=finance`.",
+            shape="match",
+        ),
+        Field(
+            "client-certificate",
+            Kind.FLAG,
+            "Whether the client has presented a certificate.",
+        ),
+        Field(
             "pool",
             Kind.NAME,
             "Send the request to the pool with this name; a listener's name selects"
             " that listener's own `members`.",
         ),
-        Field("redirect", Kind.TEXT, "Redirect the client to this URL."),
+        Field(
+            "redirect",
+            Kind.TEXT,
+            "Redirect the client to this URL. `https` or `https:PORT` keeps the"
+            " request's host, path and query.",
+        ),
+        Field(
+            "redirect-prefix",
+            Kind.TEXT,
+            "Redirect the client to this URL followed by the request's path and query.",
+        ),
+        Field(
+            "redirect-status",
+            Kind.INTEGER,
+            "The status of a redirect: 301, 302, 303, 307 or 308.",
+            default="302",
+        ),
         Field(
             "reject",
             Kind.INTEGER,
@@ -380,10 +601,9 @@ ROUTE = Shape(
 MATCH = Shape(
     name="match",
     title="routes[].CONDITION",
-    description="A route's `host`, `path`, `header` or `cookie` condition, written as"
-    " a mapping to choose how it is compared.",
+    description="A condition, written as a mapping to choose how it is compared.",
     fields=(
-        Field("name", Kind.TEXT, "The name of the header or cookie."),
+        Field("name", Kind.TEXT, "The name of the header, cookie or field."),
         Field(
             "test",
             Kind.WORD,
@@ -447,6 +667,8 @@ LOAD_BALANCER_SHAPES = (
     PERSISTENCE,
     CHECK,
     MEMBER_TLS,
+    CLIENT_TLS,
+    TIMEOUTS,
     ROUTE,
     MATCH,
     RAW_LINES,

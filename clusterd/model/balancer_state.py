@@ -98,3 +98,6 @@ class BalancerState:
     reports: Mapping[NodeName, ProxyReport] = field(default_factory=dict)
     removed: tuple[ResourceName, ...] = ()
     """Primitives that were removed from all pools, until every proxy has applied it."""
+    cookie_key: str = ""
+    """The key of `cookie` persistence, kept so that it outlasts the CA from which it
+    was derived (log format 3). It only hides the members' addresses from clients."""

@@ -1,6 +1,7 @@
 """Data types of the `load-balancers` configuration: listeners, routes, backend pools.
 
-They are stored only from Raft log format 2 on.
+They are stored only from Raft log format 2 on; `state.load_balancers.format_2` lists
+the settings that need format 3.
 
 Times are in seconds. A secret is named without its `secret:` prefix.
 """
@@ -45,6 +46,10 @@ class MatchField(Enum):
     PATH = "path"
     HEADER = "header"
     COOKIE = "cookie"
+    CLIENT_SUBJECT = "client-subject"
+    """A field, such as `OU`, of the subject of the client's certificate."""
+    CLIENT_CERTIFICATE = "client-certificate"
+    """Whether the client has presented a certificate; the condition has no value."""
 
 
 class MatchTest(Enum):
@@ -55,6 +60,85 @@ class MatchTest(Enum):
     ENDS_WITH = "ends-with"
     CONTAINS = "contains"
     REGEX = "regex"
+
+
+class RedirectKind(Enum):
+    """Which part of the request's URL a redirect replaces."""
+
+    URL = "url"
+    PREFIX = "prefix"
+    """Scheme and host; the path and the query are appended."""
+    HTTPS = "https"
+    """Scheme and port only."""
+
+
+class Header(Enum):
+    """An optional request header that a listener sets for its members."""
+
+    PORT = "X-Forwarded-Port"
+    HAS_CERTIFICATE = "X-SSL-Client-Has-Cert"
+    VERIFY = "X-SSL-Client-Verify"
+    SUBJECT = "X-SSL-Client-DN"
+    COMMON_NAME = "X-SSL-Client-CN"
+    ISSUER = "X-SSL-Issuer"
+    FINGERPRINT = "X-SSL-Client-SHA1"
+    NOT_BEFORE = "X-SSL-Client-Not-Before"
+    NOT_AFTER = "X-SSL-Client-Not-After"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TlsOptions:
+    """What a TLS handshake may negotiate; empty values leave the defaults."""
+
+    versions: tuple[str, ...] = ()
+    """In ascending order."""
+    ciphers: str = ""
+    """OpenSSL's names, separated by colons."""
+    alpn: tuple[str, ...] = ()
+
+    @property
+    def cipher_lists(self) -> dict[str, str]:
+        """The ciphers by TLS version; OpenSSL takes those of 1.3 separately."""
+        found: dict[str, list[str]] = {}
+        for each in filter(None, self.ciphers.split(":")):
+            version = "TLSv1.3" if each.startswith("TLS_") else "TLSv1.2"
+            found.setdefault(version, []).append(each)
+        return {version: ":".join(names) for version, names in found.items()}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClientTls:
+    """How a listener verifies its clients' certificates; `ca` and `crl` are secrets."""
+
+    ca: str
+    crl: str = ""
+    required: bool = True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MemberTls:
+    """The settings of TLS to members besides `Pool.member_ca`."""
+
+    verify: bool = True
+    """False: use TLS without a CA."""
+    name: str = ""
+    """The name that members' certificates must have; empty: a member's DNS name."""
+    certificate: str = ""
+    """The secret with the certificate and key that the proxy presents."""
+    crl: str = ""
+    options: TlsOptions = TlsOptions()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Timeouts:
+    """The timeouts that replace a listener's `timeout` or the default; 0: none does."""
+
+    client: float = 0.0
+    member: float = 0.0
+    connect: float = 0.0
+    request: float = 0.0
+    tunnel: float = 0.0
+    inspect: float = 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,11 +170,15 @@ class HealthCheck:
     timeout: float = 2.0
     fall: int = 3
     rise: int = 2
+    tls: bool | None = None
+    """None: like the traffic, unless it goes to another address or port."""
+    selects_role: bool = False
+    """Only the members in one role pass, so a member that fails is no problem."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PoolMember:
-    """A fixed IP `address`, or the nodes on which `resource` runs."""
+    """A fixed IP `address` or DNS name, or the nodes on which `resource` runs."""
 
     port: int
     address: str = ""
@@ -101,6 +189,15 @@ class PoolMember:
     """The node attribute that holds the IP address; empty: the node's first link."""
     weight: int = 1
     backup: bool = False
+    check_address: str = ""
+    check_port: int = 0
+    """0: that of the pool's check."""
+
+    @property
+    def host_name(self) -> str:
+        """The `address` if it is a DNS name, whose last label is never a number."""
+        is_ip = ":" in self.address or self.address.rpartition(".")[2].isdigit()
+        return "" if is_ip else self.address
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -108,7 +205,7 @@ class Pool:
     """The members that serve a listener or route; an HAProxy backend.
 
     A pool that is written inside a listener has the listener's name. `protocol` and
-    `timeout` come from the listeners that use the pool.
+    the timeouts come from the listeners that use the pool.
     """
 
     name: str
@@ -120,14 +217,29 @@ class Pool:
     app_cookie: str = ""
     check: HealthCheck | None = HealthCheck()
     member_ca: str = ""
-    """The secret with the CA that signs the members' certificates; empty: no TLS."""
+    """The secret with the CA that signs the members' certificates."""
     proxy_protocol: bool = False
     raw: RawLines = RawLines()
+    member_tls: MemberTls = MemberTls()
+    proxy_protocol_version: int = 2
+    http2: bool = False
+    connect_timeout: float = 0.0
+    tunnel_timeout: float = 0.0
+
+    @property
+    def selects_role(self) -> bool:
+        """Whether it is normal that some members fail their check."""
+        return self.check is not None and self.check.selects_role
+
+    @property
+    def has_tls(self) -> bool:
+        """Whether traffic to the members is encrypted."""
+        return bool(self.member_ca) or not self.member_tls.verify
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RouteMatch:
-    """One condition of a route; `name` is that of the header or cookie."""
+    """One condition of a route; `name` is that of the header, cookie or field."""
 
     field: MatchField
     test: MatchTest
@@ -145,6 +257,9 @@ class Route:
     redirect: str = ""
     reject: int = 0
     """The HTTP status of the rejection."""
+    redirect_kind: RedirectKind = RedirectKind.URL
+    """With HTTPS, `redirect` is `https` or `https:PORT`."""
+    redirect_status: int = 302
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -165,6 +280,22 @@ class Listener:
     max_connections: int = 0
     timeout: float = 60.0
     raw: RawLines = RawLines()
+    timeouts: Timeouts = Timeouts()
+    tls_options: TlsOptions = TlsOptions()
+    client_tls: ClientTls | None = None
+    hsts: str = ""
+    """The value of the response header `Strict-Transport-Security`."""
+    trusted_proxies: tuple[str, ...] = ()
+    """The networks of upstream proxies that may say who the client is."""
+    accept_proxy_protocol: bool = False
+    """They say it in a PROXY header instead of `X-Forwarded-For`."""
+    headers: tuple[Header, ...] = ()
+
+    @property
+    def pools(self) -> tuple[str, ...]:
+        """The names of its default pool and of those of its routes."""
+        names = (self.pool, *(each.pool for each in self.routes))
+        return tuple(each for each in dict.fromkeys(names) if each)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -194,8 +325,25 @@ class LoadBalancer:
     @property
     def secrets(self) -> set[str]:
         """The names of the secrets that its listeners and pools use."""
-        names = {name for each in self.listeners for name in each.tls}
-        return names | {each.member_ca for each in self.pools if each.member_ca}
+        return {
+            name for e in (*self.listeners, *self.pools) for name, _ in secrets_of(e)
+        }
+
+    @property
+    def has_cookies(self) -> bool:
+        """Whether a pool has `cookie` persistence."""
+        return any(each.persistence is Persistence.COOKIE for each in self.pools)
+
+    @property
+    def has_host_names(self) -> bool:
+        """Whether a member has a DNS name."""
+        return any(each.host_name for pool in self.pools for each in pool.members)
+
+    @property
+    def has_http2(self) -> bool:
+        """Whether it is configured for clients that speak HTTP/2."""
+        offered = any("h2" in each.tls_options.alpn for each in self.listeners)
+        return offered or any(each.http2 for each in self.pools)
 
     @property
     def has_raw_lines(self) -> bool:
@@ -212,6 +360,20 @@ class LoadBalancer:
     def proxy(self) -> ResourceName:
         """The name of the primitive inside `proxy_clone`."""
         return ResourceName(f"{self.name}-haproxy")
+
+
+def secrets_of(part: Listener | Pool) -> list[tuple[str, tuple[str, str]]]:
+    """Return each secret that a listener or pool uses, with its YAML keys."""
+    if isinstance(part, Pool):
+        tls = part.member_tls
+        named = {"ca": part.member_ca, "crl": tls.crl, "certificate": tls.certificate}
+        return [(name, ("member-tls", key)) for key, name in named.items() if name]
+    client = part.client_tls
+    named = {"ca": client.ca, "crl": client.crl} if client else {}
+    return [
+        *((name, ("tls", str(index))) for index, name in enumerate(part.tls)),
+        *((name, ("client-tls", key)) for key, name in named.items() if name),
+    ]
 
 
 def listed_address_name(balancer: str, ip: str) -> ResourceName:

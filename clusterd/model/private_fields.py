@@ -38,10 +38,16 @@ PRIVATE_FIELDS = (
         octavia=("l7policy", "redirect_url"),
     ),
     PrivateField(
+        stored=("routes", "redirect"),
+        written=(("routes", "redirect-prefix"),),
+        octavia=("l7policy", "redirect_prefix"),
+    ),
+    PrivateField(
         stored=("matches", "value"),
         written=tuple(
             ("routes", each.value, *form)
             for each in MatchField
+            if each is not MatchField.CLIENT_CERTIFICATE
             for form in ((), ("value",))
         ),
         octavia=("rule", "value"),

@@ -54,6 +54,8 @@ class ProxySpec:
     """The file with the key and self-signed certificate that all peers share."""
     secrets: str = ""
     """The directory of this node's secret files."""
+    cookie_key: str = ""
+    """`BalancerState.cookie_key`; if empty, it is derived from the peer certificate."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,5 +1,6 @@
-"""Check the PEM text of a TLS server's certificate and key, or of a CA bundle."""
+"""Check the PEM text of a certificate with its key, a CA bundle or revocation lists."""
 
+import math
 import re
 from typing import NamedTuple
 
@@ -13,6 +14,7 @@ from clusterd.net.errors import CertificateError
 RSA_BITS_MIN = 2048
 """OpenSSL refuses shorter keys at the security level that distributions set."""
 _JOINED = re.compile(r"-----END [A-Z0-9 ]+-----[ \t]*\S")
+_CRL = re.compile(r"-----BEGIN X509 CRL-----[^-]*-----END X509 CRL-----")
 
 
 class Validity(NamedTuple):
@@ -57,6 +59,24 @@ def check_ca_pem(text: str) -> Validity:
     """
     begins, ends = zip(*map(_validity, _certificates(text)), strict=True)
     return Validity(min(begins), max(ends))
+
+
+def check_crl_pem(text: str) -> Validity:
+    """Check revocation lists; return the span in which all of them are valid.
+
+    Raises CertificateError.
+    """
+    try:
+        lists = [x509.load_pem_x509_crl(each.encode()) for each in _CRL.findall(text)]
+    except (ValueError, x509.InvalidVersion):
+        raise CertificateError("a revocation list in it is damaged") from None
+    if not lists:
+        raise CertificateError("it contains no revocation list in PEM format")
+    ends = (each.next_update_utc for each in lists)
+    return Validity(
+        max(each.last_update_utc.timestamp() for each in lists),
+        min((each.timestamp() for each in ends if each), default=math.inf),
+    )
 
 
 def _certificates(text: str) -> list[x509.Certificate]:

@@ -152,12 +152,14 @@ class ProxySynced:
 
     `result` is None if there was no call, or if writing or calling failed (`error`).
     `unresolved` has the host names whose servers and peers were left out.
+    `cookie_key` is the one that this node derives from its CA.
     """
 
     balancer: ResourceName
     result: SyncResult | None = None
     error: str = ""
     unresolved: tuple[str, ...] = ()
+    cookie_key: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -493,6 +493,8 @@ class ReportProxy:
     node: NodeName
     report: ProxyReport
     wall: float = 0.0
+    cookie_key: str = ""
+    """Becomes `BalancerState.cookie_key` unless that is set (format 3)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -96,7 +96,8 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
             elif failure is not None:
                 text = f"pool {balancer.name}/{pool.name} has failing members"
                 found.append(_degraded(balancer, text, _describe(failure)))
-        for server in failing:
+        normal = {each.name for each in balancer.pools if each.selects_role}
+        for server in (e for e in failing if e.partition("/")[0] not in normal):
             text = f"server {balancer.name}/{server} fails its health check"
             found.append(_degraded(balancer, text))
     return found
@@ -128,8 +129,7 @@ def has_pool_outage(state: Replicated, stopped: Container[str]) -> bool:
 
 
 def _used_pools(balancer: LoadBalancer) -> list[Pool]:
-    used = {each.pool for each in balancer.listeners}
-    used |= {route.pool for each in balancer.listeners for route in each.routes}
+    used = {name for each in balancer.listeners for name in each.pools}
     return [each for each in balancer.pools if each.name in used]
 
 

@@ -1,4 +1,4 @@
-"""Self-signed test certificates, each in one file with its key."""
+"""Test certificates, each in one file with its key."""
 
 import datetime
 import ipaddress
@@ -29,10 +29,59 @@ def certificate(path: Path, *, days: float, host: str = "") -> Path:
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         .sign(key, hashes.SHA256())
     )
-    secret = key.private_bytes(
+    path.write_bytes(_pem(made, key))
+    return path
+
+
+class Authority:
+    """A CA whose certificate is in `path`."""
+
+    def __init__(self, path: Path) -> None:
+        pem = certificate(path, days=1).read_bytes()
+        self.path = path
+        self._key = serialization.load_pem_private_key(pem, None)
+        self._own = x509.load_pem_x509_certificate(pem)
+
+    def issue(self, path: Path, subject: str, host: str = "nobody.example") -> Path:
+        """Write a certificate and its key; `subject` is as in RFC 4514."""
+        key = ec.generate_private_key(ec.SECP256R1())
+        made = (
+            x509.CertificateBuilder()
+            .subject_name(x509.Name.from_rfc4514_string(subject))
+            .issuer_name(self._own.subject)
+            .public_key(key.public_key())
+            .serial_number(x509.random_serial_number())
+            .not_valid_before(self._own.not_valid_before_utc)
+            .not_valid_after(self._own.not_valid_after_utc)
+            .add_extension(
+                x509.SubjectAlternativeName([x509.DNSName(host)]), critical=False
+            )
+            .sign(self._key, hashes.SHA256())
+        )
+        path.write_bytes(_pem(made, key))
+        return path
+
+    def revoke(self, path: Path, *revoked: Path) -> Path:
+        """Write a revocation list."""
+        began = self._own.not_valid_before_utc
+        builder = (
+            x509.CertificateRevocationListBuilder()
+            .issuer_name(self._own.subject)
+            .last_update(began)
+            .next_update(self._own.not_valid_after_utc)
+        )
+        for each in revoked:
+            number = x509.load_pem_x509_certificate(each.read_bytes()).serial_number
+            entry = x509.RevokedCertificateBuilder(number, began).build()
+            builder = builder.add_revoked_certificate(entry)
+        made = builder.sign(self._key, hashes.SHA256())
+        path.write_bytes(made.public_bytes(serialization.Encoding.PEM))
+        return path
+
+
+def _pem(made: x509.Certificate, key: ec.EllipticCurvePrivateKey) -> bytes:
+    return made.public_bytes(serialization.Encoding.PEM) + key.private_bytes(
         serialization.Encoding.PEM,
         serialization.PrivateFormat.PKCS8,
         serialization.NoEncryption(),
     )
-    path.write_bytes(made.public_bytes(serialization.Encoding.PEM) + secret)
-    return path

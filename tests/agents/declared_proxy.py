@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import os
 import shutil
 import socket
 import ssl
@@ -37,7 +38,9 @@ from tests.agents.certificates import certificate
 from tests.agents.runner import AGENTS, Resource
 from tests.loopback import reserve_address
 
-HAPROXY = shutil.which("haproxy", path="/usr/sbin:/usr/bin")
+HAPROXY = os.environ.get("CLUSTERD_TEST_HAPROXY") or shutil.which(
+    "haproxy", path="/usr/sbin:/usr/bin"
+)
 needs_haproxy = pytest.mark.skipif(HAPROXY is None, reason="haproxy is not installed")
 
 _PROXY_SIGNATURE = b"\r\n\r\n\0\r\nQUIT\n"
@@ -53,10 +56,15 @@ class _Handler(BaseHTTPRequestHandler):
         with suppress(OSError):  # Health checks end with a reset.
             if self.server.reads_proxy_header:
                 header = self.rfile.read(16)
-                if not header.startswith(_PROXY_SIGNATURE):
+                if header.startswith(b"PROXY "):
+                    self.source = (
+                        "v1 " + (header + self.rfile.readline()).decode().split()[2]
+                    )
+                elif header.startswith(_PROXY_SIGNATURE):
+                    addresses = self.rfile.read(int.from_bytes(header[14:]))
+                    self.source = socket.inet_ntoa(addresses[:4]) if addresses else ""
+                else:
                     return
-                addresses = self.rfile.read(int.from_bytes(header[14:]))
-                self.source = socket.inet_ntoa(addresses[:4]) if addresses else ""
             super().handle()
 
     def do_GET(self) -> None:
@@ -91,9 +99,15 @@ class Member(ThreadingHTTPServer):
     request_queue_size = 128
 
     def __init__(
-        self, name: str, *, pem: Path | None = None, reads_proxy_header: bool = False
+        self,
+        name: str,
+        *,
+        pem: Path | None = None,
+        client_ca: Path | None = None,
+        reads_proxy_header: bool = False,
+        ip: str = "127.0.0.1",
     ) -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
+        super().__init__((ip, 0), _Handler)
         self.name = name
         self.reads_proxy_header = reads_proxy_header
         self.health = 200
@@ -102,6 +116,9 @@ class Member(ThreadingHTTPServer):
         if pem is not None:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(pem)
+            if client_ca is not None:
+                context.verify_mode = ssl.CERT_REQUIRED
+                context.load_verify_locations(client_ca)
             self.socket = context.wrap_socket(
                 self.socket, server_side=True, do_handshake_on_connect=False
             )
@@ -167,6 +184,7 @@ class Proxy:
             directory=self.directory / "run",
             parameters={
                 "balancer": "web",
+                "binary": str(HAPROXY),
                 "syslog_socket": str(self.directory / "syslog"),
             },
             instance="lb",

@@ -20,6 +20,7 @@ from clusterd.model.load_balancer import (
     Persistence,
     Pool,
     PoolMember,
+    RedirectKind,
     Route,
     RouteMatch,
 )
@@ -118,7 +119,7 @@ class Generator:
             protocol=protocol,
             pool=self.pick(usable),
             routes=tuple(self.route(self.pick(usable)) for _ in self.some(count)),
-            tls=self.pick([(), ("a b",), ("$c#", "a b")]),
+            tls=self.pick([(), ("a.b",), ("-c", "a.b")]),
             allow=tuple(f"10.{each}.0.0/16" for each in self.some(80)),
             max_connections=self.pick([0, 1, 1_000_000]),
             timeout=self.pick(TIMES),
@@ -129,16 +130,19 @@ class Generator:
         if pool:
             return Route(matches=matches, pool=pool)
         if self.flip():
-            return Route(matches=matches, redirect=self.text())
+            kind = self.pick(list(RedirectKind))
+            target = "https:8443" if kind is RedirectKind.HTTPS else self.text()
+            return Route(matches=matches, redirect=target, redirect_kind=kind)
         return Route(matches=matches, reject=self.random.randint(400, 599))
 
     def match(self) -> RouteMatch:
         test, value = self.pick(list(MatchTest)), self.text(0)
+        field = self.pick(list(MatchField))
         return RouteMatch(
-            field=self.pick(list(MatchField)),
+            field=field,
             test=test,
             value=re.escape(value) if test is MatchTest.REGEX else value,
-            name=self.token(),
+            name="OU" if field is MatchField.CLIENT_SUBJECT else self.token(),
             invert=self.flip(),
         )
 
@@ -149,15 +153,17 @@ class Generator:
 def test_haproxy_accepts_the_rendered_file(seeds: range, tmp_path: Path) -> None:
     site = Site(account=(65534, 65534), syslog="/absent", version="1")
     (tmp_path / site.certificates).mkdir()
-    for name in (site.secret("a b"), site.secret("$c#"), site.peer_certificate):
+    for name in (*map(site.secret, ("a b", "a.b", "-c")), site.peer_certificate):
         certificate(tmp_path / name, days=1)
     for name in (site.relayed_pools, site.leaving_addresses):
         (tmp_path / name).touch()
     (tmp_path / site.server_state).write_text("1\n")
     site = replace(site, admin_socket=str(tmp_path.parent / "a b"))
     for seed in seeds:
-        text = render(Generator(seed).spec(), site).text()
-        (tmp_path / "haproxy.cfg").write_text(text)
+        file = render(Generator(seed).spec(), site)
+        (tmp_path / "haproxy.cfg").write_text(file.text())
+        for name, text in file.attachments.items():
+            (tmp_path / site.certificates / name).write_text(text)
 
         done = subprocess.run(
             [str(HAPROXY), "-c", "-f", "haproxy.cfg"],

@@ -2,6 +2,7 @@
 
 import http.client
 import os
+import re
 import shutil
 import signal
 import socket
@@ -17,6 +18,7 @@ from typing import Any
 
 import pytest
 
+from clusterd.balancing.site import derive_cookie_key
 from clusterd.builtin_agents.haproxy.client import HAProxyClient, query_socket
 from clusterd.model.balancer_state import PoolFailure
 from clusterd.model.load_balancer import (
@@ -34,6 +36,8 @@ from clusterd.model.load_balancer import (
 )
 from clusterd.model.names import NodeName
 from clusterd.model.proxy import ProxySpec, ServerMode, SyncResult
+from clusterd.net import tls
+from clusterd.net.proxy_certificate import derive_proxy_certificate
 from scripts.lab.waiting import wait_until
 from tests.agents.declared_proxy import (
     Member,
@@ -508,6 +512,49 @@ def test_persistence_holds_on_another_node_and_after_a_reload(
         assert proxy.sync(on(proxy, {b: READY, a: READY})) == SyncResult()
         wait_until("the entry to reach the new worker", lambda: is_known(proxy))
         assert proxy.count(PORT, 4, headers=headers) == {first.member: 4}
+
+
+@pytest.mark.parametrize("persistence", [Persistence.SOURCE, Persistence.COOKIE])
+def test_persistence_and_connections_outlast_a_rotation_of_the_ca(
+    proxy: Proxy, a: Member, b: Member, persistence: Persistence
+) -> None:
+    peer = proxy.directory / "peer.pem"
+
+    def rotate() -> None:
+        key = tls.create_ca("prod", 1.8e9).key
+        peer.write_bytes(derive_proxy_certificate(key, "web"))
+
+    rotate()
+    spec = spec_of(proxy, {a: READY, b: READY}, persistence=persistence)
+    spec = replace(
+        spec,
+        balancer=replace(spec.balancer, peers_port=PORT + 1),
+        peers={NodeName("n1"): proxy.ip},
+        peer_certificate=str(peer),
+    )
+    proxy.run("start", spec)
+    proxy.get(PORT, source="127.0.1.1")
+    first, connection = proxy.get(PORT), proxy.connect(PORT)
+    headers = {"Cookie": first.headers.get("Set-Cookie", "").partition(";")[0]}
+    spec = replace(spec, cookie_key=derive_cookie_key("web", peer.read_text()))
+
+    def show(what: str) -> str:
+        return query_socket(str(proxy.file("admin.sock")), f"show {what}\n", 10)
+
+    def has_finished_learning() -> bool:
+        """HAProxy 2.6 passes on no table before it has stopped waiting for peers."""
+        flags = re.search("flags=(0x[0-9a-f]+)", show("peers"))
+        return flags is None or int(flags[1], 16) & 3 == 3
+
+    wait_until("the first worker", has_finished_learning)
+    rotate()
+    assert proxy.sync(spec) == SyncResult()
+
+    if persistence is Persistence.SOURCE:
+        wait_until("the entries in the new worker", lambda: "used:2" in show("table"))
+    assert proxy.count(PORT, 4, headers=headers) == {first.member: 4}
+    assert ask(connection).status == 200
+    assert "hard-stop-after" not in proxy.file("haproxy.cfg").read_text()
 
 
 @pytest.mark.long

@@ -29,6 +29,7 @@ class FakeProxy:
     """Why the agent fails."""
     silent: set[str] = field(default_factory=set)
     """The actions that take no effect and whose result is not delivered."""
+    cookie_key: str = "from the first CA"
     gated: set[str] = field(default_factory=set)
     calls: list[str] = field(default_factory=list)
     """Each action, followed by its addresses if it has any."""
@@ -65,7 +66,7 @@ class FakeProxy:
             down=tuple(sorted(e for e in self.down if e.partition("/")[0] in single)),
             failures=pool_failures(spec, self.down),
         )
-        return ProxySynced(balancer=name, result=result)
+        return ProxySynced(balancer=name, result=result, cookie_key=self.cookie_key)
 
     def gate(self, effect: CallGate) -> GateCalled | None:
         """Close or open the gate."""

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from clusterd.builtin_agents.haproxy.client import query_socket
-from clusterd.builtin_agents.haproxy.gate import LINGER
+from clusterd.builtin_agents.haproxy.gate import IDLE_AFTER, LINGER
 from clusterd.model.load_balancer import (
     Listener,
     ListenerProtocol,
@@ -30,6 +30,7 @@ from clusterd.netlink.route import parse_ip
 from clusterd.netlink.syn_filter import SynFilter
 from clusterd.wire.codec import Codec
 from scripts.lab.waiting import TIMEOUT, wait_until
+from tests.agents.declared_proxy import HAPROXY
 from tests.agents.runner import AGENTS, Outcome, Resource
 from tests.lab.two_hosts import NIC, SERVER, TwoHosts, inside
 
@@ -45,19 +46,20 @@ WITHOUT_NET_ADMIN = ("setpriv", "--bounding-set=-net_admin")
 class Proxy:
     """HAProxy on the server, which holds the addresses."""
 
-    def __init__(self, stack: ExitStack, move_pause: float) -> None:
+    def __init__(self, stack: ExitStack, wanted: ProxySpec) -> None:
         self._stack = stack
         self.hosts = stack.enter_context(TwoHosts())
         # The path of a socket has at most 108 characters.
         directory = Path(stack.enter_context(TemporaryDirectory(prefix="lb-")))
         directory.chmod(0o755)
         spec = directory / "web.json"
-        spec.write_bytes(Codec[ProxySpec](ProxySpec).encode(_spec(move_pause)))
+        spec.write_bytes(Codec[ProxySpec](ProxySpec).encode(wanted))
         self.resource = Resource(
             agent=AGENTS / "HAProxy",
             directory=directory,
             parameters={
                 "balancer": "web",
+                "binary": str(HAPROXY),
                 "drain_timeout": "0s",
                 "CRM_meta_spec": str(spec),
                 "CRM_meta_addresses": f"{IPV4} {IPV6}",
@@ -97,10 +99,12 @@ class Proxy:
         client.settimeout(TIMEOUT)
         return client
 
-    def request(self, ip: str, port: int = HTTP) -> tuple[socket.socket, socket.socket]:
+    def request(
+        self, ip: str, port: int = HTTP, sent: bytes = REQUEST
+    ) -> tuple[socket.socket, socket.socket]:
         """Send a request; return the client's and the member's socket."""
         client = self.begin_connect(ip, port)
-        client.sendall(REQUEST)
+        client.sendall(sent)
         member = self._stack.enter_context(self._member.accept()[0])
         assert member.recv(4096).startswith(b"POST")
         return client, member
@@ -151,10 +155,11 @@ def _spec(move_pause: float) -> ProxySpec:
 
 
 @contextmanager
-def running_proxy(move_pause: float = 15.0) -> Iterator[Proxy]:
-    """Yield a proxy, and remove everything on exit."""
+def running_proxy(move_pause: float = 15.0, **changes: Any) -> Iterator[Proxy]:
+    """Yield a proxy, and remove everything on exit; `changes` are to its balancer."""
+    spec = _spec(move_pause)
     with ExitStack() as stack:
-        yield Proxy(stack, move_pause)
+        yield Proxy(stack, replace(spec, balancer=replace(spec.balancer, **changes)))
 
 
 def respond(member: socket.socket, body: bytes = b"ok") -> None:
@@ -305,3 +310,43 @@ def test_invalid_addresses_are_refused(addresses: str, tmp_path: Path) -> None:
 
     assert outcome.code == 2
     assert "must list IP addresses" in outcome.reason
+
+
+def test_request_behind_a_proxy_header_is_not_taken_for_an_idle_connection() -> None:
+    http, tcp = _spec(0).balancer.listeners
+    http = replace(http, trusted_proxies=("0.0.0.0/0",), accept_proxy_protocol=True)
+    with running_proxy(listeners=(http, tcp)) as proxy:
+        header = b"PROXY TCP4 198.51.100.7 192.0.2.1 1234 80\r\n"
+        client, member = proxy.request(IPV4, sent=header + REQUEST)
+        gate = proxy.begin_gate()
+        with pytest.raises(TimeoutError):
+            gate.result(3 * IDLE_AFTER)
+
+        respond(member)
+
+        assert b"connection: close" in read_all(client)
+        assert result_of(gate.result())["cut"] == 0
+
+
+def test_http2_client_is_told_to_reconnect_and_its_request_ends() -> None:
+    def frame(kind: int, flags: int, stream: int, body: bytes = b"") -> bytes:
+        return len(body).to_bytes(3) + bytes([kind, flags]) + stream.to_bytes(4) + body
+
+    data, headers, settings, goaway = 0, 1, 4, 7
+    post = b"\x83\x86\x84\x01\x03web"  # HPACK: POST http://web/
+    preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(settings, 0, 0)
+    pools = (*_spec(0).balancer.pools, Pool(name="grpc", http2=True))
+    with running_proxy(pools=pools) as proxy:
+        client, member = proxy.request(IPV4, sent=preface + frame(headers, 5, 1, post))
+        gate = proxy.begin_gate()
+
+        respond(member)
+        frames = {}
+        with client, client.makefile("rb") as file:
+            while not frames.keys() >= {data, goaway}:
+                head = file.read(9)
+                frames[head[3]] = file.read(int.from_bytes(head[:3]))
+
+        assert (frames[data], frames[goaway][4:]) == (b"ok", bytes(4))
+        result = result_of(gate.result())
+        assert (result["closed"], result["cut"], result["warnings"]) == (0, 0, [])

@@ -22,6 +22,13 @@ options = st.sampled_from(("maxconn 5", ["ssl", "ciphers 'a#b'"]))
 tests = st.sampled_from(("equals", "starts-with", "ends-with", "contains", "regex"))
 
 
+tls_options = {
+    "versions": st.sampled_from(("TLSv1.3", ["TLSv1.3", "TLSv1.2"])),
+    "ciphers": st.just("!a:TLS_B"),
+    "alpn": st.sampled_from(("h2", ["http/1.1", "h2"])),
+}
+
+
 def some(required=None, /, **optional):
     """Draw a mapping with any of the optional keys; `_` in a key stands for `-`."""
     keys = {key.replace("_", "-"): value for key, value in optional.items()}
@@ -55,6 +62,7 @@ checks = (
     st.booleans()
     | http_checks
     | some(port=ports, interval=times, fall=counts, rise=counts)
+    | some(tls=st.booleans(), selects_role=st.booleans())
 )
 
 
@@ -71,6 +79,7 @@ def pools(draw, *, is_http):
     members = [
         st.just("192.0.2.21:80"),
         st.just("[fd00::21]:80"),
+        st.just("App.example:80"),
         some({"address": st.just("fd00::22"), "port": ports}, **shared),
         some(
             {"resource": st.just("dbs"), "port": ports},
@@ -88,8 +97,11 @@ def pools(draw, *, is_http):
             },
             persistence=st.sampled_from(kinds),
             check=checks,
-            member_tls=some({"ca": secrets}),
-            proxy_protocol=st.booleans(),
+            member_tls=some({"ca": secrets}, crl=secrets, name=st.just("a.example"))
+            | some(
+                {"verify": st.just(value=False)}, certificate=secrets, **tls_options
+            ),
+            proxy_protocol=st.sampled_from((True, False, "v1", "v2")),
         )
     )
 
@@ -97,10 +109,11 @@ def pools(draw, *, is_http):
 @st.composite
 def routes(draw, pool_names):
     """Draw routes that differ in their host."""
-    actions = [{"reject": 403}, {"redirect": "https://a/?b#c"}]
+    actions = [{"reject": 403}, {"redirect": "https://a/?b#c"}, {"redirect": "https"}]
+    actions += [{"redirect-prefix": "/a", "redirect-status": 308}]
     actions += [{"pool": each} for each in pool_names]
     more = some(
-        path=conditions("/a"),
+        path=conditions("/a") | st.just([{"value": "/a"}, {"value": "/b"}]),
         header=named | st.lists(named, min_size=1, max_size=2) | st.just("A: b: c"),
         cookie=named | st.just("a=b=c"),
     )
@@ -142,9 +155,22 @@ def balancers(draw, number):
             listener |= draw(pools(is_http=protocol == "http"))
         else:
             listener["pool"] = draw(st.sampled_from(list(named_pools)))
+        if draw(st.booleans()):
+            listener |= draw(
+                some(
+                    {"tls": secrets | st.lists(secrets, min_size=1, max_size=2)},
+                    tls_versions=tls_options["versions"],
+                    alpn=tls_options["alpn"],
+                    client_tls=some(
+                        {"ca": secrets}, crl=secrets, required=st.booleans()
+                    ),
+                )
+            )
+        if draw(st.booleans()):
+            listener |= {"trusted-proxies": "10.0.0.0/8", "accept-proxy-protocol": True}
         listeners[f"l{n}"] = listener | draw(
             some(
-                tls=secrets | st.lists(secrets, min_size=1, max_size=2),
+                timeouts=some(client=times, member=times, connect=times, tunnel=times),
                 allow=st.sampled_from(("192.0.2.7", ["10.0.0.0/8", "fd00::/8"])),
                 max_connections=counts,
                 timeout=times,

@@ -9,6 +9,7 @@ reload gives the same result. The worker itself reports which version it runs.
 
 import os
 import pwd
+import resource
 import shutil
 import stat
 import tempfile
@@ -18,12 +19,13 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from clusterd.balancing.backends import has_peers
 from clusterd.balancing.config_file import listener_path
 from clusterd.balancing.haproxy_config import endpoints
 from clusterd.balancing.modes import with_modes_of
 from clusterd.balancing.problems import PROBLEMS_MAX
 from clusterd.balancing.server_state import EMPTY_STATE, health_state
-from clusterd.balancing.site import Site
+from clusterd.balancing.site import PEER_FILE, Site
 from clusterd.balancing.syntax import host
 from clusterd.builtin_agents.haproxy.files import ProxyLock, spec_path
 from clusterd.builtin_agents.haproxy.ports import has_reachable_clients, is_occupied
@@ -181,6 +183,7 @@ class DeclaredProxy:
     def _launch(self, version: Version, launch: Callable[[], Process]) -> Process:
         _require_free_ports(version.spec, None)
         self._write(version)
+        _raise_descriptor_limit()
         try:
             process = launch()
         except Failed as error:
@@ -196,6 +199,7 @@ class DeclaredProxy:
         retire_writers(self._workers, running.spec)
         health = health_state(self._workers.send(["show servers state"]), version.spec)
         self._relay_to(version.spec)
+        self._prepare_table_transfer(running, version)
         self._write(version)
         replace_file(self._site.server_state, health)
         try:
@@ -208,6 +212,18 @@ class DeclaredProxy:
             replace_file(self._site.server_state, EMPTY_STATE)
         self._workers.await_handover()
         log_info(f"haproxy loaded version {version.name}")
+
+    def _prepare_table_transfer(self, running: Version, version: Version) -> None:
+        """Give the worker the new peer certificate, after a rotation of the CA.
+
+        It passes its stick tables to the next worker as to any other peer.
+        """
+        if not has_peers(running.spec) or not has_peers(version.spec):
+            return
+        pem, file = version.files[PEER_FILE], running.site.peer_certificate
+        is_current = running.files.get(PEER_FILE) == pem
+        if not is_current and not self._workers.replace_certificate(file, pem):
+            log_warning("the new HAProxy worker will start with empty stick tables")
 
     def _running(self, wanted: ProxySpec) -> Version | None:
         """Return the version of the current worker, with the modes of `wanted`.
@@ -275,9 +291,16 @@ class DeclaredProxy:
         self._workers.set_list(self._site.relayed_pools, names)
 
     def _write(self, version: Version) -> None:
-        path, text = self._call.file("haproxy.cfg"), version.render().text()
-        if read_text(path) != text:
-            replace_file(path, text, mode=0o600)
+        config = version.render()
+        # A version that an earlier release has stored lacks its attachments.
+        files = {
+            f"{version.site.certificates}/{k}": v for k, v in config.attachments.items()
+        }
+        for path, text in (
+            files | {self._call.file("haproxy.cfg"): config.text()}
+        ).items():
+            if read_text(path) != text:
+                replace_file(path, text, mode=0o600)
 
     def _lock(self) -> ProxyLock:
         return ProxyLock(self._call, self._remaining() / 2)
@@ -349,6 +372,14 @@ def _create_lists(site: Site) -> None:
     replace_file(site.relayed_pools, "")
     replace_file(site.leaving_addresses, "")
     replace_file(site.server_state, EMPTY_STATE)
+
+
+def _raise_descriptor_limit() -> None:
+    """Allow a later `max-connections`; `fd-hard-limit` sets how many are used."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with suppress(OSError, ValueError):  # It needs CAP_SYS_RESOURCE.
+        most = int(read_text("/proc/sys/fs/nr_open"))
+        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, max(hard, most)))
 
 
 def _worker_account(user: str) -> tuple[int, int] | None:

@@ -10,7 +10,7 @@ finish. What remains is reset while the address is still here, so that clients n
 import json
 import re
 import time
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import closing, suppress
 from dataclasses import asdict, dataclass, field
 
@@ -25,7 +25,7 @@ from clusterd.netlink.route import format_ip, parse_ip
 from clusterd.netlink.syn_filter import SynFilter
 from clusterd.netlink.tcp_sockets import TcpSocket, TcpSockets
 from clusterd.ocf.call import Call
-from clusterd.ocf.faults import BadArguments, NotConfigured
+from clusterd.ocf.faults import BadArguments, Failed, NotConfigured
 from clusterd.ocf.journal import log_warning
 
 IDLE_AFTER = 0.5
@@ -76,8 +76,11 @@ class Gate:
         self._master = master
         self._addresses = _parse_addresses(call.meta("addresses"))
 
-    def close(self) -> GateResult:
+    def close(self, reload: Callable[[], str]) -> GateResult:
         """End the listeners' connections, waiting at most the spec's `move_pause`.
+
+        HTTP/2 has no `Connection: close`, but a worker sends GOAWAY once it has been
+        replaced. `reload` does that, and returns an error text or raises Failed.
 
         A step that the kernel refuses becomes a warning, and the others still run.
         Raises OSError if sockets cannot be listed.
@@ -90,6 +93,8 @@ class Gate:
             self._connections(sockets, ports)  # Fail before anything is changed.
             self._pause_new_connections(ports, pause + LINGER, result)
             try:
+                if balancer.has_http2 and self._connections(sockets, ports):
+                    _send_goaway(reload, result)
                 self._edit_acl("add", result)
                 if not self._drain(sockets, ports, began + pause, result):
                     self._cut(sockets, ports, result)
@@ -212,6 +217,15 @@ class Gate:
                 command = f"@!{pid} shutdown session {stream}\n"
                 streams.setdefault(client, []).append(command)
         return streams
+
+
+def _send_goaway(reload: Callable[[], str], result: GateResult) -> None:
+    try:
+        error = reload()
+    except (Failed, OSError) as failure:
+        error = str(failure)
+    if error:
+        result.warnings.append(f"cannot ask HTTP/2 clients to reconnect: {error}")
 
 
 def _parse_streams(text: str) -> list[tuple[str, _Client]]:

@@ -17,7 +17,7 @@ from clusterd.balancing.config_file import ConfigFile, secret_uses
 from clusterd.balancing.haproxy_config import render
 from clusterd.balancing.modes import with_one_writer, without_modes
 from clusterd.balancing.problems import describe, find_problems
-from clusterd.balancing.site import PEER_FILE, Site, secret_file
+from clusterd.balancing.site import PEER_FILE, Site, derive_cookie_key, secret_file
 from clusterd.host.secret_files import (
     LAST_LOADED,
     SecretUnavailableError,
@@ -25,7 +25,6 @@ from clusterd.host.secret_files import (
     read_secret,
     write_secret,
 )
-from clusterd.model.load_balancer import Persistence
 from clusterd.model.proxy import ProxyProblem, ProxySpec
 from clusterd.ocf.command import run_command
 from clusterd.ocf.faults import Failed
@@ -83,8 +82,13 @@ class VersionStore:
     def build(self, spec: ProxySpec) -> Version:
         """Read the secrets of `spec`; write nothing. Raises NotLoadableError."""
         files = _read_secrets(spec)
-        digest = hashlib.sha256(render(without_modes(spec), self._site).text().encode())
-        digest.update(repr(sorted(files.items())).encode())
+        key = _cookie_key(spec, files)
+        site = replace(self._site, cookie_key=key)
+        digest = hashlib.sha256(render(without_modes(spec), site).text().encode())
+        read = [
+            e for e in sorted(files.items()) if e[0] != PEER_FILE or has_peers(spec)
+        ]
+        digest.update(repr(read).encode())
         return self._version(digest.hexdigest()[:16], spec, files)
 
     def build_with_last_secrets(self, spec: ProxySpec) -> Version | None:
@@ -104,6 +108,7 @@ class VersionStore:
         config, draft = version.render(), directory / "draft.cfg"
         files = {
             **version.files,
+            **config.attachments,
             "spec.json": _SPEC.encode(version.spec).decode(),
             draft.name: config.text(),
         }
@@ -148,15 +153,18 @@ class VersionStore:
                 shutil.rmtree(each)
 
     def _version(self, name: str, spec: ProxySpec, files: Mapping[str, str]) -> Version:
-        # All nodes share the peer certificate, and clients do not know it.
-        shared = f"cookie {spec.balancer.name} {files.get(PEER_FILE, '')}"
         site = replace(
             self._site,
             version=name,
             certificates=str(self._directory / name),
-            cookie_key=hashlib.sha256(shared.encode()).hexdigest(),
+            cookie_key=_cookie_key(spec, files),
         )
         return Version(spec=spec, site=site, files=files)
+
+
+def _cookie_key(spec: ProxySpec, files: Mapping[str, str]) -> str:
+    certificate = files.get(PEER_FILE, "")
+    return spec.cookie_key or derive_cookie_key(spec.balancer.name, certificate)
 
 
 def _keep_secrets(version: Version) -> None:
@@ -179,8 +187,7 @@ def _read_secrets(spec: ProxySpec) -> dict[str, str]:
             files[secret_file(name)] = read_secret(Path(spec.secrets), name) + "\n"
         except SecretUnavailableError as error:
             problems.append(ProxyProblem(text=str(error), path=path))
-    has_cookie = any(e.persistence is Persistence.COOKIE for e in spec.balancer.pools)
-    if has_peers(spec) or (has_cookie and spec.peer_certificate):
+    if has_peers(spec) or (spec.balancer.has_cookies and spec.peer_certificate):
         try:
             files[PEER_FILE] = Path(spec.peer_certificate).read_text(errors="replace")
         except OSError as error:

@@ -87,13 +87,27 @@ class Workers:
 
     def set_list(self, file: str, values: Collection[str]) -> None:
         """Make `values` the entries of an ACL file in the memory of all workers."""
-        name = re.sub(r"[\\ ;]", r"\\\g<0>", file)
+        name = _escape(file)
         for worker in (CURRENT, *self.old()):
             listing = self.send([f"show acl {name}"], worker)
             present = set(re.findall(r"^0x[0-9a-f]+ (\S+)$", listing, re.MULTILINE))
             commands = [f"add acl {name} {e}" for e in values if e not in present]
             commands += [f"del acl {name} {e}" for e in present if e not in values]
             self.send(commands, worker)
+
+    def replace_certificate(self, file: str, pem: str) -> bool:
+        """Replace a file that is `crt` and `ca-file` in the current worker's memory.
+
+        Returns whether HAProxy has accepted it.
+        """
+        name, payload = _escape(file), pem.strip()
+        responses = []
+        # HAProxy 2.6 takes the last suffix of the name for the part to replace.
+        for kind, suffixes in (("cert", (".crt", ".key")), ("ca-file", ("",))):
+            for each in suffixes:
+                self._query(self._admin, f"set ssl {kind} {name}{each} <<\n{payload}\n")
+            responses.append(self._query(self._admin, f"commit ssl {kind} {name}"))
+        return all("Success" in each for each in responses)
 
     def _query(self, path: str, line: str) -> str:
         """Send one line, again if the connection is dropped.
@@ -113,6 +127,10 @@ class Workers:
             if time.monotonic() > until:
                 raise Failed(f"HAProxy does not respond on {path}: {problem}")
             time.sleep(_POLL_INTERVAL)
+
+
+def _escape(word: str) -> str:
+    return re.sub(r"[\\ ;]", r"\\\g<0>", word)
 
 
 def _join(commands: Sequence[str]) -> Iterator[str]:

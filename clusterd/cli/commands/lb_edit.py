@@ -87,9 +87,13 @@ def _pool_and_member(text: str) -> tuple[str, MemberName]:
     return pool, _parse_member(member)
 
 
-def _new_listener(options: ListenerOptions, settings: Mapping[str, str]) -> Tree:
+def _new_listener(
+    text: str, options: ListenerOptions, settings: Mapping[str, str]
+) -> Tree:
     members = [
-        load_balancer_parts.member_tree(_parse_member(name), parse_assignments(keys))
+        load_balancer_parts.member_tree(
+            text, _parse_member(name), parse_assignments(keys)
+        )
         for name, *keys in (each.split(",") for each in options["members"])
     ]
     checks = dict.fromkeys(("check", "check/path"), options["check"])
@@ -144,7 +148,7 @@ def create(session: Session, name: str, **options: Unpack[CreateOptions]) -> int
     addresses = tuple(map(quoted, options["addresses"]))
 
     def edit(text: str) -> list[Edit]:
-        listeners = Block(((listener_name, _new_listener(options, settings)),))
+        listeners = Block(((listener_name, _new_listener(text, options, settings)),))
         address = Items(addresses) if addresses[1:] else addresses[0]
         tree = Block((("address", address), ("listeners", listeners)))
         hint = f"clusterctl lb set {name} KEY=VALUE"
@@ -247,7 +251,9 @@ def add_listener(
     def edit(text: str) -> list[Edit]:
         path = (*path_of(text, name, SECTION), "listeners", listener_name)
         hint = f"clusterctl lb set {name} --listener {listener_name} KEY=VALUE"
-        return _create(text, path, _new_listener(options, settings), "listener", hint)
+        return _create(
+            text, path, _new_listener(text, options, settings), "listener", hint
+        )
 
     return edit_config(session, edit, options)
 

@@ -17,10 +17,15 @@ from clusterd.config.editing.assignments import (
 from clusterd.config.editing.document import EditError, Form, Node, Path, YamlDocument
 from clusterd.config.editing.edits import plain_of
 from clusterd.config.editing.merging import tree_of
-from clusterd.config.editing.objects import UnknownObjectError, path_of
+from clusterd.config.editing.objects import (
+    SECTIONS,
+    UnknownObjectError,
+    names_in,
+    path_of,
+)
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 from clusterd.config.field import Field, Kind, Shape
-from clusterd.config.load_balancers.values import endpoint_text
+from clusterd.config.load_balancers.values import endpoint_text, is_dns_name
 from clusterd.config.schema import SHAPES
 from clusterd.config.schema_load_balancers import MEMBER, SECTION
 
@@ -44,7 +49,7 @@ class MemberName:
 
 
 def parse_member(text: str) -> MemberName:
-    """Parse `IP[:PORT]`, `[IPv6][:PORT]` or `RESOURCE[:PORT]`. Raises ValueError."""
+    """Parse `IP[:PORT]`, `[IPv6][:PORT]` or `NAME[:PORT]`. Raises ValueError."""
     found = _MEMBER.fullmatch(text)
     if found is None or (found[3] is not None and not int(found[3])):
         raise ValueError(
@@ -57,8 +62,14 @@ def parse_member(text: str) -> MemberName:
     return MemberName(resource=host, port=port)
 
 
-def member_tree(member: MemberName, settings: Mapping[str, str]) -> Tree:
-    """Return a new item of `members`, in the short form if possible."""
+def member_tree(text: str, member: MemberName, settings: Mapping[str, str]) -> Tree:
+    """Return a new item of `members`, in the short form if possible.
+
+    A name with a domain is a DNS name, unless the configuration `text` defines it.
+    """
+    name = member.resource
+    if is_dns_name(name) and not any(name in names_in(text, e) for e in SECTIONS):
+        member = MemberName(address=name, port=member.port)
     given = tuple((key, value) for key, value in settings.items() if value)
     if member.address and not given:
         return quoted(str(member))
@@ -148,7 +159,7 @@ def add_member(
     text: str, balancer: str, pool: str, member: MemberName, settings: Mapping[str, str]
 ) -> list[Edit]:
     """Return the edit that adds a member; none if it is there with these settings."""
-    document, tree = YamlDocument.of(text), member_tree(member, settings)
+    document, tree = YamlDocument.of(text), member_tree(text, member, settings)
     path = (*pool_path(text, balancer, pool), "members")
     items = _items(document, path)
     if plain_of(tree) in [node.plain() for _, node in items]:
@@ -173,7 +184,7 @@ def update_member(
     _, path, node = _find_member(document, _pools(text, balancer, pool), member)
     edits = list(setting_edits(MEMBER, path, settings))
     if node.form is Form.SCALAR:
-        return [Put(path, member_tree(parse_member(node.text), settings))]
+        return [Put(path, member_tree(text, parse_member(node.text), settings))]
     return edits
 
 

@@ -88,7 +88,8 @@ def _ports(balancer: LoadBalancer) -> Iterator[tuple[int, str]]:
     for pool in balancer.pools:
         for member in pool.members:
             if member.resource is not None:
-                for port in (member.port, pool.check.port if pool.check else 0):
+                checked = member.check_port or (pool.check.port if pool.check else 0)
+                for port in (member.port, checked):
                     yield port, f"a port of `{member.resource}`"
 
 

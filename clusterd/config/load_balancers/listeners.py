@@ -11,12 +11,20 @@ from clusterd.config.load_balancers.raw_lines import (
     read_raw_lines,
 )
 from clusterd.config.load_balancers.routes import read_pool_name, read_routes
-from clusterd.config.load_balancers.values import read_network, read_secret
+from clusterd.config.load_balancers.tls import read_client_tls, read_tls_options
+from clusterd.config.load_balancers.values import read_hsts, read_network, read_secret
 from clusterd.config.mapping_reader import MappingReader
-from clusterd.config.schema_load_balancers import LISTENER, POOL, POOL_FIELDS
+from clusterd.config.schema_load_balancers import LISTENER, POOL, POOL_FIELDS, TIMEOUTS
 from clusterd.config.symbols import SymbolTable
+from clusterd.config.values import InvalidValueError
 from clusterd.model.configuration import Configuration
-from clusterd.model.load_balancer import Listener, ListenerProtocol, Pool
+from clusterd.model.load_balancer import (
+    Header,
+    Listener,
+    ListenerProtocol,
+    Pool,
+    Timeouts,
+)
 
 NAME_MAX = 64
 """Characters in the name of a listener or pool."""
@@ -44,7 +52,7 @@ def read_listeners(
     listeners = tuple(_listener(name, each, pools) for name, each in entries.items())
     users: dict[str, list[Listener]] = {}
     for each in listeners:
-        for name in {each.pool, *(route.pool for route in each.routes)}:
+        for name in each.pools:
             users.setdefault(name, []).append(each)
     # After an error, a pool may be unused only because of a typo.
     for name in pools if report.error_count == errors else ():
@@ -82,9 +90,7 @@ def _has_own_pool(listener: MappingReader) -> bool:
 
 def _listener(name: str, entry: MappingReader, pools: Collection[str]) -> Listener:
     protocol = entry.word("protocol", ListenerProtocol)
-    if protocol is ListenerProtocol.TCP:
-        hint = "remove `routes`, or use `protocol: http`"
-        entry.refuse(("routes",), "`protocol: tcp`", hint)
+    _refuse_ineffective_keys(entry, protocol)
     routes = read_routes(entry, pools) if protocol is ListenerProtocol.HTTP else ()
     has_own_pool = _has_own_pool(entry)
     if entry.has("pool"):
@@ -112,4 +118,59 @@ def _listener(name: str, entry: MappingReader, pools: Collection[str]) -> Listen
         max_connections=entry.maybe_integer("max-connections") or 0,
         timeout=entry.duration("timeout"),
         raw=read_raw_lines(entry, LISTENER_KEYS, POOL_KEYS if has_own_pool else ()),
+        timeouts=_timeouts(entry, protocol),
+        tls_options=read_tls_options(entry, "tls-", protocol),
+        client_tls=read_client_tls(entry),
+        hsts=entry.parsed("hsts", read_hsts) or "",
+        trusted_proxies=entry.parsed_list(
+            "trusted-proxies", read_network, "remove `trusted-proxies` to trust none"
+        ),
+        accept_proxy_protocol=entry.flag("accept-proxy-protocol"),
+        headers=_headers(entry),
     )
+
+
+def _refuse_ineffective_keys(entry: MappingReader, protocol: ListenerProtocol) -> None:
+    has_proxy_protocol = entry.flag("accept-proxy-protocol")
+    if protocol is ListenerProtocol.TCP:
+        for key in ("routes", "headers", "hsts"):
+            hint = f"remove `{key}`, or use `protocol: http`"
+            entry.refuse((key,), "`protocol: tcp`", hint)
+        if not has_proxy_protocol:
+            hint = "TCP has no `X-Forwarded-For`; set `accept-proxy-protocol: true`"
+            entry.refuse(("trusted-proxies",), "`protocol: tcp` alone", hint)
+    if not entry.has("tls"):
+        keys = ("tls-versions", "tls-ciphers", "alpn", "client-tls", "hsts")
+        entry.refuse(keys, "a listener without `tls`", "add `tls: secret:NAME`")
+    if has_proxy_protocol and not entry.has("trusted-proxies"):
+        entry.report.error(
+            Code.MISSING_KEY,
+            "`accept-proxy-protocol` needs `trusted-proxies`",
+            entry.key_span("accept-proxy-protocol"),
+            "list the networks of the proxies; a sender can claim any client address",
+        )
+
+
+def _timeouts(listener: MappingReader, protocol: ListenerProtocol) -> Timeouts:
+    entry = listener.mapping("timeouts", TIMEOUTS)
+    if protocol is ListenerProtocol.TCP:
+        entry.refuse(("request",), "`protocol: tcp`", "remove `request`")
+    return Timeouts(**{k: entry.maybe_duration(k) or 0.0 for k in TIMEOUTS.allowed})
+
+
+def _headers(entry: MappingReader) -> tuple[Header, ...]:
+    known = {each.value.lower(): each for each in Header}
+
+    def read(text: str) -> Header:
+        if (header := known.get(text.lower())) is None:
+            raise InvalidValueError(
+                f"`{text[:60]}` is not an optional header",
+                f"write one of {', '.join(each.value for each in Header)};"
+                " `X-Forwarded-For` and `X-Forwarded-Proto` are always set",
+            )
+        if header is not Header.PORT and not entry.has("tls"):
+            raise InvalidValueError(f"`{text}` needs a listener with `tls`")
+        return header
+
+    found = entry.parsed_list("headers", read)
+    return tuple(each for each in Header if each in found)

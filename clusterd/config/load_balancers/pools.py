@@ -9,6 +9,7 @@ from clusterd.config.load_balancers.raw_lines import (
     POOL_KEYS,
     read_raw_lines,
 )
+from clusterd.config.load_balancers.tls import read_member_tls
 from clusterd.config.load_balancers.values import (
     endpoint_text,
     read_attribute,
@@ -17,7 +18,6 @@ from clusterd.config.load_balancers.values import (
     read_ip,
     read_method,
     read_path,
-    read_secret,
     read_statuses,
     read_token,
 )
@@ -27,7 +27,6 @@ from clusterd.config.schema_load_balancers import (
     CHECK,
     LISTENER,
     MEMBER,
-    MEMBER_TLS,
     PERSISTENCE,
 )
 from clusterd.config.symbols import SymbolTable
@@ -65,25 +64,31 @@ class PoolReader:
         algorithm = entry.word("algorithm", Algorithm)
         protocol = self._protocol(name)
         persistence, cookie = self._persistence(algorithm, protocol)
-        authority = None
-        if entry.has("member-tls"):
-            authority = entry.mapping("member-tls", MEMBER_TLS).parsed(
-                "ca", read_secret
-            )
+        authority, member_tls = read_member_tls(entry, protocol)
+        proxy_version = entry.parsed("proxy-protocol", _read_proxy_version)
+        if protocol is ListenerProtocol.TCP and entry.flag("http2"):
+            hint = "remove `http2`: a TCP listener passes HTTP/2 through"
+            entry.refuse(("http2",), "`protocol: tcp`", hint)
+        check, users = _read_check(entry), self.users
         # A listener has reported its misplaced raw lines already.
         others = ("global", *LISTENER_KEYS) if entry.shape is LISTENER else ()
         return Pool(
             name=name,
-            members=self._members(algorithm),
+            members=self._members(algorithm, is_checked=check is not None),
             protocol=protocol,
-            timeout=max((each.timeout for each in self.users), default=60.0),
+            timeout=max((e.timeouts.member or e.timeout for e in users), default=60.0),
             algorithm=algorithm,
             persistence=persistence,
             app_cookie=cookie,
-            check=_read_check(entry),
-            member_ca=authority or "",
-            proxy_protocol=entry.flag("proxy-protocol"),
+            check=check,
+            member_ca=authority,
+            proxy_protocol=bool(proxy_version),
             raw=read_raw_lines(entry, POOL_KEYS, others),
+            member_tls=member_tls,
+            proxy_protocol_version=proxy_version or 2,
+            http2=entry.flag("http2"),
+            connect_timeout=max((e.timeouts.connect for e in users), default=0.0),
+            tunnel_timeout=max((e.timeouts.tunnel for e in users), default=0.0),
         )
 
     def _protocol(self, name: str) -> ListenerProtocol:
@@ -121,11 +126,13 @@ class PoolReader:
             )
         return kind, cookie
 
-    def _members(self, algorithm: Algorithm) -> tuple[PoolMember, ...]:
+    def _members(
+        self, algorithm: Algorithm, *, is_checked: bool
+    ) -> tuple[PoolMember, ...]:
         members: list[PoolMember] = []
         lines: dict[tuple[str, int], int] = {}
         for node, path in self.entry.one_or_more("members"):
-            member = self._member(node, path, algorithm)
+            member = self._member(node, path, algorithm, is_checked=is_checked)
             if member is None:
                 continue
             members.append(member)
@@ -156,7 +163,7 @@ class PoolReader:
         self.entry.report.error(Code.DUPLICATE_NAME, message, at, hint)
 
     def _member(
-        self, node: Node, path: Path, algorithm: Algorithm
+        self, node: Node, path: Path, algorithm: Algorithm, *, is_checked: bool
     ) -> PoolMember | None:
         if not isinstance(node, MappingNode):
             found = self.entry.parsed_item("members", node, read_endpoint)
@@ -167,6 +174,9 @@ class PoolReader:
         if algorithm is Algorithm.SINGLE:
             hint = "remove `weight`: one pool member gets all traffic"
             entry.refuse(("weight",), _SINGLE, hint)
+        if not is_checked:
+            hint = "remove this key, or enable the check"
+            entry.refuse(("check-address", "check-port"), "`check: false`", hint)
         port = entry.maybe_integer("port")
         role = entry.maybe_word("role", Role)
         attribute = entry.parsed("node-attribute", read_attribute) or ""
@@ -178,6 +188,8 @@ class PoolReader:
             address, own_port = _read_address(entry)
             port = port or own_port
         elif kind == "resource":
+            hint = "remove this key: each node is checked at its own address"
+            entry.refuse(("check-address",), "`resource`", hint)
             resource = self._followed_resource(entry, role)
         if not (address or resource):
             return None
@@ -193,6 +205,8 @@ class PoolReader:
             node_attribute=attribute,
             weight=weight,
             backup=backup,
+            check_address=entry.parsed("check-address", read_ip) or "",
+            check_port=entry.maybe_integer("check-port") or 0,
         )
 
     def _listener_port(self, at: Span) -> int | None:
@@ -264,6 +278,16 @@ def _read_persistence(text: str) -> Persistence:
         raise InvalidValueError(error.message, hint) from None
 
 
+def _read_proxy_version(text: str) -> int:
+    """Return the version of the PROXY protocol, or 0 for none."""
+    if text in ("v1", "v2"):
+        return int(text[1])
+    try:
+        return 2 if read_flag(text) else 0
+    except InvalidValueError:
+        raise InvalidValueError("must be `v1`, `v2`, `true` or `false`") from None
+
+
 def _read_check_flag(text: str) -> bool:
     try:
         return read_flag(text)
@@ -292,4 +316,6 @@ def _read_check(pool: MappingReader) -> HealthCheck | None:
         timeout=entry.duration("timeout"),
         fall=entry.integer("fall"),
         rise=entry.integer("rise"),
+        tls=entry.maybe_flag("tls"),
+        selects_role=entry.flag("selects-role"),
     )

@@ -1,5 +1,6 @@
 """Parse a load balancer's routing rules, which choose a backend pool per request."""
 
+import re
 from collections.abc import Callable, Collection, Iterator
 from functools import partial
 
@@ -8,21 +9,35 @@ from clusterd.config.load_balancers.values import (
     read_host,
     read_line,
     read_path,
+    read_redirect_status,
     read_regex,
+    read_subject_field,
     read_token,
     read_url,
+    read_url_prefix,
 )
 from clusterd.config.mapping_reader import MappingReader
-from clusterd.config.schema_load_balancers import MATCH, ROUTE
+from clusterd.config.schema_load_balancers import MATCH, PORT_MAX, ROUTE
 from clusterd.config.values import InvalidValueError
 from clusterd.config.yaml_tree import MappingNode, SequenceNode
-from clusterd.model.load_balancer import MatchField, MatchTest, Route, RouteMatch
+from clusterd.model.load_balancer import (
+    MatchField,
+    MatchTest,
+    RedirectKind,
+    Route,
+    RouteMatch,
+)
 
 MATCHES_MAX = 16
 """Conditions of one route; an HAProxy line has at most 64 words."""
 
-_SEPARATORS = {MatchField.HEADER: ":", MatchField.COOKIE: "="}
+_SEPARATORS = {
+    MatchField.HEADER: ":",
+    MatchField.COOKIE: "=",
+    MatchField.CLIENT_SUBJECT: "=",
+}
 """The fields that have a name, and what follows the name in the short form."""
+_HTTPS = re.compile("https(?::([1-9][0-9]{0,4}))?")
 
 
 def default_test(field: MatchField) -> MatchTest:
@@ -51,12 +66,21 @@ def read_routes(listener: MappingReader, pools: Collection[str]) -> tuple[Route,
     lines: dict[tuple[RouteMatch, ...], int] = {}
     for entry in listener.mappings("routes", ROUTE):
         errors = entry.report.error_count
-        entry.exactly_one(("pool", "redirect", "reject"))
+        action = entry.exactly_one(("pool", "redirect", "redirect-prefix", "reject"))
+        if action in ("pool", "reject"):
+            entry.refuse(("redirect-status",), f"`{action}`", "remove this key")
+        if not listener.has("client-tls"):
+            keys = ("client-subject", "client-certificate")
+            hint = "add `client-tls: {ca: secret:NAME}` to the listener"
+            entry.refuse(keys, "a listener that asks for no certificate", hint)
+        kind, target = _redirect(entry)
         route = Route(
             matches=tuple(_matches(entry)),
             pool=read_pool_name(entry, pools),
-            redirect=entry.parsed("redirect", read_url) or "",
+            redirect=target,
             reject=entry.maybe_integer("reject") or 0,
+            redirect_kind=kind,
+            redirect_status=entry.parsed("redirect-status", read_redirect_status) or 0,
         )
         routes.append(route)
         if len(route.matches) > MATCHES_MAX:
@@ -83,10 +107,32 @@ def read_routes(listener: MappingReader, pools: Collection[str]) -> tuple[Route,
     return tuple(routes)
 
 
+def _redirect(route: MappingReader) -> tuple[RedirectKind, str]:
+    if prefix := route.parsed("redirect-prefix", read_url_prefix):
+        return RedirectKind.PREFIX, prefix
+    return route.parsed("redirect", _read_redirect) or (RedirectKind.URL, "")
+
+
+def _read_redirect(text: str) -> tuple[RedirectKind, str]:
+    found = _HTTPS.fullmatch(text)
+    if found and int(found[1] or 0) <= PORT_MAX:
+        return RedirectKind.HTTPS, text.removesuffix(":443")
+    return RedirectKind.URL, read_url(text)
+
+
 def _matches(route: MappingReader) -> Iterator[RouteMatch]:
     for field in MatchField:
         key = field.value
-        if field not in _SEPARATORS and isinstance(route.node(key), SequenceNode):
+        if field is MatchField.CLIENT_CERTIFICATE:
+            if (wanted := route.maybe_flag(key)) is not None:
+                test = default_test(field)
+                yield RouteMatch(field=field, test=test, value="", invert=not wanted)
+            continue
+        # A list of plain values reads like alternatives, but all conditions must hold.
+        written = route.node(key)
+        items = written.items if isinstance(written, SequenceNode) else ()
+        is_plain = not all(isinstance(each, MappingNode) for each in items)
+        if field not in _SEPARATORS and is_plain:
             route.report.error(
                 Code.BAD_VALUE,
                 f"`{key}` takes one condition, not a list",
@@ -115,7 +161,7 @@ def _short_form(field: MatchField, text: str) -> RouteMatch:
                 f"the {field.value} needs a name and a value",
                 f"write `{form}` or `{{name: NAME, value: VALUE}}`",
             )
-        read_token(name)
+        name_reader(field)(name)
     value = value_reader(field, test)(value)
     return RouteMatch(field=field, test=test, name=name, value=value)
 
@@ -128,12 +174,17 @@ def _long_form(field: MatchField, entry: MappingReader) -> RouteMatch | None:
     test = entry.maybe_word("test", MatchTest)
     if test is None:  # After an invalid test, accept any value.
         test = MatchTest.CONTAINS if entry.has("test") else default_test(field)
-    name = entry.parsed("name", read_token) or ""
+    name = entry.parsed("name", name_reader(field)) or ""
     value = entry.parsed("value", value_reader(field, test))
     invert = entry.flag("invert")
     if value is None:
         return None
     return RouteMatch(field=field, test=test, name=name, value=value, invert=invert)
+
+
+def name_reader(field: MatchField) -> Callable[[str], str]:
+    """Return the function that reads the name of such a condition."""
+    return read_subject_field if field is MatchField.CLIENT_SUBJECT else read_token
 
 
 def value_reader(field: MatchField, test: MatchTest) -> Callable[[str], str]:

@@ -19,8 +19,10 @@ from clusterd.config.schema_load_balancers import (
     MEMBER,
     POOL,
     RAW_LINES,
+    TIMEOUTS,
 )
 from clusterd.config.schema_resources import META
+from clusterd.config.values import duration_text
 from clusterd.model.api_balancer import BalancerApiSettings
 from clusterd.model.configuration import Configuration
 from clusterd.model.load_balancer import (
@@ -32,8 +34,10 @@ from clusterd.model.load_balancer import (
     Pool,
     PoolMember,
     RawLines,
+    RedirectKind,
     Route,
     RouteMatch,
+    TlsOptions,
 )
 from clusterd.model.resource import Group, primitives_of
 
@@ -133,12 +137,39 @@ def listener_entries(listener: Listener) -> Entries:
     """Return the keys of a listener that refers to its pool by name."""
     entries: Entries = [*_scalars(LISTENER, listener)]
     entries += _listed("tls", listener.tls, SECRET_PREFIX)
+    entries += _tls_options("tls-", listener.tls_options)
+    if (client := listener.client_tls) is not None:
+        pairs = _secrets(ca=client.ca, crl=client.crl)
+        pairs += [] if client.required else [("required", "false")]
+        entries.append(("client-tls", Flow(tuple(pairs))))
     entries += _listed("allow", listener.allow)
+    entries += _listed("trusted-proxies", listener.trusted_proxies)
+    entries += _listed("headers", tuple(each.value for each in listener.headers))
+    times = ((key, getattr(listener.timeouts, key)) for key in TIMEOUTS.allowed)
+    if pairs := [(key, duration_text(seconds)) for key, seconds in times if seconds]:
+        entries.append(("timeouts", Flow(tuple(pairs))))
     if listener.routes:
         entries.append(("routes", Items(tuple(map(_route, listener.routes)))))
     if listener.pool:
         entries.append(("pool", quoted(listener.pool)))
     return entries + _raw(listener.raw)
+
+
+def _secrets(**names: str) -> Pairs:
+    return [(key, quoted(SECRET_PREFIX + each)) for key, each in names.items() if each]
+
+
+def _tls_options(prefix: str, options: TlsOptions) -> Entries:
+    entries = _listed(f"{prefix}versions", options.versions)
+    if options.ciphers:
+        entries.append((f"{prefix}ciphers", quoted(options.ciphers)))
+    return entries + _listed("alpn", options.alpn)
+
+
+def _mapping(entries: Entries) -> Tree:
+    """Return a mapping, on one line if it has only scalars."""
+    texts = tuple((key, tree) for key, tree in entries if isinstance(tree, str))
+    return Flow(texts) if len(texts) == len(entries) else Block(tuple(entries))
 
 
 def _listener(listener: Listener, own: Pool | None) -> Block:
@@ -152,32 +183,40 @@ def _listener(listener: Listener, own: Pool | None) -> Block:
 def _route(route: Route) -> Tree:
     entries: Entries = []
     for field in MatchField:
-        trees = tuple(_match(each) for each in route.matches if each.field is field)
+        own = [each for each in route.matches if each.field is field]
+        trees = tuple(_match(each, is_alone=len(own) == 1) for each in own)
         if trees:
             entries.append((field.value, trees[0] if len(trees) == 1 else Items(trees)))
     if route.pool:
         entries.append(("pool", quoted(route.pool)))
     elif route.redirect:
-        entries.append(("redirect", quoted(route.redirect)))
+        is_prefix = route.redirect_kind is RedirectKind.PREFIX
+        key = "redirect-prefix" if is_prefix else "redirect"
+        entries.append((key, quoted(route.redirect)))
+        if route.redirect_status != Route(matches=()).redirect_status:
+            entries.append(("redirect-status", str(route.redirect_status)))
     else:
         entries.append(("reject", str(route.reject)))
-    texts = tuple((key, tree) for key, tree in entries if isinstance(tree, str))
-    return Flow(texts) if len(texts) == len(entries) else Block(tuple(entries))
+    return _mapping(entries)
 
 
-def _match(match: RouteMatch) -> Tree:
+def _match(match: RouteMatch, *, is_alone: bool) -> Tree:
+    if match.field is MatchField.CLIENT_CERTIFICATE:
+        return "false" if match.invert else "true"
     pairs = [("name", quoted(match.name))] if match.name else []
     if match.test is not default_test(match.field):
         pairs.append(("test", match.test.value))
     pairs.append(("value", quoted(match.value)))
     if match.invert:
         pairs.append(("invert", "true"))
-    return pairs[0][1] if len(pairs) == 1 else Flow(tuple(pairs))
+    return pairs[0][1] if len(pairs) == 1 and is_alone else Flow(tuple(pairs))
 
 
 def pool_entries(pool: Pool) -> Entries:
     """Return the keys of a pool other than `members`."""
     entries: Entries = [*_scalars(POOL, pool)]
+    if pool.proxy_protocol and pool.proxy_protocol_version == 1:
+        entries[entries.index(("proxy-protocol", "true"))] = ("proxy-protocol", "v1")
     if pool.persistence is Persistence.APP_COOKIE:
         entries.append(
             ("persistence", Flow((("app-cookie", quoted(pool.app_cookie)),)))
@@ -188,10 +227,21 @@ def pool_entries(pool: Pool) -> Entries:
         entries.append(("check", "false"))
     elif pool.check != HealthCheck():
         entries.append(("check", Flow(tuple(_scalars(CHECK, pool.check)))))
-    if pool.member_ca:
-        authority = quoted(SECRET_PREFIX + pool.member_ca)
-        entries.append(("member-tls", Flow((("ca", authority),))))
+    if pool.has_tls:
+        entries.append(("member-tls", _member_tls(pool)))
     return entries + _raw(pool.raw)
+
+
+def _member_tls(pool: Pool) -> Tree:
+    tls = pool.member_tls
+    return _mapping(
+        [
+            *_secrets(ca=pool.member_ca, crl=tls.crl, certificate=tls.certificate),
+            *([] if tls.verify else [("verify", "false")]),
+            *([("name", quoted(tls.name))] if tls.name else []),
+            *_tls_options("", tls.options),
+        ]
+    )
 
 
 def _members(pool: Pool) -> tuple[str, Tree]:

@@ -8,8 +8,8 @@ import re
 import warnings
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_interface
 
-from clusterd.config.schema_load_balancers import PORT_MAX
-from clusterd.config.values import InvalidValueError, read_key
+from clusterd.config.schema_load_balancers import PORT_MAX, REDIRECT_STATUSES
+from clusterd.config.values import InvalidValueError, read_integer, read_key
 
 TEXT_MAX = 2048
 """Characters in one value or raw line."""
@@ -19,6 +19,10 @@ SECRET_PREFIX = "secret:"  # noqa: S105  # Not a password.
 _TOKEN = re.compile(r"[A-Za-z0-9!%&*+.^_`|~-]+")
 """RFC 9110 tokens, without `#`, `$` and `'`, which are special to HAProxy."""
 _HOST = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9_.-]{0,252})|\[[0-9A-Fa-f:.]+\]")
+_DNS_NAME = re.compile(
+    r"(?=.{1,253}$)([a-z0-9_][a-z0-9_-]{0,62}\.)+[a-z][a-z0-9-]{0,62}"
+)
+"""With a dot, so that a resource's name is not taken for one."""
 _URL_TEXT = re.compile(r"[!-~]+")
 _ENDPOINT = re.compile(r"(?:\[([^\]]*:[^\]]*)\]|([^:\[\]]*))(?::([^:]*))?")
 _SECRET_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,126}")
@@ -58,7 +62,7 @@ def read_ip(text: str) -> str:
             raise
         raise InvalidValueError(
             f"`{text[:60]}` is not an IP address",
-            "write an IPv4 or IPv6 address; host names are not resolved",
+            "write an IPv4 or IPv6 address",
         ) from None
     if isinstance(ip, IPv6Address) and (ip.scope_id or ip.is_link_local):
         raise InvalidValueError(
@@ -75,15 +79,33 @@ def read_ip(text: str) -> str:
     return str(ip)
 
 
+def is_dns_name(text: str) -> bool:
+    """Tell whether `text` can be the DNS name of a member."""
+    return text.isascii() and _DNS_NAME.fullmatch(text.lower()) is not None
+
+
+def read_member_host(text: str) -> str:
+    """Read an IP address or a DNS name."""
+    if is_dns_name(text):
+        return text.lower()
+    if re.fullmatch("[A-Za-z][A-Za-z0-9_.-]*", text):
+        raise InvalidValueError(
+            f"`{text[:60]}` is neither an IP address nor a DNS name with a domain",
+            "write a name such as `app1.example.org`; for a resource of the cluster,"
+            " write `{resource: NAME}`",
+        )
+    return read_ip(text)
+
+
 def read_endpoint(text: str) -> tuple[str, int | None]:
-    """Read `IP`, `IP:PORT`, `[IPv6]` or `[IPv6]:PORT`."""
+    """Read `HOST`, `HOST:PORT`, `[IPv6]` or `[IPv6]:PORT`."""
     found = _ENDPOINT.fullmatch(read_line(text))
     if found is None or "/" in text:
         raise InvalidValueError(
             f"`{text[:60]}` is not of the form IP:PORT",
             'write `192.0.2.1:80`, or `"[2001:db8::1]:80"` with brackets and quotes',
         )
-    ip, port = read_ip(found[1] or found[2]), found[3]
+    ip, port = read_member_host(found[1] or found[2]), found[3]
     if port is None:
         return ip, None
     if not re.fullmatch("[0-9]{1,5}", port) or not 1 <= int(port) <= PORT_MAX:
@@ -181,6 +203,62 @@ def read_url(text: str) -> str:
         raise InvalidValueError(
             f"`{text[:60]}` is not a URL",
             "start with `https://`, `http://` or `/`, and percent-encode spaces",
+        )
+    if "%[" in text:
+        raise InvalidValueError(
+            "HAProxy's placeholders such as `%[path]` are not expanded here",
+            "to keep host and path, write `redirect: https`; to keep the path, use"
+            " `redirect-prefix`",
+        )
+    return text
+
+
+def read_url_prefix(text: str) -> str:
+    """Read a URL to which a request's path is appended."""
+    if "?" in read_url(text) or "#" in text or not text.strip("/"):
+        raise InvalidValueError(
+            f"a path cannot be appended to `{text[:60]}`",
+            "write a URL without query, such as `https://www.example.org`",
+        )
+    return text
+
+
+def read_redirect_status(text: str) -> int:
+    """Read the status code of a redirect."""
+    if (status := read_integer(text)) not in REDIRECT_STATUSES:
+        listed = ", ".join(map(str, REDIRECT_STATUSES))
+        raise InvalidValueError(f"{status} is not a redirect", f"use one of {listed}")
+    return status
+
+
+def read_ciphers(text: str) -> str:
+    """Read OpenSSL's cipher names; HAProxy checks that it has one of them."""
+    if not re.fullmatch(r"[\w!+@=.-]+(:[\w!+@=.-]+)*", read_line(text), re.ASCII):
+        raise InvalidValueError(
+            f"`{text[:60]}` is not a list of ciphers",
+            "separate OpenSSL's names by colons; `openssl ciphers` prints them",
+        )
+    return text
+
+
+def read_hsts(text: str) -> str:
+    """Read the value of `Strict-Transport-Security` (RFC 6797)."""
+    form = "max-age=[0-9]{1,10}(; ?includeSubDomains)?(; ?preload)?"
+    if not re.fullmatch(form, read_line(text)):
+        raise InvalidValueError(
+            f"`{text[:60]}` is not an HSTS policy",
+            "write `max-age=SECONDS`, optionally followed by `; includeSubDomains` and"
+            " `; preload`",
+        )
+    return text
+
+
+def read_subject_field(text: str) -> str:
+    """Read the short name of a field of a certificate's subject."""
+    if not re.fullmatch("[A-Za-z]{1,40}", read_line(text)):
+        raise InvalidValueError(
+            f"`{text[:60]}` is not a field of a certificate's subject",
+            "write a name such as `CN`, `OU` or `O`",
         )
     return text
 

@@ -13,6 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from clusterd.agents.ocf import exit_reason
+from clusterd.balancing.site import derive_cookie_key
 from clusterd.daemon.paths import Paths
 from clusterd.executor.inputs import AgentExited
 from clusterd.host.directory_watch import DirectoryWatch
@@ -43,7 +44,7 @@ RUNNER_GRACE = 1.0
 RESOLVE_TIMEOUT = 1.0
 """Seconds that a sync waits for the resolver."""
 RETRY_AFTER = 10.0
-"""Seconds before a name that did not resolve is looked up again."""
+"""Seconds before a member's name, or one that did not resolve, is looked up again."""
 
 _SPEC = Codec[ProxySpec](ProxySpec)
 _RESULT = Codec[SyncResult](SyncResult)
@@ -118,7 +119,9 @@ class ProxyAdapter:
         self._balancers[name] = effect.spec.balancer
         synced = ProxySynced(balancer=name)
         try:
-            synced = replace(synced, unresolved=await self._write(effect.spec))
+            unresolved = await self._write(effect.spec)
+            key = derive_cookie_key(name, self._certificate_file(name).read_text())
+            synced = replace(synced, unresolved=unresolved, cookie_key=key)
             if effect.call is not None:
                 output = await self.call(effect.call)
                 synced = replace(synced, result=_RESULT.decode(output.encode()))
@@ -151,7 +154,8 @@ class ProxyAdapter:
         )
         ca_changes = self._ca_changes
         await asyncio.to_thread(self._write_files, spec, self._spec_file(name))
-        if not unresolved and ca_changes == self._ca_changes:
+        is_final = not unresolved and not balancer.has_host_names
+        if is_final and ca_changes == self._ca_changes:
             self._written[name] = wanted
         return unresolved
 
@@ -250,9 +254,9 @@ def _write_if_changed(file: Path, content: bytes) -> None:
 
 
 class HostResolver:
-    """Resolves the host names of nodes for haproxy.cfg, each once per daemon start.
+    """Resolves host names for haproxy.cfg: a node's once, and a member's regularly.
 
-    The results are saved, so a resolver that is down at the next start does not take
+    The results are saved and never expire, so a resolver that is down does not take
     servers out of their pools.
     """
 
@@ -269,16 +273,23 @@ class HostResolver:
         Raises OSError.
         """
         pools = {each.name: each for each in spec.balancer.pools}
+        members = {e.host_name for p in pools.values() for e in p.members} - {""}
         hosts = {
             each.address
             for each in spec.servers
             if pools[each.pool].members[each.member].resource is not None
         }
         names = {e for e in (*hosts, *spec.peers.values()) if not canonical_ip(e)}
+        names |= members
         if not names:
             return spec, ()
         before = dict(self._known)
-        await asyncio.gather(*(self._look_up(each) for each in names))
+        await asyncio.gather(
+            *(
+                self._look_up(e, RETRY_AFTER if e in members else math.inf)
+                for e in names
+            )
+        )
         known = self._known
         if known != before:
             write_atomically(self._file, json.dumps(known).encode(), durable=False)
@@ -293,7 +304,7 @@ class HostResolver:
         peers = {n: known.get(e, e) for n, e in spec.peers.items() if e not in missing}
         return replace(spec, servers=servers, peers=peers), tuple(sorted(missing))
 
-    async def _look_up(self, name: str) -> None:
+    async def _look_up(self, name: str, valid_for: float) -> None:
         loop = asyncio.get_running_loop()
         if loop.time() < self._next_lookup.get(name, 0.0):
             return
@@ -303,5 +314,7 @@ class HostResolver:
                 infos = await loop.getaddrinfo(name, None, type=socket.SOCK_STREAM)
             found = [ip for each in infos if (ip := canonical_ip(str(each[4][0])))]
         if found and self._known.get(name) not in found:
-            self._known[name] = found[0]
-        self._next_lookup[name] = math.inf if found else loop.time() + RETRY_AFTER
+            # All nodes should choose alike, because a cookie depends on the address.
+            alike = (each for each in found if (":" in each) == (":" in found[0]))
+            self._known[name] = min(alike)
+        self._next_lookup[name] = loop.time() + (valid_for if found else RETRY_AFTER)

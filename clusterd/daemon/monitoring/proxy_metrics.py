@@ -17,6 +17,7 @@ from clusterd.state.haproxy_reports import ProxyStatistics
 from clusterd.state.load_balancers.documents import (
     LoadBalancerDocument,
     TrafficDocument,
+    is_failing,
 )
 from clusterd.state.load_balancers.followed import running_proxy
 from clusterd.state.replicated import Replicated
@@ -165,8 +166,12 @@ def _member_families(documents: Sequence[LoadBalancerDocument]) -> Iterator[Metr
     )
     yield metric_family(
         "lb_member_failing",
-        "1 if the pool member fails its health check.",
-        [(labels, each["health"] == "down") for labels, each in members],
+        "1 if the pool member fails its health check, unless that selects a role.",
+        [
+            ({**labels, "member": each["name"]}, is_failing(pool, each))
+            for labels, pool in pools
+            for each in pool["members"]
+        ],
     )
     yield metric_family(
         "lb_member_weight",

@@ -14,6 +14,7 @@ from clusterd.model.status import Operation
 from clusterd.node.effects import SyncProxy
 from clusterd.node.inputs import ProxySynced
 from clusterd.node.load_balancers.failures import FailureFilter
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.followed import address_holder, running_proxy
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.replicated import Replicated
@@ -34,6 +35,8 @@ RECOVERY_WATCH = 30.0
 frequent, so that `status` soon shows the recovery of a member that was starting."""
 RETRY = (0.5, 30.0)
 """The first and longest delay, in seconds, before a failed `sync` is repeated."""
+RESOLVE_INTERVAL = 30.0
+"""Seconds between syncs of a proxy whose members have DNS names."""
 REPORT_RESEND = 5.0
 """Seconds after which a report that is not in the state is proposed again."""
 ERROR_MAX = 1000
@@ -79,6 +82,7 @@ class ProxySyncer:
         self._filter = FailureFilter()
         self._proposed: ProxyReport | None = None
         self._resend_at: float | None = None
+        self._cookie_key = ""
         self.completed = -1
         """The number of the latest `request_sync` that has been carried out."""
         self.synced_since = 0
@@ -141,7 +145,8 @@ class ProxySyncer:
         self.is_running = False
         self.completed, self.synced_since = goal.request, goal.started
         result = synced.result
-        delays: list[float] = []
+        self._cookie_key = synced.cookie_key
+        delays = [RESOLVE_INTERVAL] if spec.balancer.has_host_names else []
         if synced.error or synced.unresolved or (result is not None and result.error):
             delays.append(min(RETRY[1], RETRY[0] * 2 ** min(self._failures, 10)))
             self._failures += 1
@@ -204,14 +209,22 @@ class ProxySyncer:
             failures=failures,
         )
 
+    def missing_cookie_key(self, state: Replicated, balancer: LoadBalancer) -> str:
+        """Return the key of `cookie` persistence, if the state has yet to store it."""
+        is_missing = state.format >= FORMAT_3 and balancer.has_cookies
+        is_stored = state.balancers[balancer.name].cookie_key
+        return self._cookie_key if is_missing and not is_stored else ""
+
     def next_report(
-        self, balancer: LoadBalancer, known: BalancerState, now: float
+        self, state: Replicated, balancer: LoadBalancer, now: float
     ) -> ProxyReport | None:
-        """Return the report to propose, if the state does not have it yet."""
+        """Return the report to propose, if the state lacks it or the cookie key."""
+        known = state.balancers[balancer.name]
         report, proxy = self._report, running_proxy(balancer, known, self._node)
         stored = known.reports.get(self._node)
         is_obsolete = report is None or proxy is None or proxy.since != report.started
-        if is_obsolete or (report == stored and self._proposed in (None, report)):
+        is_stored = report == stored and not self.missing_cookie_key(state, balancer)
+        if is_obsolete or (is_stored and self._proposed in (None, report)):
             self._proposed = self._resend_at = None
             return None
         if report == self._proposed and now < (self._resend_at or 0.0):

@@ -204,12 +204,16 @@ class BalancerReconciler:
     def _run_proxy(
         self, state: Replicated, balancer: LoadBalancer, now: float, wall: float
     ) -> list[BalancerOutput]:
-        syncer, known = self._proxy(balancer.name), state.balancers[balancer.name]
+        syncer = self._proxy(balancer.name)
         outputs: list[BalancerOutput] = []
-        if (report := syncer.next_report(balancer, known, now)) is not None:
+        if (report := syncer.next_report(state, balancer, now)) is not None:
             outputs.append(
                 ReportProxy(
-                    balancer=balancer.name, node=self._node, report=report, wall=wall
+                    balancer=balancer.name,
+                    node=self._node,
+                    report=report,
+                    wall=wall,
+                    cookie_key=syncer.missing_cookie_key(state, balancer),
                 )
             )
         sync = syncer.next_sync(state, balancer, now, can_call=self._can_call(state))

@@ -17,6 +17,9 @@ def report_proxy(state: Replicated, command: ReportProxy) -> tuple[Replicated, R
     if found is None:
         return state, Accepted(index=state.index)
     balancer, known = found
+    if command.cookie_key and not known.cookie_key:
+        known = replace(known, cookie_key=command.cookie_key, revision=state.index)
+        state = _with(state, known)
     proxy = running_proxy(balancer, known, command.node)
     old = known.reports.get(command.node)
     is_superseded = old is not None and old.attempted > report.attempted

@@ -1,6 +1,6 @@
 """JSON output types for load balancers, used by the API and `clusterctl lb`."""
 
-from typing import Literal, TypeAlias, TypedDict
+from typing import Literal, NotRequired, TypeAlias, TypedDict
 
 BalancerStateName: TypeAlias = Literal[
     "serving", "degraded", "down", "stopped", "unknown"
@@ -49,13 +49,22 @@ class PoolServerDocument(TypedDict):
 
 
 class PoolDocument(TypedDict):
-    """A pool; `used` is false if no listener or route refers to it."""
+    """A pool; `used` is false if no listener or route refers to it.
+
+    With `selects_role`, only the members in one role pass the health check.
+    """
 
     name: str
     algorithm: str
     persistence: str
     used: bool
     members: list[PoolServerDocument]
+    selects_role: NotRequired[bool]
+
+
+def is_failing(pool: PoolDocument, member: PoolServerDocument) -> bool:
+    """Tell whether a member fails a check that it should pass."""
+    return member["health"] == "down" and not pool.get("selects_role")
 
 
 class CertificateDocument(TypedDict):

@@ -68,6 +68,7 @@ def proxy_spec(state: Replicated, name: str, node: NodeName) -> ProxySpec | None
         node=node,
         servers=tuple(servers),
         peers={each.name: _first_link(each) for each in hosts if not each.is_witness},
+        cookie_key=known.cookie_key,
     )
 
 

@@ -197,8 +197,8 @@ def test_invalid_object_is_refused(api, ids, kind, body, code, text):
         ("healthmonitor", {"domain_name": "a.example"}, "hdr Host a.example"),
         (
             "l7policy",
-            {"action": "REDIRECT_TO_URL", "redirect_url": "/%[env(A)]"},
-            "redirect location /%%[env(A)]",
+            {"action": "REDIRECT_TO_URL", "redirect_url": "/%T"},
+            "redirect location /%%T",
         ),
         ("rule", {**RULE, "value": "} or { ${A} # x"}, "-- '} or { ${A} # x'"),
         ("rule", {"invert": True}, "if !route1_path"),

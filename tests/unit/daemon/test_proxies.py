@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.balancing.site import derive_cookie_key
 from clusterd.daemon.engine import proxies
 from clusterd.daemon.engine.proxies import ProxyAdapter
 from clusterd.daemon.paths import Paths
@@ -93,8 +94,9 @@ def test_sync_writes_private_files_and_returns_the_result(run):
         synced = await node.sync(spec_with("10.0.0.1"), CALL)
 
         result = SyncResult(busy={"api/n0:80": 2})
-        assert synced == ProxySynced(balancer="web", result=result)
         certificate = node.paths.balancers / "web.peer.pem"
+        key = derive_cookie_key("web", certificate.read_text())
+        assert synced == ProxySynced(balancer="web", result=result, cookie_key=key)
         assert node.written() == replace(
             spec_with("10.0.0.1"),
             peer_certificate=str(certificate),
@@ -145,6 +147,33 @@ def test_host_names_are_resolved_or_left_out(run):
         (server,) = node.written().servers
         assert server.address in ("127.0.0.1", "::1")
         assert node.written().peers == {"n0": server.address}
+
+    run(test)
+
+
+def test_member_follows_its_dns_name_and_keeps_its_address_without_an_answer(
+    run, monkeypatch
+):
+    monkeypatch.setattr(proxies, "RETRY_AFTER", 0.0)
+    pool = Pool(name="api", members=(PoolMember(port=80, address="app.example"),))
+    spec = replace(spec_with("app.example"), peers={})
+    spec = replace(spec, balancer=replace(BALANCER, pools=(pool,)))
+    records = []
+
+    async def look_up(name, port, **_):
+        return [(0, 0, 0, name, (each, port)) for each in records]
+
+    async def test(node):
+        monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", look_up)
+        for records[:], expected in (
+            ([], []),
+            (["10.0.0.3", "10.0.0.2"], ["10.0.0.2"]),
+            (["10.0.0.1", "10.0.0.2"], ["10.0.0.2"]),
+            (["10.0.0.4"], ["10.0.0.4"]),
+            ([], ["10.0.0.4"]),
+        ):
+            await node.sync(spec)
+            assert [each.address for each in node.written().servers] == expected
 
     run(test)
 

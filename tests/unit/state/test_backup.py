@@ -34,7 +34,8 @@ NOT_SAVED = {
     " destroyed_by timing restored user_tokens excludes_format_2 is_upgraded secrets"
     " unloaded_secrets",
     Status: "history fail_counts moves rollouts removed promotions",
-    BalancerState: "revision version instances addresses writers reports removed",
+    BalancerState: "revision version instances addresses writers reports removed"
+    " cookie_key",
     User: "fingerprint expires_wall",
 }
 """Runtime state and credentials."""

@@ -91,3 +91,18 @@ def test_flapping_member_stays_reported_without_further_log_entries():
     assert cluster.problems() == A_FAILS
     cluster.world.run(65.0)
     assert cluster.problems() == []
+
+
+@pytest.mark.parametrize("algorithm", ["single", "round-robin"])
+def test_pool_whose_check_selects_a_role_is_healthy_while_one_member_passes(algorithm):
+    pool = "members: [10.0.0.1:80, 10.0.0.2:80]\ncheck: {selects-role: true}"
+    cluster = Cluster(text(f"{pool}\nalgorithm: {algorithm}", resources=""))
+    down = cluster.proxy(cluster.where("web")[0]).down
+
+    down.add(A)
+    cluster.world.run(12.0)
+    assert cluster.status()["health"] == "OK"
+
+    down.add(B)
+    cluster.world.run(6.0)
+    assert [problem for problem, _ in cluster.problems()] == [UNSERVED]

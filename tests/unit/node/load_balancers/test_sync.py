@@ -5,7 +5,7 @@ from clusterd.node.inputs import ProxyFilesChanged, ProxySpecFound
 from clusterd.state.command import SetDrain, StartMove
 from clusterd.views.load_balancers import are_proxies_synced
 from tests.unit.node.harness import N1, N2, N3
-from tests.unit.node.load_balancers.cluster import CLONE, NODES, Cluster, text
+from tests.unit.node.load_balancers.cluster import CLONE, FOLLOW, NODES, Cluster, text
 
 CHANGED = text("members: [{resource: app-clone, weight: 2}]")
 UNCHECKED = text("check: false\nmembers: [{resource: app-clone}]")
@@ -197,3 +197,20 @@ def test_failed_call_is_reported_only_when_it_repeats():
             "`sync` failed: no socket",
         )
     ]
+
+
+def test_all_proxies_keep_the_first_cookie_key_after_the_ca_has_changed():
+    cluster = Cluster(text(f"{FOLLOW}\npersistence: cookie"))
+    for node in NODES:
+        cluster.proxy(node).cookie_key = "from the second CA"
+
+    cluster.apply(text(f"{FOLLOW}\npersistence: cookie\ntimeout: 5s"))
+
+    keys = {cluster.proxy(node).loaded.cookie_key for node in NODES}
+    assert keys == {"from the first CA"}
+
+
+def test_every_proxy_with_a_dns_name_is_synced_regularly():
+    cluster = Cluster(text("members: [app.example:80]\ncheck: false", resources=""))
+
+    assert syncs_during(cluster, 31.0) == dict.fromkeys(NODES, 1)

@@ -51,7 +51,8 @@ from clusterd.model.rule_matching import resource_pattern
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.policy.remotes.hosting import coupling_resources
-from clusterd.state.formats import FORMAT_2, FORMAT_3, needs_format_3
+from clusterd.state.formats import FORMAT_2, FORMAT_3
+from clusterd.state.load_balancers.format_2 import format_3_users
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.failover import lacks_tiebreaker
@@ -209,8 +210,8 @@ def check_load_balancers(
     if (new := loaded.configuration) is None:
         return loaded
     subjects = [
-        f"`load-balancers`: `{name}` has a setting that is new in 0.3, which"
-        for name in needs_format_3(new, log_format)
+        f"{name} has a setting that is new in 0.3, which"
+        for name in (format_3_users(new) if log_format < FORMAT_3 else ())
     ]
     if log_format < FORMAT_2:
         subjects = [f"`load-balancers`: `{each.name}`" for each in new.load_balancers]

@@ -113,8 +113,13 @@ def waiting_error(
     return request_error("E-WAITING", obstacle.text, hint, Exit.NOT_SAFE)
 
 
-def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedError:
-    """Return the error for a change without quorum; see `Fault.is_unknown`."""
+def no_quorum(
+    live: LocalView, *, is_unknown: bool = False, is_read: bool = False
+) -> RequestRefusedError:
+    """Return the error for a request that needs quorum; see `Fault.is_unknown`.
+
+    `is_read`: it has failed at reading the state, whatever it was to do next.
+    """
     if live.removal:
         text, hint = f"{removed_text(live.node)} and cannot make changes", REMOVED_HINT
     else:
@@ -126,6 +131,8 @@ def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedErr
         hint = (
             f"read-only commands still work{age}. List the nodes: clusterctl node list"
         )
+        if is_read:
+            text, hint = f"no quorum. {_describe_votes(live)}", "try another node"
         if live.is_remote:
             hint = "to see the cause: clusterctl status"
     return request_error(

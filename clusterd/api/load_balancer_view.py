@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import cast
 
+from clusterd.api.lbaas.objects import stored_tree
 from clusterd.balancing.syntax import frontend_name, identifier
 from clusterd.model.balancer_state import BalancerState, ProxyReport
 from clusterd.model.load_balancer import Listener, LoadBalancer, Pool
@@ -97,6 +98,11 @@ def balancer_document(
         "listeners": listeners,
         "pools": pools,
     }
+    if record := next(
+        (e for e in state.api_balancers if e.name == balancer.name), None
+    ):
+        tree = stored_tree(record)
+        document["api_name"], document["api_names"] = tree.root["name"], tree.names()
     return {**document, "state": _state_name(document)}
 
 

@@ -261,6 +261,8 @@ def _findings(
         is_cause = any(each in placed and results[each] is not None for each in nodes)
         is_fatal = is_error and is_cause and not is_excused(problem)
         severity = Severity.ERROR if is_fatal else Severity.WARNING
+        if problem.occupied and not is_error and not is_excused(problem):
+            text += "; if that is a resource, it can no longer fail over"
         yield severity, replace(problem, text=text)
 
 

@@ -650,6 +650,21 @@ BALANCER_API = Shape(
             unset="the API cannot create load balancers",
         ),
         Field(
+            "networks",
+            Kind.NAME_LISTS,
+            "Address ranges that clients see as the subnets of one network, such as"
+            " `public: [four, six]`.",
+            unset="each range is a network of its own",
+        ),
+        Field(
+            "ports",
+            Kind.TEXT_LIST,
+            "The ports and ranges, such as `8000-8999`, that listeners may use. Every"
+            " node binds a listener's port, so a service that needs that port on all"
+            " addresses can no longer start.",
+            unset="all that are free on every node",
+        ),
+        Field(
             "secrets",
             Kind.TEXT_LIST,
             "The certificates, as `secret:NAME`, that listeners and pools may use.",

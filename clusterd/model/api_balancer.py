@@ -14,6 +14,8 @@ class AddressRange:
 
     name: str
     network: str
+    group: str = ""
+    """The network that clients see it in; empty: one of its own (log format 3)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,6 +24,13 @@ class BalancerApiSettings:
 
     address_ranges: tuple[AddressRange, ...] = ()
     secrets: tuple[str, ...] = ()
+    ports: tuple[tuple[int, int], ...] = ()
+    """The first and last port of each range for listeners; empty: all (format 3)."""
+
+    @property
+    def port_texts(self) -> tuple[str, ...]:
+        """The ranges of ports as they are written."""
+        return tuple(f"{a}-{b}" if a < b else str(a) for a, b in self.ports)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,3 +57,5 @@ class ApiBalancer:
     """The log index of the last change."""
     deleted_address: str = ""
     """Set on deletion. The address stays reserved until the resources have stopped."""
+    deleted_ids: tuple[str, ...] = ()
+    """The first digits of the ids of recently deleted objects (log format 3)."""

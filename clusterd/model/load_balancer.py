@@ -325,9 +325,8 @@ class LoadBalancer:
     @property
     def secrets(self) -> set[str]:
         """The names of the secrets that its listeners and pools use."""
-        return {
-            name for e in (*self.listeners, *self.pools) for name, _ in secrets_of(e)
-        }
+        uses = (*map(secrets_of, self.listeners), *map(secrets_of, self.pools))
+        return {name for each in uses for name, _ in each}
 
     @property
     def has_cookies(self) -> bool:

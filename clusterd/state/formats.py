@@ -11,7 +11,7 @@ from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS, possible_timeouts
 from clusterd.model.resource import Clone, Primitive, Release, Resource, map_primitives
 from clusterd.state.command import Finalize
 from clusterd.state.history import accept, entry
-from clusterd.state.load_balancers.format_2 import in_format_2
+from clusterd.state.load_balancers.format_2 import format_3_users, in_format_2
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 
@@ -55,9 +55,8 @@ def readable(configuration: Configuration, number: int) -> Configuration:
     if number < FORMAT_3 and configuration.properties.trust_vm_watchdog is not None:
         properties = replace(configuration.properties, trust_vm_watchdog=None)
         configuration = replace(configuration, properties=properties)
-    if needs_format_3(configuration, number):
-        balancers = tuple(map(in_format_2, configuration.load_balancers))
-        configuration = replace(configuration, load_balancers=balancers)
+    if number < FORMAT_3 and format_3_users(configuration):
+        configuration = in_format_2(configuration)
     if number >= FORMAT_2:
         return configuration
     resources = configuration.resources
@@ -79,12 +78,6 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         load_balancers=(),
         balancer_api=None,
     )
-
-
-def needs_format_3(configuration: Configuration, number: int) -> list[str]:
-    """Return the load balancers with settings that format `number` cannot store."""
-    balancers = configuration.load_balancers if number < FORMAT_3 else ()
-    return [each.name for each in balancers if in_format_2(each) != each]
 
 
 def with_declarations(old: Configuration, new: Configuration) -> Configuration:

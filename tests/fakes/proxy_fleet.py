@@ -31,6 +31,8 @@ class FakeProxies:
     """The nodes that reject every new value of a secret."""
     occupied: set[int] = field(default_factory=set)
     """The ports on which another program listens on every node."""
+    occupied_on: dict[str, set[int]] = field(default_factory=dict)
+    """Those of single nodes."""
     down: set[tuple[str, str]] = field(default_factory=set)
     """The (node, server) pairs whose health check fails."""
     busy: tuple[str, ...] = ()
@@ -71,7 +73,7 @@ class FakeProxies:
                 occupied=(spec.balancer.addresses[0].ip, each.port),
             )
             for each in spec.balancer.listeners
-            if each.port in self.occupied
+            if each.port in self.occupied | self.occupied_on.get(spec.node, set())
         ]
         return ProxyCheck(problems=tuple(problems))
 

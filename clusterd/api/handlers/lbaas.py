@@ -20,6 +20,7 @@ from clusterd.api.drain_targets import known_balancer
 from clusterd.api.errors import (
     RequestRefusedError,
     forbidden,
+    no_quorum,
     not_finalized,
     request_error,
     usage_error,
@@ -27,7 +28,7 @@ from clusterd.api.errors import (
 from clusterd.api.handlers.load_balancers import describe_from_holder
 from clusterd.api.handlers.resources import move
 from clusterd.api.lbaas import kinds, subnets
-from clusterd.api.lbaas.consistency import conflict
+from clusterd.api.lbaas.consistency import conflict, needs_format_3
 from clusterd.api.lbaas.documents import TreeView, document_keys
 from clusterd.api.lbaas.edits import Edit, Editor
 from clusterd.api.lbaas.expansion import configuration_text
@@ -38,7 +39,7 @@ from clusterd.api.lbaas.objects import Item, ObjectTree, not_found
 from clusterd.api.lbaas.query import Page, Query
 from clusterd.api.lbaas.statuses import operating_statuses, provisioning_status
 from clusterd.api.preview import simulate_commands
-from clusterd.api.protocol import Json
+from clusterd.api.protocol import Exit, Json
 from clusterd.api.proxy_checks import check_balancers
 from clusterd.api.registry import MethodGroup, Web
 from clusterd.config.diagnostic import Severity
@@ -48,9 +49,10 @@ from clusterd.config.schema_load_balancers import SECTION
 from clusterd.model.configuration import Configuration
 from clusterd.model.user import Role
 from clusterd.state.command import SetApiBalancer, SetDrain
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.load_balancers.api_records import split, taken_claims
 from clusterd.state.load_balancers.documents import ExportAnswer, LoadBalancerDocument
+from clusterd.state.load_balancers.format_2 import format_3_users
 from clusterd.state.load_balancers.servers import find_balancer, iter_servers
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal
@@ -68,6 +70,7 @@ _STATISTICS = {
 _CATALOG_KEYS = {
     "subnet": ("id", "name", "network_id", "cidr", "ip_version"),
     "network": ("id", "name", "subnets"),
+    "port": ("id", "name", "device_id", "network_id", "fixed_ips", "security_groups"),
     "provider": ("id", "name", "description"),
 }
 _OPERATING = "operating_status"
@@ -82,9 +85,9 @@ async def list_objects(
     """List the Octavia objects of one `kind`, or those of the object `parent`.
 
     The kinds are `loadbalancer`, `listener`, `pool`, `member`, `healthmonitor`,
-    `l7policy` and `rule`; for reading also `subnet`, `network` and `provider`. `query`
-    lists Octavia's query parameters as `NAME=VALUE`. `previous` and `next` are markers.
-    All methods of this section need quorum.
+    `l7policy` and `rule`; for reading also `subnet`, `network`, `port` and `provider`.
+    `query` lists Octavia's query parameters as `NAME=VALUE`. `previous` and `next` are
+    markers. All methods of this section need quorum.
     """
     state = _current_state(context)
     if kind in _CATALOG_KEYS:
@@ -108,6 +111,9 @@ async def list_objects(
     for (tree, items), live in zip(wanted, lives, strict=True):
         documents += map(_view(context, state, tree, live).document, items)
         await asyncio.sleep(0)
+    if listed is kinds.POLICY:  # They are stored by position.
+        created = {each.id: each.created_wall for _, items in wanted for each in items}
+        documents.sort(key=lambda each: created[each["id"]])
     return parsed.page(documents)
 
 
@@ -168,7 +174,8 @@ async def create_object(
 ) -> _Object:
     """Create an Octavia object from the attributes in `body`.
 
-    A load balancer gets a free address of `load-balancer-api.address-ranges`.
+    A load balancer gets a free address of `load-balancer-api.address-ranges`. Nested
+    objects, such as a listener's `default_pool`, are created in the same commit.
     """
     created = _kind(kind)
     edit = await _commit(context, lambda editor: editor.create(created, body, parent))
@@ -275,8 +282,9 @@ async def export_load_balancer(
 
 def _current_state(context: RequestContext) -> Replicated:
     """Return the state; Octavia's documents cannot say that they are out of date."""
-    state = context.state()
-    context.require_quorum()
+    state, live = context.state(), context.backend.live()
+    if not live.has_majority:
+        raise no_quorum(live, is_read=True)
     return state
 
 
@@ -293,8 +301,12 @@ def _catalog(state: Replicated, kind: str) -> Sequence[Attributes]:
         return [
             {"id": kinds.PROVIDER, "name": kinds.PROVIDER, "description": description}
         ]
-    describe = subnets.subnet_document if kind == "subnet" else subnets.network_document
-    return [describe(each) for each in state.configuration.api_settings.address_ranges]
+    if kind == "port":
+        return [subnets.port_document(each.root) for each in all_trees(state)]
+    ranges = state.configuration.api_settings.address_ranges
+    if kind == "network":
+        return subnets.network_documents(ranges)
+    return [subnets.subnet_document(each) for each in ranges]
 
 
 async def _live(
@@ -376,7 +388,7 @@ async def _commit(context: RequestContext, change: Callable[[Editor], Edit]) -> 
             editor = Editor(
                 state=state,
                 wall=backend.now_wall(),
-                nonce=secrets.token_hex(4),
+                nonce=partial(secrets.token_hex, 4),
                 node_addresses=dict(addresses),
             )
             edit = change(editor)
@@ -398,11 +410,12 @@ async def _checked_command(
     tree, item = edit.tree, edit.item
     assert tree.record is not None, "the API owns it"
     record = replace(tree.record, objects=tree.stored())
+    label = item.attributes.get("name") or item.id
     command = SetApiBalancer(
         record=record,
         expansion=Configuration(),
         version=state.version,
-        summary=f"{item.kind.name} {item.id} {edit.verb}",
+        summary=f"{item.kind.name} {label} {edit.verb}",
         author=context.request.author,
         wall=tree.root.updated_wall,
     )
@@ -410,6 +423,10 @@ async def _checked_command(
         deleted = replace(record, deleted_address=item["vip_address"])
         return replace(command, record=deleted)
     command = replace(command, expansion=await _expand(context, state, tree))
+    if state.format < FORMAT_3 and (
+        needs_format_3(tree) or format_3_users(command.expansion)
+    ):
+        raise not_finalized()
     simulated = simulate_commands(state, [command])
     old, (new,) = find_balancer(state, tree.name), command.expansion.load_balancers
     # Nothing else depends on the nodes' ports, secrets or version of HAProxy.
@@ -417,9 +434,15 @@ async def _checked_command(
         getattr(old[0], each) != getattr(new, each)
         for each in ("listeners", "secrets", "peers_port")
     ):
+        had = {each.port for each in old[0].listeners} if old else set()
+        added = {each.port for each in new.listeners} - had
         for _, severity, problem in await check_balancers(context, simulated, [new]):
+            text = f"load balancer {problem.text}"
+            # The proxies of the other nodes would keep its holder from failing over.
+            if problem.occupied is not None and problem.occupied[1] in added:
+                raise request_error("E-BALANCER", text, status=Exit.CONFLICT)
             if severity is Severity.ERROR:
-                raise request_error("E-BALANCER", f"load balancer {problem.text}")
+                raise request_error("E-BALANCER", text)
     return command
 
 

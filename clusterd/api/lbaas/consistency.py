@@ -8,11 +8,13 @@ from collections.abc import Iterable
 
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.api.lbaas import kinds
+from clusterd.api.lbaas.expansion import inserted_headers, rule_match
 from clusterd.api.lbaas.fields import unsupported_error
 from clusterd.api.lbaas.objects import Item, ObjectTree, not_found
 from clusterd.api.protocol import Exit
-from clusterd.config.load_balancers.routes import MATCHES_MAX, value_reader
+from clusterd.config.load_balancers.routes import MATCHES_MAX
 from clusterd.config.values import InvalidValueError
+from clusterd.model.load_balancer import Header
 
 
 def conflict(text: str) -> RequestRefusedError:
@@ -33,10 +35,23 @@ def check_tree(tree: ObjectTree) -> None:
 
 def secrets_of(tree: ObjectTree) -> set[str]:
     """Return the `secret:NAME` references of all objects."""
-    found = {e["ca_tls_container_ref"] for e in tree.children(tree.root, kinds.POOL)}
-    for each in tree.children(tree.root, kinds.LISTENER):
-        found |= {each["default_tls_container_ref"], *each["sni_container_refs"]}
-    return found - {None}
+    keys = (*kinds.SECRET_KEYS, "sni_container_refs")
+    found = (each.attributes.get(key) for each in tree.items for key in keys)
+    return {e for v in found if v for e in (v if isinstance(v, list) else [v])}
+
+
+def needs_format_3(tree: ObjectTree) -> bool:
+    """Tell whether an object has a value that a daemon of 0.2 does not know."""
+    return any(
+        (
+            key in kinds.FORMAT_3_KEYS
+            and value
+            and value != each.kind.fields[key].default
+        )
+        or (key in ("protocol", "type", "action") and value in kinds.FORMAT_3_WORDS)
+        for each in tree.items
+        for key, value in each.attributes.items()
+    )
 
 
 def pool_ids(tree: ObjectTree, listener: Item) -> list[str]:
@@ -67,11 +82,7 @@ def _check_listener(tree: ObjectTree, listener: Item) -> None:
         raise usage_error(f"a {protocol} listener takes no L7 policies or headers")
     if listener["connection_limit"] == 0:
         raise usage_error("`connection_limit` must be positive, or -1 for no limit")
-    if listener["timeout_client_data"] != listener["timeout_member_data"]:
-        raise unsupported_error(
-            "a listener has one idle timeout: set `timeout_client_data` and"
-            " `timeout_member_data` to the same value"
-        )
+    _check_listener_tls(listener)
     for each in pool_ids(tree, listener):
         pool = tree.by_id.get(each)
         if pool is None or pool.kind is not kinds.POOL:
@@ -80,37 +91,51 @@ def _check_listener(tree: ObjectTree, listener: Item) -> None:
             text = f"a {protocol} listener cannot use a {pool['protocol']} pool"
             raise usage_error(text)
     for policy in policies:
-        _check_policy(tree, policy)
+        _check_policy(tree, listener, policy)
 
 
-def _check_policy(tree: ObjectTree, policy: Item) -> None:
-    for action, key in REDIRECT_KEYS.items():
+def _check_listener_tls(listener: Item) -> None:
+    client = ("client_ca_tls_container_ref", "client_crl_container_ref")
+    if listener["protocol"] != "TERMINATED_HTTPS":
+        keys = (*kinds.TLS_OPTIONS, *client, "hsts_max_age")
+        _refuse(listener, keys, "a TERMINATED_HTTPS listener")
+        if inserted_headers(listener) not in ((), (Header.PORT,)):
+            raise usage_error("X-SSL headers need a TERMINATED_HTTPS listener")
+    if listener[client[0]] is None:
+        _refuse(listener, ("client_authentication", client[1]), f"`{client[0]}`")
+    if listener["hsts_max_age"] is None:
+        _refuse(listener, ("hsts_include_subdomains", "hsts_preload"), "`hsts_max_age`")
+
+
+def _refuse(item: Item, keys: Iterable[str], needed: str) -> None:
+    for key in keys:
+        if item[key] not in (item.kind.fields[key].default, []):
+            raise usage_error(f"`{key}` needs {needed}")
+
+
+def _check_policy(tree: ObjectTree, listener: Item, policy: Item) -> None:
+    for action, key in kinds.REDIRECT_KEYS.items():
         if (policy["action"] == action) != (policy[key] is not None):
             raise usage_error(f"`{key}` is needed with action {action}, and only then")
+    if not policy["redirect_url"] and not policy["redirect_prefix"]:
+        _refuse(policy, ("redirect_http_code",), "a redirect to a URL or prefix")
     rules = tree.children(policy, kinds.RULE)
-    single = [each["type"] for each in rules if each["type"] in ("HOST_NAME", "PATH")]
-    if _repeated(single) or len(rules) > MATCHES_MAX:
-        raise unsupported_error(
-            f"a policy can have {MATCHES_MAX} rules, of which one HOST_NAME and one"
-            " PATH; combine several with REGEX"
-        )
+    if len(rules) > MATCHES_MAX:
+        raise unsupported_error(f"a policy can have {MATCHES_MAX} rules")
     for rule in rules:
-        if (rule["type"] in ("HEADER", "COOKIE")) != (rule["key"] is not None):
-            raise usage_error("`key` is needed with HEADER and COOKIE, and only then")
-        field = kinds.RULE_TYPES[rule["type"]]
+        if (rule["type"] in kinds.KEYED_RULE_TYPES) != (rule["key"] is not None):
+            listed = ", ".join(kinds.KEYED_RULE_TYPES)
+            raise usage_error(f"`key` is needed with {listed}, and only then")
+        if (
+            rule["type"].startswith("SSL_")
+            and listener["client_authentication"] == "NONE"
+        ):
+            raise usage_error(f"a {rule['type']} rule needs `client_authentication`")
         try:
-            value_reader(field, kinds.COMPARE_TYPES[rule["compare_type"]])(
-                rule["value"]
-            )
+            rule_match(rule)
         except InvalidValueError as error:
-            raise usage_error(f"invalid `value`: {error.message}") from None
+            raise usage_error(f"invalid {rule['type']} rule: {error.message}") from None
 
-
-REDIRECT_KEYS = {
-    "REDIRECT_TO_POOL": "redirect_pool_id",
-    "REDIRECT_TO_URL": "redirect_url",
-}
-"""The attribute that each action of a policy needs."""
 
 HTTP_CHECK_DEFAULTS = {
     "http_method": "GET",
@@ -122,18 +147,15 @@ HTTP_CHECK_DEFAULTS = {
 
 
 def _check_pool(tree: ObjectTree, pool: Item) -> None:
-    if pool["tls_enabled"] != (pool["ca_tls_container_ref"] is not None):
-        raise unsupported_error(
-            "members' certificates are always verified: set `tls_enabled` and"
-            " `ca_tls_container_ref` together"
-        )
+    if not pool["tls_enabled"]:
+        keys = (*kinds.TLS_OPTIONS, "ca_tls_container_ref", "tls_container_ref")
+        _refuse(pool, keys, "`tls_enabled`")
+    if pool["ca_tls_container_ref"] is None:
+        _refuse(pool, ("crl_container_ref",), "`ca_tls_container_ref`")
     monitors = tree.children(pool, kinds.HEALTH_MONITOR)
+    if len(monitors) > 1:
+        raise conflict("the pool already has a health monitor")
     for each in monitors:
-        if each["type"] == "TCP":
-            if key := next((e for e in HTTP_CHECK_DEFAULTS if each[e]), None):
-                raise usage_error(f"a TCP health monitor takes no `{key}`")
-        elif (each["type"] == "HTTPS") != pool["tls_enabled"]:
-            raise unsupported_error(
-                "a health monitor connects as the traffic does: type HTTPS needs a pool"
-                " with `tls_enabled`, and type HTTP a pool without it"
-            )
+        key = next((e for e in HTTP_CHECK_DEFAULTS if each[e]), None)
+        if key and not each["type"].startswith("HTTP"):
+            raise usage_error(f"a {each['type']} health monitor takes no `{key}`")

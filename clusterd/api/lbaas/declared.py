@@ -13,7 +13,9 @@ from clusterd.model.load_balancer import (
     ListenerProtocol,
     LoadBalancer,
     Pool,
+    RedirectKind,
     Route,
+    TlsOptions,
 )
 from clusterd.model.resource import Role
 from clusterd.state.load_balancers.servers import iter_servers
@@ -65,8 +67,34 @@ def _pool_id(root: Item, name: str) -> str | None:
     return object_id(root.id, kinds.POOL.name, name) if name else None
 
 
+def _secret(name: str) -> str | None:
+    return SECRET_PREFIX + name if name else None
+
+
+def _tls_options(options: TlsOptions) -> dict[str, object]:
+    return {
+        "tls_ciphers": options.ciphers or None,
+        "tls_versions": [*options.versions] or None,
+        "alpn_protocols": [*options.alpn] or None,
+    }
+
+
+def _listener_tls(listener: Listener) -> dict[str, object]:
+    found = _tls_options(listener.tls_options)
+    if (client := listener.client_tls) is not None:
+        found["client_authentication"] = "MANDATORY" if client.required else "OPTIONAL"
+        found["client_ca_tls_container_ref"] = _secret(client.ca)
+        found["client_crl_container_ref"] = _secret(client.crl)
+    if hsts := listener.hsts:
+        found["hsts_max_age"] = int(hsts.partition(";")[0].removeprefix("max-age="))
+        found["hsts_include_subdomains"] = "includeSubDomains" in hsts
+        found["hsts_preload"] = "preload" in hsts
+    return found
+
+
 def _listener(root: Item, listener: Listener) -> Iterator[Item]:
     secrets = [SECRET_PREFIX + each for each in listener.tls]
+    times = listener.timeouts
     is_https = secrets and listener.protocol is ListenerProtocol.HTTP
     item = _child(
         root,
@@ -80,8 +108,12 @@ def _listener(root: Item, listener: Listener) -> Iterator[Item]:
         default_tls_container_ref=secrets[0] if secrets else None,
         sni_container_refs=secrets[1:],
         allowed_cidrs=list(listener.allow) or None,
-        timeout_client_data=round(listener.timeout * 1000),
-        timeout_member_data=round(listener.timeout * 1000),
+        timeout_client_data=round((times.client or listener.timeout) * 1000),
+        timeout_member_data=round((times.member or listener.timeout) * 1000),
+        timeout_member_connect=round(times.connect * 1000) or None,
+        timeout_tcp_inspect=round(times.inspect * 1000),
+        insert_headers={each.value: "true" for each in listener.headers},
+        **_listener_tls(listener),
     )
     yield item
     for number, route in enumerate(listener.routes):
@@ -89,14 +121,18 @@ def _listener(root: Item, listener: Listener) -> Iterator[Item]:
 
 
 def _policy(root: Item, listener: Item, key: str, route: Route) -> Iterator[Item]:
-    action = "REDIRECT_TO_URL" if route.redirect else "REJECT"
+    is_url = route.redirect_kind is RedirectKind.URL
+    action = "REDIRECT_TO_URL" if is_url else "REDIRECT_PREFIX"
+    target = {kinds.REDIRECT_KEYS[action]: route.redirect or None}
+    action = action if route.redirect else "REJECT"
     policy = _child(
         listener,
         kinds.POLICY,
         key,
         action="REDIRECT_TO_POOL" if route.pool else action,
         redirect_pool_id=_pool_id(root, route.pool),
-        redirect_url=route.redirect or None,
+        redirect_http_code=route.redirect_status,
+        **target,
     )
     yield policy
     for number, match in enumerate(route.matches):
@@ -107,7 +143,7 @@ def _policy(root: Item, listener: Item, key: str, route: Route) -> Iterator[Item
             type=_word(kinds.RULE_TYPES, match.field),
             compare_type=_word(kinds.COMPARE_TYPES, match.test),
             key=match.name or None,
-            value=match.value,
+            value=match.value or "True",  # `client-certificate` has none.
             invert=match.invert,
         )
 
@@ -116,17 +152,21 @@ def _pool(
     state: Replicated, root: Item, balancer: LoadBalancer, pool: Pool
 ) -> Iterator[Item]:
     kind = _word(kinds.PERSISTENCES, pool.persistence)
+    proxy = "PROXY" if pool.proxy_protocol_version == 1 else "PROXYV2"
     item = _child(
         root,
         kinds.POOL,
         pool.name,
         name=pool.name,
-        protocol="PROXYV2" if pool.proxy_protocol else pool.protocol.name,
+        protocol=proxy if pool.proxy_protocol else pool.protocol.name,
         lb_algorithm=_word(kinds.ALGORITHMS, pool.algorithm) or pool.algorithm.name,
         session_persistence=kind
         and {"type": kind, "cookie_name": pool.app_cookie or None},
-        tls_enabled=bool(pool.member_ca),
-        ca_tls_container_ref=SECRET_PREFIX + pool.member_ca if pool.member_ca else None,
+        tls_enabled=pool.has_tls,
+        ca_tls_container_ref=_secret(pool.member_ca),
+        crl_container_ref=_secret(pool.member_tls.crl),
+        tls_container_ref=_secret(pool.member_tls.certificate),
+        **_tls_options(pool.member_tls.options),
     )
     yield item
     for server in iter_servers(state, state.balancers[balancer.name], pool):
@@ -139,11 +179,15 @@ def _pool(
             protocol_port=server.member.port,
             weight=0 if server.is_held else server.member.weight,
             backup=server.member.backup,
-            monitor_port=(pool.check and pool.check.port) or None,
+            monitor_address=server.member.check_address or None,
+            monitor_port=server.member.check_port
+            or (pool.check and pool.check.port)
+            or None,
         )
     if (check := pool.check) is not None:
+        has_tls = pool.has_tls if check.tls is None else check.tls
         http = {
-            "type": "HTTPS" if pool.member_ca else "HTTP",
+            "type": "HTTPS" if has_tls else "HTTP",
             "http_method": check.method,
             "url_path": check.path,
             "expected_codes": check.expect,
@@ -157,5 +201,5 @@ def _pool(
             timeout=math.ceil(check.timeout),
             max_retries=check.rise,
             max_retries_down=check.fall,
-            **(http if check.path else {"type": "TCP"}),
+            **(http if check.path else {"type": "TLS-HELLO" if check.tls else "TCP"}),
         )

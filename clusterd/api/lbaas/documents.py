@@ -9,6 +9,7 @@ from clusterd.api.lbaas.consistency import pool_ids
 from clusterd.api.lbaas.fields import Attributes
 from clusterd.api.lbaas.kinds import Kind
 from clusterd.api.lbaas.objects import Item, ObjectTree
+from clusterd.api.lbaas.subnets import port_id
 from clusterd.model.private_fields import is_private_attribute
 from clusterd.model.secrets import HIDDEN
 
@@ -53,7 +54,7 @@ class TreeView:
             "provisioning_status": self.provisioning,
             "operating_status": self.operating[item.id],
             "created_at": _timestamp(item.created_wall),
-            "updated_at": _timestamp(item.updated_wall),
+            "updated_at": _timestamp(item.updated_wall or item.created_wall),
         }
 
     def _links(self, item: Item) -> Attributes:
@@ -65,6 +66,7 @@ class TreeView:
         match item.kind.name:
             case "loadbalancer":
                 return {
+                    "vip_port_id": port_id(item),
                     "listeners": children(kinds.LISTENER),
                     "pools": children(kinds.POOL),
                 }
@@ -85,7 +87,11 @@ class TreeView:
                 return {"pools": parent}
             case "l7policy":
                 siblings = tree.children(tree.by_id[item.parent], item.kind)
+                is_redirect = item["redirect_url"] or item["redirect_prefix"]
                 return {
+                    "redirect_http_code": item["redirect_http_code"]
+                    if is_redirect
+                    else None,
                     "listener_id": item.parent,
                     "position": [each.id for each in siblings].index(item.id) + 1,
                     "rules": children(kinds.RULE),

@@ -4,14 +4,13 @@ Each function raises RequestRefusedError, or returns an `Edit` for the handler t
 and commit.
 """
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
 from clusterd.api.errors import request_error, usage_error
 from clusterd.api.lbaas import kinds
 from clusterd.api.lbaas.consistency import (
     HTTP_CHECK_DEFAULTS,
-    REDIRECT_KEYS,
     check_tree,
     conflict,
     secrets_of,
@@ -26,13 +25,25 @@ from clusterd.api.lbaas.objects import (
     object_id,
     stored_tree,
 )
-from clusterd.api.lbaas.subnets import allot_address, range_ids
+from clusterd.api.lbaas.subnets import allot_address
 from clusterd.api.protocol import Exit
 from clusterd.config.load_balancers.values import SECRET_PREFIX
 from clusterd.model.api_balancer import ApiBalancer
 from clusterd.model.names import ResourceName
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.api_records import OBJECTS_MAX, taken_claims
 from clusterd.state.replicated import Replicated
+
+_NESTED = {
+    "pools": kinds.POOL,
+    "default_pool": kinds.POOL,
+    "redirect_pool": kinds.POOL,
+    "listeners": kinds.LISTENER,
+    "l7policies": kinds.POLICY,
+    "rules": kinds.RULE,
+    "members": kinds.MEMBER,
+    "healthmonitor": kinds.HEALTH_MONITOR,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,37 +66,67 @@ class Editor:
 
     state: Replicated
     wall: float
-    nonce: str
-    """Eight random hexadecimal digits, for the name of a new object."""
+    nonce: Callable[[], str]
+    """Returns eight random hexadecimal digits, for the name of a new object."""
     node_addresses: Collection[str] = ()
 
     def create(self, kind: Kind, body: object, parent_id: str | None) -> Edit:
-        """Create an object; without `parent_id`, the body names the parent."""
+        """Create an object and those nested in it.
+
+        Without `parent_id`, the body names the parent.
+        """
         if not isinstance(body, dict):
             raise usage_error(f"`{kind.name}` must be a JSON object")
-        if kind is kinds.LOAD_BALANCER:
-            return self._create_balancer(parse_body(kind.fields, body, is_new=True))
         body, listener = dict(body), None
-        named = body.pop(f"{kind.parent}_id", None)
+        named = body.pop(f"{kind.parent}_id", None) if kind.parent else None
         if kind is kinds.POOL and (wanted := body.pop("listener_id", None)):
             listener = find(self.state, kinds.LISTENER, str(wanted))[1]
             parent_id = listener.parent
-        attributes = parse_body(kind.fields, body, is_new=True)
-        parent_id = parent_id or named
-        if not isinstance(parent_id, str):
-            raise usage_error(f"`{kind.parent}_id` is required")
-        if named not in (None, parent_id):
-            raise usage_error(f"`{kind.parent}_id` contradicts the rest of the request")
-        tree, parent = self._writable(KINDS[kind.parent], parent_id)
-        item = self._new_item(kind, parent, attributes)
-        if any(each.key == item.key for each in tree.children(parent, kind)):
-            raise conflict(f"the {parent.kind.name} already has this {kind.name}")
-        tree = _put(tree, item)
+        attributes, nested = _parse_new(kind, body)
+        if kind is kinds.LOAD_BALANCER:
+            tree = self._new_tree(attributes)
+            item = tree.root
+        else:
+            parent_id = parent_id or named
+            if not isinstance(parent_id, str):
+                raise usage_error(f"`{kind.parent}_id` is required")
+            if named not in (None, parent_id):
+                text = f"`{kind.parent}_id` contradicts the rest of the request"
+                raise usage_error(text)
+            tree, parent = self._writable(KINDS[kind.parent], parent_id)
+            item = self._new_item(tree, kind, parent, attributes)
+        tree = self._add(tree, item, nested)
         if listener is not None:
             if listener["default_pool_id"] is not None:
                 raise conflict(f"listener {listener.id} already has a default pool")
             tree = tree.put(listener.changed(self.wall, default_pool_id=item.id))
         return self._finish(tree, item, "created")
+
+    def _add(self, tree: ObjectTree, item: Item, nested: Attributes) -> ObjectTree:
+        """Add a new object, and the objects in `nested`."""
+        if len(tree.items) > OBJECTS_MAX:
+            raise usage_error(f"a load balancer can have at most {OBJECTS_MAX} objects")
+        if item.parent:
+            parent = tree.by_id[item.parent]
+            if any(each.key == item.key for each in tree.children(parent, item.kind)):
+                text = f"the {parent.kind.name} already has this {item.kind.name}"
+                raise conflict(text)
+            self._check_listener(tree, item, dict(item.attributes))
+        tree = _put(tree, item)
+        for key, kind in _NESTED.items():  # Pools come before their users.
+            for body in _bodies(key, nested.get(key)):
+                is_reference = key.endswith("_pool")
+                if not (child := _named_pool(tree, body) if is_reference else None):
+                    attributes, inner = _parse_new(kind, body)
+                    parent = tree.root if is_reference else item
+                    child = self._new_item(tree, kind, parent, attributes)
+                    tree = self._add(tree, child, inner)
+                if is_reference:
+                    item = tree.by_id[item.id]
+                    if item[f"{key}_id"] is not None:
+                        raise usage_error(f"`{key}` contradicts `{key}_id`")
+                    tree = tree.put(item.changed(self.wall, **{f"{key}_id": child.id}))
+        return tree
 
     def update(
         self, kind: Kind, identifier: str, body: object, parent_id: str | None
@@ -93,12 +134,8 @@ class Editor:
         """Change the attributes that `body` names."""
         tree, item = self._writable(kind, identifier, parent_id)
         attributes = parse_body(kind.fields, body, is_new=False)
-        if "action" in attributes:  # The target of the previous action goes.
-            action = attributes["action"]
-            others = {
-                key: None for each, key in REDIRECT_KEYS.items() if each != action
-            }
-            attributes = {**others, **attributes}
+        attributes = _implied(item, attributes) | attributes
+        self._check_listener(tree, item, attributes)
         item = item.changed(self.wall, **attributes)
         return self._finish(_put(tree, item), item, "updated")
 
@@ -130,7 +167,7 @@ class Editor:
         new: dict[str, Item] = {}
         for body in bodies:
             attributes = parse_body(kinds.MEMBER.fields, body, is_new=True)
-            item = self._new_item(kinds.MEMBER, pool, attributes)
+            item = self._new_item(tree, kinds.MEMBER, pool, attributes)
             if item.key in new:
                 raise usage_error(f"member {item.key} is listed twice")
             known = old.get(item.key)
@@ -151,8 +188,8 @@ class Editor:
             raise conflict(f"load balancer {tree.root.id} is being deleted")
         return tree, item
 
-    def _create_balancer(self, attributes: Attributes) -> Edit:
-        name = ResourceName(f"{NAME_PREFIXES['loadbalancer']}-{self.nonce}")
+    def _new_tree(self, attributes: Attributes) -> ObjectTree:
+        name = ResourceName(f"{NAME_PREFIXES['loadbalancer']}-{self.nonce()}")
         taken = taken_claims(self.state, ResourceName(""))
         taken |= {f"address {each}" for each in self.node_addresses}
         settings = self.state.configuration.api_settings
@@ -163,29 +200,51 @@ class Editor:
             attributes=attributes | allot_address(settings, attributes, taken),
             created_wall=self.wall,
         )
-        tree = ObjectTree((root,), ApiBalancer(name=name, objects=()))
-        return self._finish(tree, root, "created")
+        return ObjectTree((root,), ApiBalancer(name=name, objects=()))
 
-    def _new_item(self, kind: Kind, parent: Item, attributes: Attributes) -> Item:
-        key = f"{NAME_PREFIXES.get(kind.name, kind.name)}-{self.nonce}"
-        if kind is kinds.HEALTH_MONITOR:
-            key = "check"
-        elif kind is kinds.MEMBER:
-            key = f"{attributes['address']}:{attributes['protocol_port']}"
-            self._check_subnet(attributes["subnet_id"])
-        return Item(
+    def _new_item(
+        self, tree: ObjectTree, kind: Kind, parent: Item, attributes: Attributes
+    ) -> Item:
+        """Return a new object.
+
+        A member or monitor gets the id that it would have in the file, so that adoption
+        keeps it, unless a repeated request to delete its predecessor could hit it.
+        """
+        assert tree.record is not None, "the API owns it"
+        key = f"{NAME_PREFIXES.get(kind.name, kind.name)}-{self.nonce()}"
+        item = Item(
             kind=kind,
             id=object_id(parent.id, kind.name, key),
             parent=parent.id,
             attributes=attributes,
             created_wall=self.wall,
         )
+        if kind not in (kinds.MEMBER, kinds.HEALTH_MONITOR):
+            return item
+        key = item.key if kind is kinds.MEMBER else "check"
+        derived = object_id(parent.id, kind.name, key)
+        is_used = derived in tree.by_id or derived[:8] in tree.record.deleted_ids
+        return item if is_used else replace(item, id=derived)
 
-    def _check_subnet(self, subnet: str | None) -> None:
-        ranges = self.state.configuration.api_settings.address_ranges
-        known = (range_ids(each.name)["vip_subnet_id"] for each in ranges)
-        if subnet is not None and subnet not in (*known, *(e.name for e in ranges)):
-            raise usage_error(f"`subnet_id` {subnet!r} is not an address range")
+    def _check_listener(self, tree: ObjectTree, item: Item, given: Attributes) -> None:
+        """Check only what the request sets: a stored value may predate the rule."""
+        if item.kind is not kinds.LISTENER:
+            return
+        settings, port = (
+            self.state.configuration.api_settings,
+            given.get("protocol_port"),
+        )
+        if (
+            port
+            and settings.ports
+            and not any(a <= port <= b for a, b in settings.ports)
+        ):
+            listed = ", ".join(settings.port_texts)
+            raise usage_error(f"the API may not use port {port}, only {listed}")
+        ip = tree.root["vip_address"]
+        for each in given.get("allowed_cidrs") or ():
+            if (":" in each) != (":" in ip):
+                raise usage_error(f"no client in {each} can connect to {ip}")
 
     def _finish(self, tree: ObjectTree, item: Item, verb: str) -> Edit:
         assert tree.record is not None, "the API owns it"
@@ -199,12 +258,67 @@ class Editor:
                 f"the API may not use {min(refused)}",
                 "list it under `load-balancer-api.secrets` in the configuration",
             )
+        if self.state.format >= FORMAT_3:
+            gone = (e.id[:8] for e in tree.record.objects if e.id not in tree.by_id)
+            ids = (*tree.record.deleted_ids, *gone)[-OBJECTS_MAX:]
+            tree = replace(tree, record=replace(tree.record, deleted_ids=ids))
         return Edit(tree.put(replace(tree.root, updated_wall=self.wall)), item, verb)
+
+
+def _parse_new(kind: Kind, body: object) -> tuple[Attributes, Attributes]:
+    """Return the attributes of a new object, and the nested objects as they are."""
+    if not isinstance(body, dict):
+        raise usage_error(f"`{kind.name}` must be a JSON object")
+    nested = {key: body[key] for key in kind.nested.split() if key in body}
+    own = {key: each for key, each in body.items() if key not in nested}
+    return parse_body(kind.fields, own, is_new=True), nested
+
+
+def _bodies(key: str, value: object) -> list[object]:
+    if value is None:
+        return []
+    if not key.endswith("s"):
+        return [value]
+    if not isinstance(value, list):
+        raise usage_error(f"`{key}` must be a list")
+    return value
+
+
+def _named_pool(tree: ObjectTree, body: object) -> Item | None:
+    """Return the pool that a body with nothing but a `name` refers to."""
+    if not isinstance(body, dict) or body.keys() != {"name"}:
+        return None
+    pools = [
+        e for e in tree.children(tree.root, kinds.POOL) if e["name"] == body["name"]
+    ]
+    if len(pools) != 1:
+        raise usage_error(
+            "a pool that is given only by `name` must be defined once, under `pools` or"
+            " earlier in the request"
+        )
+    return pools[0]
+
+
+def _implied(item: Item, given: Attributes) -> Attributes:
+    """Return the attributes that an update changes without naming them."""
+    if (
+        item.kind is kinds.RULE
+        and given.get("type", "HEADER") not in kinds.KEYED_RULE_TYPES
+    ):
+        return {"key": None}
+    if item.kind is not kinds.POLICY:
+        return {}
+    named = (each for each, key in kinds.REDIRECT_KEYS.items() if given.get(key))
+    action = given.get("action") or next(named, item["action"])
+    found: Attributes = {k: None for e, k in kinds.REDIRECT_KEYS.items() if e != action}
+    if action in ("REJECT", "REDIRECT_TO_POOL"):
+        found["redirect_http_code"] = item.kind.fields["redirect_http_code"].default
+    return {"action": action, **found}
 
 
 def _put(tree: ObjectTree, item: Item) -> ObjectTree:
     """Store an object, with a monitor's defaults and at a policy's `position`."""
-    if item.kind is kinds.HEALTH_MONITOR and item["type"] != "TCP":
+    if item.kind is kinds.HEALTH_MONITOR and item["type"].startswith("HTTP"):
         filled = {key: item[key] or each for key, each in HTTP_CHECK_DEFAULTS.items()}
         item = item.changed(item.updated_wall, **filled)
     if item.kind is not kinds.POLICY or item["position"] is None:

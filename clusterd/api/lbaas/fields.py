@@ -3,6 +3,7 @@
 Text that reaches HAProxy goes through the readers of the YAML configuration.
 """
 
+import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from ipaddress import ip_address
@@ -11,9 +12,10 @@ from typing import Any, TypeAlias
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.config.load_balancers.values import read_ip, read_token
 from clusterd.config.values import InvalidValueError
+from clusterd.model.load_balancer import Header
 
 TEXT_MAX = 255
-LIST_MAX = 64
+LIST_MAX = 256
 
 Attributes: TypeAlias = dict[str, Any]
 Parser: TypeAlias = Callable[[Any], Any]
@@ -68,12 +70,21 @@ def parse_body(
     return found
 
 
-def text(read: Callable[[str], str] = str) -> Parser:
+def free_text(value: object) -> str:
+    """Parse text that is only stored, and may have line breaks."""
+    if not isinstance(value, str) or len(value) > TEXT_MAX:
+        raise InvalidValueError(f"expected a string of up to {TEXT_MAX} characters")
+    if not "".join(value.split()).isprintable():
+        raise InvalidValueError("expected text without control characters")
+    return value
+
+
+def text(read: Callable[[str], str] = str, longest: int = TEXT_MAX) -> Parser:
     """Return a parser for printable text, which `read` checks further."""
 
     def parse(value: object) -> str:
-        if not isinstance(value, str) or len(value) > TEXT_MAX:
-            raise InvalidValueError(f"expected a string of up to {TEXT_MAX} characters")
+        if not isinstance(value, str) or len(value) > longest:
+            raise InvalidValueError(f"expected a string of up to {longest} characters")
         if not value.isprintable():
             raise InvalidValueError("expected printable text on one line")
         return read(value)
@@ -143,23 +154,36 @@ def only(*accepted: object) -> Field:
 
 
 def read_member_address(value: str) -> str:
-    """Read a member's IP address, which must not lead to a node's local services."""
+    """Read a member's IP address, which must not lead to a node's local services.
+
+    It is kept as written, because clients compare the texts.
+    """
     ip = ip_address(read_ip(value))
     if ip.is_loopback or ip.is_link_local:
         raise InvalidValueError("a member cannot have a loopback or link-local address")
-    return str(ip)
+    return value
+
+
+def read_reference(value: str) -> str:
+    """Read the id of an object outside the cluster, or the name of an address range."""
+    if not re.fullmatch(r"[\w.-]{1,128}", value, re.ASCII):
+        raise InvalidValueError("expected a UUID")
+    return value
 
 
 def insert_headers(value: object) -> dict[str, str]:
-    """Parse `insert_headers`, which can only confirm what HTTP listeners always do."""
+    """Parse `insert_headers`; two of them can only be confirmed."""
     if not isinstance(value, dict):
         raise InvalidValueError("expected a JSON object")
     always = ("X-Forwarded-For", "X-Forwarded-Proto")
-    if any(flag(wanted) != (name in always) for name, wanted in value.items()):
+    known = (*always, *(each.value for each in Header))
+    if value.keys() - set(known):
+        raise InvalidValueError(f"use only {', '.join(known)}")
+    if not all(flag(value.get(each, True)) for each in always):
         raise UnsupportedValueError(
-            f"HTTP listeners always insert {' and '.join(always)}, and no other header"
+            f"HTTP listeners always insert {' and '.join(always)}"
         )
-    return {name: "true" for name in always if name in value}
+    return {name: str(flag(value[name])).lower() for name in known if name in value}
 
 
 _PERSISTENCE = {

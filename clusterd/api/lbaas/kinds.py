@@ -9,7 +9,12 @@ from dataclasses import dataclass
 from clusterd.api.lbaas import fields
 from clusterd.api.lbaas.fields import Field, choice, flag, integer, list_of, only, text
 from clusterd.config.load_balancers import values
-from clusterd.config.schema_load_balancers import PORT_MAX, TIMEOUT_MAX
+from clusterd.config.schema_load_balancers import (
+    ALPN_PROTOCOLS,
+    PORT_MAX,
+    TIMEOUT_MAX,
+    TLS_VERSIONS,
+)
 from clusterd.model.load_balancer import Algorithm, MatchField, MatchTest, Persistence
 
 PROVIDER = "clusterd"
@@ -29,7 +34,17 @@ RULE_TYPES = {
     "PATH": MatchField.PATH,
     "HEADER": MatchField.HEADER,
     "COOKIE": MatchField.COOKIE,
+    "SSL_DN_FIELD": MatchField.CLIENT_SUBJECT,
+    "SSL_CONN_HAS_CERT": MatchField.CLIENT_CERTIFICATE,
 }
+KEYED_RULE_TYPES = ("HEADER", "COOKIE", "SSL_DN_FIELD")
+REDIRECT_KEYS = {
+    "REDIRECT_TO_POOL": "redirect_pool_id",
+    "REDIRECT_TO_URL": "redirect_url",
+    "REDIRECT_PREFIX": "redirect_prefix",
+}
+"""The attribute that each action of a policy needs."""
+PROXY_VERSIONS = {"PROXY": 1, "PROXYV2": 2}
 COMPARE_TYPES = {
     "EQUAL_TO": MatchTest.EQUALS,
     "STARTS_WITH": MatchTest.STARTS_WITH,
@@ -39,10 +54,10 @@ COMPARE_TYPES = {
 }
 HTTP_PROTOCOLS = ("HTTP", "TERMINATED_HTTPS")
 POOL_PROTOCOLS = {
-    "HTTP": ("HTTP", "PROXYV2"),
-    "TERMINATED_HTTPS": ("HTTP", "PROXYV2"),
-    "HTTPS": ("HTTPS", "TCP", "PROXYV2"),
-    "TCP": ("TCP", "HTTP", "HTTPS", "PROXYV2"),
+    "HTTP": ("HTTP", *PROXY_VERSIONS),
+    "TERMINATED_HTTPS": ("HTTP", *PROXY_VERSIONS),
+    "HTTPS": ("HTTPS", "TCP", *PROXY_VERSIONS),
+    "TCP": ("TCP", "HTTP", "HTTPS", *PROXY_VERSIONS),
 }
 """The protocols of the pools that a listener of each protocol can use."""
 
@@ -56,10 +71,16 @@ class Kind:
     fields: Mapping[str, Field]
     links: str = ""
     """The computed keys of its documents, separated by spaces."""
+    nested: str = ""
+    """The keys under which a request to create it can hold further objects."""
 
 
 def _secret(reference: str) -> str:
     return values.SECRET_PREFIX + values.read_secret(reference)
+
+
+def _redirect_status(value: object) -> int:
+    return values.read_redirect_status(str(integer(100, 599)(value)))
 
 
 _COMMON = {
@@ -69,15 +90,17 @@ _COMMON = {
     "tenant_id": only(None, ""),
 }
 _NAMED = {"name": Field(text(), ""), **_COMMON}
-_DESCRIBED = {"description": Field(text(), ""), **_NAMED}
+_DESCRIBED = {"description": Field(fields.free_text, ""), **_NAMED}
 _FIXED_ID = Field(text(), is_immutable=True)
 _PORT = Field(integer(1, PORT_MAX), is_required=True, is_immutable=True)
-_TIMEOUT = Field(integer(1, int(TIMEOUT_MAX * 1000)), 50_000)
+_MILLISECONDS_MAX = int(TIMEOUT_MAX * 1000)
+_TIMEOUT = Field(integer(1, _MILLISECONDS_MAX), 50_000)
+_SECRET = Field(text(_secret))
 _SECONDS = Field(integer(1, int(TIMEOUT_MAX)), is_required=True)
-_TLS_OPTIONS = {
-    "tls_ciphers": only(),
-    "tls_versions": only(None, []),
-    "alpn_protocols": only(None, []),
+TLS_OPTIONS = {
+    "tls_ciphers": Field(text(values.read_ciphers, values.TEXT_MAX)),
+    "tls_versions": Field(list_of(choice(TLS_VERSIONS, "SSLv3 TLSv1 TLSv1.1"))),
+    "alpn_protocols": Field(list_of(choice(ALPN_PROTOCOLS))),
 }
 
 LOAD_BALANCER = Kind(
@@ -95,9 +118,9 @@ LOAD_BALANCER = Kind(
         "provider": only(PROVIDER),
         "flavor_id": only(),
         "availability_zone": only(),
-        "listeners": only([]),
-        "pools": only([]),
+        "vip_vnic_type": only("normal"),
     },
+    "listeners pools",
     "listeners pools",
 )
 LISTENER = Kind(
@@ -113,25 +136,27 @@ LISTENER = Kind(
         "protocol_port": _PORT,
         "connection_limit": Field(integer(-1, 10_000_000), -1),
         "default_pool_id": Field(text()),
-        "default_tls_container_ref": Field(text(_secret)),
+        "default_tls_container_ref": _SECRET,
         "sni_container_refs": Field(list_of(text(_secret)), []),
         "allowed_cidrs": Field(list_of(text(values.read_network))),
         "insert_headers": Field(fields.insert_headers, {}),
         "timeout_client_data": _TIMEOUT,
         "timeout_member_data": _TIMEOUT,
-        "timeout_member_connect": only(),
-        "timeout_tcp_inspect": only(0),
-        "client_authentication": only("NONE"),
-        "client_ca_tls_container_ref": only(),
-        "client_crl_container_ref": only(),
-        "hsts_max_age": only(),
-        "hsts_include_subdomains": only(False),  # noqa: FBT003
-        "hsts_preload": only(False),  # noqa: FBT003
+        "timeout_member_connect": Field(integer(1, _MILLISECONDS_MAX)),
+        "timeout_tcp_inspect": Field(integer(0, _MILLISECONDS_MAX), 0),
+        "client_authentication": Field(
+            choice(("NONE", "OPTIONAL", "MANDATORY")), "NONE"
+        ),
+        "client_ca_tls_container_ref": _SECRET,
+        "client_crl_container_ref": _SECRET,
+        "hsts_max_age": Field(integer(0, 2**31 - 1)),
+        "hsts_include_subdomains": Field(flag, default=False),
+        "hsts_preload": Field(flag, default=False),
         "default_pool": only(),
-        "l7policies": only([]),
-        **_TLS_OPTIONS,
+        **TLS_OPTIONS,
     },
     "loadbalancers l7policies",
+    "default_pool l7policies",
 )
 POOL = Kind(
     "pool",
@@ -139,21 +164,21 @@ POOL = Kind(
     {
         **_DESCRIBED,
         "protocol": Field(
-            choice(POOL_PROTOCOLS["TCP"], "PROXY UDP SCTP"),
+            choice(POOL_PROTOCOLS["TCP"], "UDP SCTP"),
             is_required=True,
             is_immutable=True,
         ),
         "lb_algorithm": Field(choice(ALGORITHMS, "SOURCE_IP_PORT"), is_required=True),
         "session_persistence": Field(fields.session_persistence),
         "tls_enabled": Field(flag, default=False),
-        "ca_tls_container_ref": Field(text(_secret)),
-        "tls_container_ref": only(),
-        "crl_container_ref": only(),
-        "members": only([]),
+        "ca_tls_container_ref": _SECRET,
+        "tls_container_ref": _SECRET,
+        "crl_container_ref": _SECRET,
         "healthmonitor": only(),
-        **_TLS_OPTIONS,
+        **TLS_OPTIONS,
     },
     "loadbalancers listeners members healthmonitor_id",
+    "members healthmonitor",
 )
 MEMBER = Kind(
     "member",
@@ -166,9 +191,9 @@ MEMBER = Kind(
         "protocol_port": _PORT,
         "weight": Field(integer(0, 256), 1),
         "backup": Field(flag, default=False),
-        "subnet_id": _FIXED_ID,
-        "monitor_address": only(),
-        "monitor_port": only(),
+        "subnet_id": Field(text(fields.read_reference), is_immutable=True),
+        "monitor_address": Field(text(fields.read_member_address)),
+        "monitor_port": Field(_PORT.parse),
         "request_sriov": only(False),  # noqa: FBT003
     },
     "pool_id",
@@ -179,7 +204,7 @@ HEALTH_MONITOR = Kind(
     {
         **_NAMED,
         "type": Field(
-            choice(("HTTP", "HTTPS", "TCP"), "PING TLS-HELLO UDP-CONNECT SCTP"),
+            choice(("HTTP", "HTTPS", "TCP", "TLS-HELLO"), "PING UDP-CONNECT SCTP"),
             is_required=True,
             is_immutable=True,
         ),
@@ -200,20 +225,15 @@ POLICY = Kind(
     "listener",
     {
         **_DESCRIBED,
-        "action": Field(
-            choice(
-                ("REDIRECT_TO_POOL", "REDIRECT_TO_URL", "REJECT"), "REDIRECT_PREFIX"
-            ),
-            is_required=True,
-        ),
+        "action": Field(choice((*REDIRECT_KEYS, "REJECT")), is_required=True),
         "position": Field(integer(1, 2**31 - 1)),
         "redirect_pool_id": Field(text()),
         "redirect_url": Field(text(values.read_url)),
-        "redirect_prefix": only(),
-        "redirect_http_code": only(302),
-        "rules": only([]),
+        "redirect_prefix": Field(text(values.read_url_prefix)),
+        "redirect_http_code": Field(_redirect_status, 302),
     },
     "listener_id rules",
+    "redirect_pool rules",
 )
 RULE = Kind(
     "rule",
@@ -221,9 +241,7 @@ RULE = Kind(
     {
         **_COMMON,
         "type": Field(
-            choice(
-                RULE_TYPES, "FILE_TYPE SSL_CONN_HAS_CERT SSL_VERIFY_RESULT SSL_DN_FIELD"
-            ),
+            choice((*RULE_TYPES, "FILE_TYPE", "SSL_VERIFY_RESULT")),
             is_required=True,
         ),
         "compare_type": Field(choice(COMPARE_TYPES), is_required=True),
@@ -238,3 +256,27 @@ KINDS = {
     each.name: each
     for each in (LOAD_BALANCER, LISTENER, POOL, MEMBER, HEALTH_MONITOR, POLICY, RULE)
 }
+
+SECRET_KEYS = tuple(
+    name
+    for kind in KINDS.values()
+    for name, each in kind.fields.items()
+    if each is _SECRET
+)
+"""The attributes that hold one reference to a secret."""
+
+FORMAT_3_KEYS = frozenset(
+    {*TLS_OPTIONS, "timeout_member_connect", "timeout_tcp_inspect"}
+    | {
+        "client_authentication",
+        "client_ca_tls_container_ref",
+        "client_crl_container_ref",
+    }
+    | {"hsts_max_age", "tls_container_ref", "crl_container_ref", "redirect_http_code"}
+    | {"monitor_address", "monitor_port"}
+)
+FORMAT_3_WORDS = (
+    *("PROXY", "TLS-HELLO", "REDIRECT_PREFIX", "FILE_TYPE"),
+    *("SSL_DN_FIELD", "SSL_CONN_HAS_CERT", "SSL_VERIFY_RESULT"),
+)
+"""What an older daemon would drop from a stored object, even from a disabled one."""

@@ -15,6 +15,7 @@ from clusterd.model.api_balancer import ApiBalancer, ApiObject
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import ResourceName
 from clusterd.state.load_balancers.api_records import BALANCERS_MAX
+from clusterd.state.load_balancers.servers import canonical_ip
 
 NAME_PREFIXES = {"loadbalancer": "lb", "listener": "listener", "pool": "pool"}
 """The API's objects of these kinds are called `PREFIX-ID[:8]` in the configuration."""
@@ -62,7 +63,7 @@ class Item:
         if self.declared_key:
             return self.declared_key
         if self.kind is MEMBER:
-            return f"{self['address']}:{self['protocol_port']}"
+            return f"{canonical_ip(self['address'])}:{self['protocol_port']}"
         return f"{NAME_PREFIXES.get(self.kind.name, self.kind.name)}-{self.id[:8]}"
 
     def changed(self, wall: float, /, **attributes: object) -> "Item":
@@ -110,6 +111,16 @@ class ObjectTree:
         yield item
         if item.parent:
             yield from self.lineage(self.by_id[item.parent])
+
+    def names(self) -> dict[str, str]:
+        """Return the given names by key; that of a member is `POOL/KEY`."""
+        return {
+            f"{self.by_id[e.parent].key}/{e.key}" if e.kind is MEMBER else e.key: e[
+                "name"
+            ]
+            for e in self.items
+            if e.kind.name in ("listener", "pool", "member") and e["name"]
+        }
 
     def put(self, *items: Item) -> "ObjectTree":
         """Return the tree with these objects replaced, or added at the end."""

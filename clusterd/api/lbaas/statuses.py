@@ -59,6 +59,7 @@ def operating_statuses(
     ]
     found |= {each.id: "ONLINE" for each in enabled}
     servers = {(p["name"], e["name"]): e for p in live["pools"] for e in p["members"]}
+    by_role = {each["name"] for each in live["pools"] if each.get("selects_role")}
     for pool in (each for each in enabled if each.kind is kinds.POOL):
         members = tree.children(pool, kinds.MEMBER)
         monitors = tree.children(pool, kinds.HEALTH_MONITOR)
@@ -67,7 +68,13 @@ def operating_statuses(
             server = servers.get((pool.key, each.key))
             found[each.id] = _member_status(server, is_checked=is_checked)
         found[pool.id] = _combined(found[each.id] for each in members)
+        if found[pool.id] == "DEGRADED" and pool.key in by_role:
+            found[pool.id] = "ONLINE"
     listeners = [each for each in enabled if each.kind is kinds.LISTENER]
+    used = {pool for each in listeners for pool in pool_ids(tree, each)}
+    for pool in tree.children(tree.root, kinds.POOL):
+        if pool.id not in used:
+            found[pool.id] = "OFFLINE"
     for each in listeners:
         found[each.id] = _combined(found[pool] for pool in pool_ids(tree, each))
     found[tree.root.id] = _combined(found[each.id] for each in listeners)

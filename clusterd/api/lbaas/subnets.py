@@ -1,26 +1,26 @@
 """Present the configured address ranges as Neutron subnets, and allot virtual IPs."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from ipaddress import ip_address, ip_network
 
 from clusterd.api.errors import request_error, usage_error
 from clusterd.api.lbaas.fields import Attributes
-from clusterd.api.lbaas.objects import object_id
+from clusterd.api.lbaas.objects import Item, object_id
 from clusterd.api.protocol import Exit
 from clusterd.model.api_balancer import AddressRange, BalancerApiSettings
 
 
-def range_ids(name: str) -> Attributes:
+def range_ids(each: AddressRange) -> Attributes:
     """Return the subnet id and network id of an address range."""
     return {
-        "vip_subnet_id": object_id("", "subnet", name),
-        "vip_network_id": object_id("", "network", name),
+        "vip_subnet_id": object_id("", "subnet", each.name),
+        "vip_network_id": object_id("", "network", each.group or each.name),
     }
 
 
 def subnet_document(each: AddressRange) -> Attributes:
     """Describe an address range as a subnet."""
-    ids = range_ids(each.name)
+    ids = range_ids(each)
     return {
         "id": ids["vip_subnet_id"],
         "name": each.name,
@@ -30,11 +30,35 @@ def subnet_document(each: AddressRange) -> Attributes:
     }
 
 
-def network_document(each: AddressRange) -> Attributes:
-    """Describe an address range as a network with one subnet."""
-    ids = range_ids(each.name)
-    subnets = [ids["vip_subnet_id"]]
-    return {"id": ids["vip_network_id"], "name": each.name, "subnets": subnets}
+def network_documents(ranges: Iterable[AddressRange]) -> list[Attributes]:
+    """Describe the networks in which the address ranges lie."""
+    found: dict[str, Attributes] = {}
+    for each in ranges:
+        ids, name = range_ids(each), each.group or each.name
+        new = {"id": ids["vip_network_id"], "name": name, "subnets": []}
+        found.setdefault(name, new)["subnets"].append(ids["vip_subnet_id"])
+    return list(found.values())
+
+
+def port_id(balancer: Item) -> str:
+    """Return the id of a load balancer's port. Clients read null as "any port"."""
+    return object_id(balancer.id, "port", "vip")
+
+
+def port_document(balancer: Item) -> Attributes:
+    """Describe the address of a load balancer as a Neutron port."""
+    address = {
+        "ip_address": balancer["vip_address"],
+        "subnet_id": balancer["vip_subnet_id"],
+    }
+    return {
+        "id": port_id(balancer),
+        "name": f"octavia-lb-{balancer.id}",
+        "device_id": f"lb-{balancer.id}",
+        "network_id": balancer["vip_network_id"],
+        "fixed_ips": [address],
+        "security_groups": [],
+    }
 
 
 def allot_address(
@@ -53,7 +77,7 @@ def allot_address(
     for key in ("vip_subnet_id", "vip_network_id"):
         if wanted[key] is not None:
             ranges = [
-                e for e in ranges if wanted[key] in (e.name, range_ids(e.name)[key])
+                e for e in ranges if wanted[key] in (e.name, e.group, range_ids(e)[key])
             ]
             if not ranges:
                 raise usage_error(
@@ -66,12 +90,13 @@ def allot_address(
             raise usage_error(f"`vip_address` {ip} is not a host address of {listed}")
         if f"address {ip}" in taken:
             raise request_error("E-EXISTS", f"{ip} is in use", status=Exit.CONFLICT)
-        return {"vip_address": ip, **range_ids(own.name)}
-    if len(ranges) > 1:
+        return {"vip_address": ip, **range_ids(own)}
+    if len({range_ids(each)["vip_network_id"] for each in ranges}) > 1:
         raise usage_error("`vip_subnet_id` is required: there are several subnets")
-    for each in ip_network(ranges[0].network).hosts():
-        if f"address {each}" not in taken:
-            return {"vip_address": str(each), **range_ids(ranges[0].name)}
+    for own in sorted(ranges, key=lambda each: ":" in each.network):  # IPv4 first.
+        for each in ip_network(own.network).hosts():
+            if f"address {each}" not in taken:
+                return {"vip_address": str(each), **range_ids(own)}
     text = f"address range {ranges[0].name} has no free address"
     raise request_error("E-EXISTS", text, status=Exit.CONFLICT)
 

@@ -76,7 +76,23 @@ def api_entries(settings: BalancerApiSettings) -> Entries:
     """Return the keys of the section `load-balancer-api`."""
     ranges: Entries = [(e.name, quoted(e.network)) for e in settings.address_ranges]
     secrets = _listed("secrets", settings.secrets, SECRET_PREFIX)
-    return [*_nested("address-ranges", ranges), *secrets]
+    networks: Entries = [
+        (
+            name,
+            Items(
+                tuple(
+                    quoted(e.name) for e in settings.address_ranges if e.group == name
+                )
+            ),
+        )
+        for name in dict.fromkeys(e.group for e in settings.address_ranges if e.group)
+    ]
+    return [
+        *_nested("address-ranges", ranges),
+        *_nested("networks", networks),
+        *_listed("ports", settings.port_texts),
+        *secrets,
+    ]
 
 
 def _nested(key: str, entries: Entries) -> Entries:

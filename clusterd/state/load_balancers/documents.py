@@ -111,7 +111,8 @@ class LoadBalancerSummary(TypedDict):
 
     `version` is the configuration version that last changed it. `usable` counts the
     `members` that take new clients. With `last_known`, the answering node has no
-    quorum, so modes and placement may be out of date.
+    quorum, so modes and placement may be out of date. `api_name` is present if the
+    Octavia API owns it, and is its name there.
     """
 
     name: str
@@ -126,13 +127,18 @@ class LoadBalancerSummary(TypedDict):
     usable: int
     sessions: int
     proxies: list[ProxyDocument]
+    api_name: NotRequired[str]
 
 
 class LoadBalancerDocument(LoadBalancerSummary):
-    """A declared load balancer with its listeners, pools and members."""
+    """A declared load balancer with its listeners, pools and members.
+
+    `api_names` has the Octavia API's names of listeners, pools and `POOL/MEMBER`.
+    """
 
     listeners: list[ListenerDocument]
     pools: list[PoolDocument]
+    api_names: NotRequired[dict[str, str]]
 
 
 class ProxyConfigurationAnswer(TypedDict):

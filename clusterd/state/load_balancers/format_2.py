@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from clusterd.model.configuration import Configuration
 from clusterd.model.load_balancer import (
     Listener,
     LoadBalancer,
@@ -14,8 +15,26 @@ from clusterd.model.load_balancer import (
 _FIELDS = (MatchField.HOST, MatchField.PATH, MatchField.HEADER, MatchField.COOKIE)
 
 
-def in_format_2(balancer: LoadBalancer) -> LoadBalancer:
-    """Return the load balancer without the settings that format 3 has added."""
+def in_format_2(configuration: Configuration) -> Configuration:
+    """Return the configuration without the settings that format 3 has added."""
+    if (api := configuration.balancer_api) is not None:
+        ranges = tuple(replace(each, group="") for each in api.address_ranges)
+        api = replace(api, address_ranges=ranges, ports=())
+    balancers = tuple(map(_balancer, configuration.load_balancers))
+    return replace(configuration, load_balancers=balancers, balancer_api=api)
+
+
+def format_3_users(configuration: Configuration) -> list[str]:
+    """Name the parts of the configuration that have such settings."""
+    old = in_format_2(configuration)
+    pairs = zip(configuration.load_balancers, old.load_balancers, strict=True)
+    names = [f"load balancer `{one.name}`" for one, other in pairs if one != other]
+    return names + ["`load-balancer-api`"] * (
+        old.balancer_api != configuration.balancer_api
+    )
+
+
+def _balancer(balancer: LoadBalancer) -> LoadBalancer:
     return replace(
         balancer,
         listeners=tuple(map(_listener, balancer.listeners)),

@@ -18,6 +18,7 @@ from clusterd.state.documents import (
     ResourceDocument,
     StatusDocument,
 )
+from clusterd.state.load_balancers.documents import PoolDocument, PoolServerDocument
 from clusterd.views.incidents import incident_concerns, incidents
 from clusterd.views.legacy_text import problem_kind
 from clusterd.web.dashboard import matrix
@@ -212,10 +213,26 @@ async def _balancers(page: PageContext) -> Content:
     found = await page.query("lb-list", period(TRAFFIC_PERIOD), TRAFFIC_TIMEOUT)
     listing = page.selection.apply(
         found.value["load_balancers"] if found.value else [],
-        lambda e: " ".join((e["name"], e["state"], *(a["ip"] for a in e["addresses"]))),
+        lambda e: " ".join(
+            (
+                e["name"],
+                e.get("api_name", ""),
+                e["state"],
+                *(a["ip"] for a in e["addresses"]),
+            )
+        ),
     )
     variables = {"found": found, "listing": listing}
     return Content("balancers.html", "Load balancers", variables)
+
+
+def _member_words(
+    names: dict[str, str], pool: PoolDocument, member: PoolServerDocument
+) -> str:
+    """Return what a filter can find a member by; `names` are the Octavia API's."""
+    label = f"{pool['name']}/{member['name']}"
+    given = (names.get(each, "") for each in (pool["name"], label))
+    return " ".join((label, *given, member["health"], member["mode"]))
 
 
 async def _balancer(name: str, page: PageContext) -> Content:
@@ -230,6 +247,7 @@ async def _balancer(name: str, page: PageContext) -> Content:
     if found.fault is not None and found.fault.code == "E-UNKNOWN-RES":
         return _not_found("load balancer", name)
     pools = found.value.document["pools"] if found.value else []
+    names = found.value.document.get("api_names", {}) if found.value else {}
     members = [(pool, each) for pool in pools for each in pool["members"]]
     if len(members) > PAGE_SIZE:
         members.sort(key=lambda each: member_rank(each[1]))
@@ -237,10 +255,7 @@ async def _balancer(name: str, page: PageContext) -> Content:
         "name": name,
         "health_counts": matrix.count_states(each["health"] for _, each in members),
         "found": found,
-        "listing": page.selection.apply(
-            members,
-            lambda e: f"{e[0]['name']}/{e[1]['name']} {e[1]['health']} {e[1]['mode']}",
-        ),
+        "listing": page.selection.apply(members, lambda e: _member_words(names, *e)),
         "holds": [
             e for e in page.status["holds"] if "server" in e and e["resource"] == name
         ],

@@ -10,7 +10,9 @@ from clusterd.web.octavia.responses import render_error
 
 __all__ = ["render_error", "router"]
 
-router = APIRouter(include_in_schema=False)
+router = APIRouter(tags=["Octavia"])
 router.include_router(versions.router)
 for _prefix in versions.PREFIXES:
-    router.include_router(routes.router, prefix=_prefix)
+    router.include_router(
+        routes.router, prefix=_prefix, include_in_schema=_prefix == "/v2"
+    )

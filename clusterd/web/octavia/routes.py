@@ -1,6 +1,7 @@
 """The routes of the Octavia API, generated from a table of its collections."""
 
 import json
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -10,13 +11,16 @@ from clusterd.api.protocol import Json
 from clusterd.web.auth import Admin, Caller, Operator, WebCaller
 from clusterd.web.errors import WebError
 from clusterd.web.octavia.responses import respond
+from clusterd.web.octavia.schemas import Schema, object_schema, operation, wrapped
 
 SECONDS = 30.0
 """The time for one request, which may wait for earlier changes."""
-_NESTING_MAX = 8
+_NESTING_MAX = 12
 _UNSUPPORTED = (
     *("lbaas/flavors", "lbaas/flavorprofiles", "lbaas/quotas", "octavia/amphorae"),
-    *("lbaas/availabilityzones", "lbaas/availabilityzoneprofiles", "ports"),
+    *("lbaas/availabilityzones", "lbaas/availabilityzoneprofiles"),
+    "lbaas/providers/{id}/flavor_capabilities",
+    "lbaas/providers/{id}/availability_zone_capabilities",
 )
 
 
@@ -104,6 +108,7 @@ COLLECTIONS = (
     Collection("provider", "/lbaas/providers", is_writable=False),
     Collection("subnet", "/subnets", is_writable=False),
     Collection("network", "/networks", is_writable=False),
+    Collection("port", "/ports", is_writable=False),
 )
 
 
@@ -122,10 +127,17 @@ async def fail_over(request: Request, caller: Operator) -> Response:
     return respond(None, 202)
 
 
-async def refuse(request: Request, _: Caller) -> Response:
-    """Answer for a collection that clusterd lacks."""
-    name = request.url.path.rpartition("/")[2]
-    raise WebError(501, "E-UNSUPPORTED", f"{name} are not supported")
+async def list_floating_ips(_: Caller) -> Response:
+    """List no floating IPs; clients look for one of each load balancer."""
+    return respond({"floatingips": []})
+
+
+def _refusal(path: str) -> Callable[..., Awaitable[Response]]:
+    async def refuse(_: Caller) -> Response:
+        name = path.rpartition("/")[2]
+        raise WebError(501, "E-UNSUPPORTED", f"{name} are not supported")
+
+    return refuse
 
 
 def _query(request: Request) -> Json:
@@ -165,23 +177,64 @@ def _is_shallow(value: object, levels: int = _NESTING_MAX) -> bool:
 
 def _build_router() -> APIRouter:
     router = APIRouter()
-    add = router.add_api_route
+
+    def add(
+        line: str,
+        handler: Callable[..., Awaitable[Response]],
+        status: int = 200,
+        result: Schema | None = None,
+        body: Schema | None = None,
+    ) -> None:
+        method, path = line.split()
+        router.add_api_route(
+            path,
+            handler,
+            methods=[method],
+            status_code=status,
+            response_class=Response,
+            openapi_extra=operation(path, status, result, body),
+        )
+        if not path.endswith("}"):  # Octavia's framework accepts these spellings.
+            for each in (f"{path}.json", f"{path}/"):
+                router.add_api_route(
+                    each, handler, methods=[method], include_in_schema=False
+                )
+
     for each in COLLECTIONS:
-        one = f"{each.path}/{{id}}"
-        add(each.path, each.list_objects)
-        add(one, each.show)
+        one, kind = f"{each.path}/{{id}}", each.kind
+        shown = wrapped(kind, object_schema(kind))
+        listed = wrapped(each.plural, object_schema(kind), is_list=True)
+        add(f"GET {each.path}", each.list_objects, 200, listed)
+        add(f"GET {one}", each.show, 200, shown)
         if each.is_writable:
-            add(each.path, each.create, methods=["POST"])
-            add(one, each.update, methods=["PUT"])
-            add(one, each.delete, methods=["DELETE"])
-    add("/lbaas/pools/{id}/members", set_members, methods=["PUT"])
-    add("/lbaas/loadbalancers/{id}/failover", fail_over, methods=["PUT"])
-    add("/lbaas/loadbalancers/{id}/status", LOAD_BALANCERS.status)
-    add("/lbaas/loadbalancers/{id}/statuses", LOAD_BALANCERS.status)
-    add("/lbaas/loadbalancers/{id}/stats", LOAD_BALANCERS.stats)
-    add("/lbaas/listeners/{id}/stats", LISTENERS.stats)
+            new, changed = (
+                wrapped(kind, object_schema(kind, e)) for e in ("POST", "PUT")
+            )
+            add(f"POST {each.path}", each.create, 201, shown, new)
+            add(f"PUT {one}", each.update, 200, shown, changed)
+            add(f"DELETE {one}", each.delete, 204)
+    members = wrapped("members", object_schema("member", "POST"), is_list=True)
+    statuses, stats = (
+        wrapped(key, {"type": "object"}) for key in ("statuses", "stats")
+    )
+    add("PUT /lbaas/pools/{id}/members", set_members, 202, None, members)
+    add("PUT /lbaas/loadbalancers/{id}/failover", fail_over, 202)
+    add("GET /lbaas/loadbalancers/{id}/status", LOAD_BALANCERS.status, 200, statuses)
+    add("GET /lbaas/loadbalancers/{id}/statuses", LOAD_BALANCERS.status, 200, statuses)
+    add("GET /lbaas/loadbalancers/{id}/stats", LOAD_BALANCERS.stats, 200, stats)
+    add("GET /lbaas/listeners/{id}/stats", LISTENERS.stats, 200, stats)
+    add(
+        "GET /floatingips",
+        list_floating_ips,
+        200,
+        wrapped("floatingips", {}, is_list=True),
+    )
     for path in _UNSUPPORTED:
-        add(f"/{path}", refuse)
+        for each_path in (f"/{path}", f"/{path}/{{rest:path}}"):
+            methods = ["GET", "POST", "PUT", "DELETE"]
+            router.add_api_route(
+                each_path, _refusal(path), methods=methods, include_in_schema=False
+            )
     return router
 
 

@@ -107,6 +107,8 @@ def test_api_creates_nothing_without_a_range_or_before_finalize(api):
 
 
 HTTPS = {"protocol": "TERMINATED_HTTPS", "protocol_port": 443}
+HTTP = {"protocol": "HTTP", "protocol_port": 81}
+POOL = {"protocol": "HTTP", "lb_algorithm": "ROUND_ROBIN"}
 MONITOR = {"type": "TCP", "delay": 1, "timeout": 1, "max_retries": 1}
 RULE = {"type": "HEADER", "compare_type": "EQUAL_TO", "key": "X", "value": "y"}
 
@@ -120,7 +122,25 @@ RULE = {"type": "HEADER", "compare_type": "EQUAL_TO", "key": "X", "value": "y"}
         ("loadbalancer", {"vip_subnet_id": "other"}, "E-USAGE", "address range"),
         ("loadbalancer", {"haproxy": {"global": ["x"]}}, "E-USAGE", "unknown"),
         ("loadbalancer", {"flavor_id": "big"}, "E-UNSUPPORTED", "flavor_id"),
-        ("loadbalancer", {"listeners": [{}]}, "E-UNSUPPORTED", "listeners"),
+        ("loadbalancer", {"listeners": [{}]}, "E-USAGE", "`protocol` is required"),
+        ("loadbalancer", {"listeners": {}}, "E-USAGE", "must be a list"),
+        (
+            "listener",
+            {**HTTP, "default_pool": {"name": "x"}},
+            "E-USAGE",
+            "defined once",
+        ),
+        ("listener", {**HTTP, "allowed_cidrs": ["::/0"]}, "E-USAGE", "no client in"),
+        ("listener", {**HTTP, "hsts_max_age": 0}, "E-USAGE", "TERMINATED_HTTPS"),
+        ("listener", {**HTTPS, "tls_versions": ["TLSv1"]}, "E-UNSUPPORTED", "TLSv1"),
+        ("pool", {**POOL, "alpn_protocols": ["h2"]}, "E-USAGE", "`tls_enabled`"),
+        (
+            "pool",
+            {**POOL, "tls_enabled": True, "tls_container_ref": "secret:db"},
+            "E-USAGE",
+            "may not use secret:db",
+        ),
+        ("rule", {**RULE, "type": "SSL_DN_FIELD"}, "E-USAGE", "client_authentication"),
         ("loadbalancer", {"name": "a\nb"}, "E-USAGE", "one line"),
         ("loadbalancer", {"name": "a" * 256}, "E-USAGE", "255"),
         ("listener", {"protocol": "TCP", "protocol_port": 80}, "E-EXISTS", "port 80"),
@@ -143,7 +163,7 @@ RULE = {"type": "HEADER", "compare_type": "EQUAL_TO", "key": "X", "value": "y"}
             "loopback",
         ),
         ("member", {"address": "192.0.2.65", "protocol_port": 80}, "E-USAGE", "loop"),
-        ("member", member(1, monitor_port=81), "E-UNSUPPORTED", "monitor_port"),
+        ("member", member(1, monitor_address="127.0.0.1"), "E-USAGE", "loopback"),
         ("healthmonitor", MONITOR, "E-EXISTS", "already has"),
         ("healthmonitor", {**MONITOR, "type": "PING"}, "E-UNSUPPORTED", "PING"),
         ("l7policy", {"action": "REDIRECT_TO_URL"}, "E-USAGE", "redirect_url"),
@@ -182,6 +202,23 @@ def test_invalid_object_is_refused(api, ids, kind, body, code, text):
             "listener",
             {"timeout_client_data": 7000, "timeout_member_data": 7000},
             "timeout server 7s",
+        ),
+        ("listener", {"timeout_member_data": 7000}, "timeout server 7s"),
+        ("listener", {"timeout_member_connect": 5000}, "timeout connect 5s"),
+        ("listener", {"timeout_tcp_inspect": 50}, "inspect-delay 50ms"),
+        ("listener", {"insert_headers": {"X-Forwarded-Port": "true"}}, "%[dst_port]"),
+        (
+            "pool",
+            {"tls_enabled": True, "alpn_protocols": ["h2"]},
+            "alpn h2 verify none",
+        ),
+        ("member", {"monitor_address": "192.0.2.9", "monitor_port": 81}, ".9 port 81"),
+        ("l7policy", {"redirect_prefix": "https://a"}, "https://a%[pathq] code 302"),
+        ("l7policy", {"redirect_url": "/a", "redirect_http_code": 301}, "/a code 301"),
+        (
+            "rule",
+            {"type": "FILE_TYPE", "compare_type": "EQUAL_TO", "value": "js"},
+            "end -- .js",
         ),
         ("listener", {"default_pool_id": None}, "default_backend listener-"),
         ("pool", {"lb_algorithm": "LEAST_CONNECTIONS"}, "balance leastconn"),

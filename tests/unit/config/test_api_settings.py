@@ -6,11 +6,13 @@ from clusterd.api.config_checks import check_load_balancers
 from clusterd.config.diff import diff
 from clusterd.config.loader import load
 from clusterd.config.writer import write
-from clusterd.state.formats import FORMAT_1
+from clusterd.state.formats import FORMAT_1, FORMAT_2
 
 TEXT = """\
 load-balancer-api:
   address-ranges: {a: 192.0.2.64/28, b: "2001:db8::/64"}
+  networks: {public: [a, b]}
+  ports: [443, 8000-8999]
   secrets: secret:pem
 """
 
@@ -24,7 +26,13 @@ def test_settings_are_written_and_compared():
 
     assert loaded(write(configuration)).configuration == configuration
     changed = [each.field for each in diff(loaded("{}").configuration, configuration)]
-    assert changed == ["address-ranges.a", "address-ranges.b", "secrets"]
+    assert changed == [
+        "address-ranges.a",
+        "address-ranges.b",
+        "networks.public",
+        "ports",
+        "secrets",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -34,6 +42,9 @@ def test_settings_are_written_and_compared():
         ("192.0.2.64/28", "192.0.2.65/28", "host bits"),
         ("192.0.2.64/28", "127.0.0.0/24", "loopback"),
         ("192.0.2.64/28", "0.0.0.0/0", "not a unicast address"),
+        ("[a, b]", "[a, c]", "unknown address range `c`"),
+        ("[a, b]", "[a, b], other: [a]", "also in network `public`"),
+        ("8000-8999", "9000-8999", "ascending range"),
         ("secret:pem", "pem", "secret:NAME"),
     ],
 )
@@ -43,5 +54,8 @@ def test_invalid_setting_is_refused(old, new, message):
     assert message in diagnostic.message
 
 
-def test_section_needs_a_finalized_upgrade():
-    assert check_load_balancers(loaded(TEXT), TEXT, "f", FORMAT_1).configuration is None
+@pytest.mark.parametrize("log_format", [FORMAT_1, FORMAT_2])
+def test_section_needs_a_finalized_upgrade(log_format):
+    assert (
+        check_load_balancers(loaded(TEXT), TEXT, "f", log_format).configuration is None
+    )

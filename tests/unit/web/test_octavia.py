@@ -95,7 +95,10 @@ def test_subnets_networks_providers_and_versions(served, client, ids):
         client.get("/v2/lbaas/providers").json()["providers"][0]["name"] == "clusterd"
     )
     versions = anonymous.get("/", headers={"Accept": "application/json"}).json()
-    assert versions["versions"] == [anonymous.get("/v2").json()["version"]]
+    assert versions["versions"][-1] == anonymous.get("/v2").json()["version"]
+    assert {"v2.0", "v2.12"} < {each["id"] for each in versions["versions"]}
+    assert anonymous.get("/", headers={"Accept": "*/*"}).json() == versions
+    assert anonymous.get("/healthcheck").status_code == 200
     assert "versions" not in anonymous.get("/", headers={"Accept": "text/html"}).text
 
 
@@ -106,6 +109,9 @@ def test_subnets_networks_providers_and_versions(served, client, ids):
         ("GET loadbalancers/shop", "", 404, "not found"),
         ("GET loadbalancers/{pool}", "", 404, "not found"),
         ("GET flavors", "", 501, "flavors are not supported"),
+        ("POST flavors", "{}", 501, "flavors are not supported"),
+        ("GET quotas/defaults", "", 501, "quotas are not supported"),
+        ("GET providers/clusterd/flavor_capabilities", "", 501, "not supported"),
         ("GET nothing", "", 404, "Not Found"),
         ("PATCH pools", "", 405, "Not Allowed"),
         ("DELETE loadbalancers/{loadbalancer}", "", 400, "cascade=true"),
@@ -145,3 +151,47 @@ def test_declared_balancer_answers_409(client):
 
     assert response.status_code == 409
     assert "declared in the configuration file" in response.json()["faultstring"]
+
+
+@pytest.mark.parametrize(
+    "path",
+    ["loadbalancers.json", "loadbalancers/", "loadbalancers?fields=vip_vnic_type"],
+)
+def test_other_spellings_list_the_collection(client, path):
+    assert len(client.get(f"/v2/lbaas/{path}").json()["loadbalancers"]) == 2
+
+
+def test_there_are_no_floating_ips(client):
+    response = client.get("/v2.0/floatingips?fixed_ip_address=192.0.2.66")
+
+    assert response.json() == {"floatingips": []}
+
+
+def test_openapi_document_describes_requests_and_responses(served, client, ids):
+    paths = served[0].client(None).get("/api/v1/openapi.json").json()["paths"]
+    create = paths["/v2/lbaas/pools"]["post"]
+
+    def pool_of(part):
+        return part["content"]["application/json"]["schema"]["properties"]["pool"]
+
+    assert pool_of(create["requestBody"])["required"] == ["protocol", "lb_algorithm"]
+    shown = client.get(f"/v2/lbaas/pools/{ids['pool']}").json()["pool"]
+    assert pool_of(create["responses"]["201"])["properties"].keys() == shown.keys()
+
+
+def test_dashboard_shows_and_finds_the_names_of_the_api(served, client, ids):
+    url = f"/v2/lbaas/pools/{ids['pool']}"
+    client.put(url, json={"pool": {"name": "checkout"}})
+    client.put(f"{url}/members/{ids['member']}", json={"member": {"name": "app-one"}})
+    browser, name = served[0].client(Role.READ), f"lb-{ids['loadbalancer'][:8]}"
+
+    listing = browser.get("/load-balancers", params={"q": "shop"}).text
+    page = browser.get(f"/load-balancers/{name}", params={"q": "app-one"}).text
+
+    assert (f"{name}, Octavia API" in listing, "balancer-web" in listing) == (
+        True,
+        False,
+    )
+    assert all(
+        e in page for e in ("Octavia API, as shop", "app-one 192", "pool checkout")
+    )

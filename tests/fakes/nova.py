@@ -31,6 +31,8 @@ class FakeInstance:
     host: str
     vm_state: str = "active"
     task_state: str | None = None
+    migration: str | None = None
+    """The status of its latest evacuation."""
 
 
 @dataclass
@@ -40,6 +42,8 @@ class FakeNova:
     url: str = ""
     updated_at: dict[str, int] = field(default_factory=dict)
     forced_down: set[str] = field(default_factory=set)
+    disabled: dict[str, str] = field(default_factory=dict)
+    """The reason, by host."""
     instances: dict[str, FakeInstance] = field(default_factory=dict)
     evacuations: list[str] = field(default_factory=list)
     """The instance of every accepted request."""
@@ -57,6 +61,8 @@ class FakeNova:
     def finish_evacuations(self, target: str | None) -> None:
         """Complete the running evacuations; without a target, they fail."""
         for each in self.instances.values():
+            if each.migration == "accepted":
+                each.migration = "done" if target else "failed"
             if each.task_state == "rebuilding" and target:
                 self.awaiting_cleanup.add(each.host)
                 each.host, each.vm_state, each.task_state = target, "active", None
@@ -77,6 +83,11 @@ class FakeNova:
         match method, path[1:]:
             case "GET", ["os-services"]:
                 return 200, {"services": list(map(self._service, self.updated_at))}
+            case "GET", ["os-migrations"]:
+                status = self.instances[query["instance_uuid"][0]].migration
+                return 200, {"migrations": [{"status": status}] if status else []}
+            case "PUT", ["os-services", service] if "status" in body:
+                return self._set_status(service.removeprefix("id-"), body)
             case "PUT", ["os-services", service]:
                 return self._force(service.removeprefix("id-"), body["forced_down"])
             case "GET", ["servers", "detail"] if "all_tenants" in query:
@@ -105,7 +116,16 @@ class FakeNova:
             "host": host,
             "forced_down": host in self.forced_down,
             "updated_at": str(self.updated_at[host]),
+            "status": "disabled" if host in self.disabled else "enabled",
+            "disabled_reason": self.disabled.get(host),
         }
+
+    def _set_status(self, host: str, body: dict[str, str]) -> _Response:
+        self.disabled.pop(host, None)
+        if body["status"] == "disabled":
+            self.disabled[host] = body["disabled_reason"]
+        self.report(host)
+        return 200, {"service": self._service(host)}
 
     def _force(self, host: str, is_down: object) -> _Response:
         if not is_down and host in self.awaiting_cleanup:
@@ -132,7 +152,7 @@ class FakeNova:
             return _error(409, f"Cannot 'evacuate' in vm_state {instance.vm_state}")
         if instance.host not in self.forced_down:
             return _error(400, f"Compute service of {instance.host} is still in use.")
-        instance.task_state = "rebuilding"
+        instance.task_state, instance.migration = "rebuilding", "accepted"
         self.evacuations.append(name)
         return 200, None
 

@@ -123,8 +123,9 @@ def test_isolated_compute_node_is_evacuated_only_after_fencing(
     cloud.delete_servers()
     servers = [cloud.boot_server(f"nova:{victim.name}") for _ in range(2)]
 
-    def is_forced_down() -> bool:
-        return bool(cloud.api.compute_services()[victim.name]["forced_down"])
+    def service() -> tuple[str, bool]:
+        found = cloud.api.compute_services()[victim.name]
+        return found["status"], found["forced_down"]
 
     def are_active_on(host: Host) -> bool:
         found = map(cloud.api.server, servers)
@@ -132,11 +133,12 @@ def test_isolated_compute_node_is_evacuated_only_after_fencing(
 
     power_switch.broken.add("mains")
     victim.black_hole()
-    cloud.eventually("forced down", is_forced_down)
+    cloud.eventually("disabled", lambda: service()[0] == "disabled")
     cloud.eventually(
         "a failed fencing", lambda: "fencing-failed" in str(cloud.history(0))
     )
     assert are_active_on(victim)
+    assert service() == ("disabled", False)
 
     power_switch.broken.clear()
     holder = cloud.holder(cloud.status(), "nova-recovery")
@@ -149,7 +151,7 @@ def test_isolated_compute_node_is_evacuated_only_after_fencing(
 
     cloud.power_on(victim)
     cloud.await_recovery()
-    assert not is_forced_down()
+    cloud.eventually("enabled", lambda: service() == ("enabled", False))
     cloud.boot_server(f"nova:{victim.name}")
 
 

@@ -14,6 +14,7 @@ MICROVERSION = "compute 2.53"
 TIMEOUT = 20.0
 LOGIN_PAUSE, LOGIN_PAUSE_MAX = 60.0, 900.0
 """Seconds after a refused login, doubled each time: Keystone may lock the account."""
+_ENDED_MIGRATIONS = ("done", "completed", "failed", "error")
 
 
 class NovaError(Exception):
@@ -51,6 +52,8 @@ class ComputeService:
     host: str
     forced_down: bool
     updated_at: str
+    is_disabled: bool
+    disabled_reason: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,6 +91,8 @@ class NovaApi:
                 host=each["host"],
                 forced_down=each["forced_down"],
                 updated_at=each["updated_at"],
+                is_disabled=each["status"] == "disabled",
+                disabled_reason=each["disabled_reason"] or "",
             )
             for each in self._request("GET", "/os-services?binary=nova-compute")[
                 "services"
@@ -97,6 +102,21 @@ class NovaApi:
     def set_forced_down(self, service: ComputeService, *, is_down: bool) -> None:
         """Set or clear `forced_down`."""
         self._request("PUT", f"/os-services/{service.id}", {"forced_down": is_down})
+
+    def disable(self, service: ComputeService, reason: str) -> None:
+        """Keep the scheduler from using a service."""
+        body = {"status": "disabled", "disabled_reason": reason}
+        self._request("PUT", f"/os-services/{service.id}", body)
+
+    def enable(self, service: ComputeService) -> None:
+        """Undo `disable`."""
+        self._request("PUT", f"/os-services/{service.id}", {"status": "enabled"})
+
+    def is_evacuating(self, instance: Instance) -> bool:
+        """Tell an evacuation from a user's rebuild, which has the same task states."""
+        query = f"/os-migrations?migration_type=evacuation&instance_uuid={instance.id}"
+        found = self._request("GET", query)["migrations"]
+        return any(each["status"] not in _ENDED_MIGRATIONS for each in found)
 
     def instances(self, host: str) -> list[Instance]:
         """Return the instances of all projects on a host."""

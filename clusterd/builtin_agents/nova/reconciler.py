@@ -7,11 +7,16 @@ delay.
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 
 from clusterd.api.client import ApiError
-from clusterd.builtin_agents.nova.api import ComputeService, NovaApi, NovaError
+from clusterd.builtin_agents.nova.api import (
+    ComputeService,
+    Instance,
+    NovaApi,
+    NovaError,
+)
 from clusterd.builtin_agents.nova.cluster import ClusterApi, Marker
 from clusterd.state.fencing_documents import MemberDocument
 
@@ -20,6 +25,10 @@ RETRY_INTERVAL = 60.0
 IDLE_INTERVAL = 30.0
 """Seconds between queries of Nova while there is nothing to do."""
 BUSY_INTERVAL = 2.0
+TASK_MAX = 600.0
+"""Seconds after which an evacuation or deletion that has not ended is reported."""
+DISABLED_REASON = "clusterd: the node is not online"
+"""It also tells a service that this agent has disabled from an operator's."""
 
 _EVACUABLE = ("active", "stopped", "error")
 """The values of `vm_state` in which Nova evacuates an instance."""
@@ -67,7 +76,7 @@ class _Compute:
 
 
 class Reconciler:
-    """Forces services down and up, requests fencing, and evacuates instances.
+    """Disables lost services, requests fencing, forces down, and evacuates.
 
     `clock` is monotonic. `problems` describes what the last pass could not do.
     """
@@ -90,6 +99,8 @@ class Reconciler:
         self._computes: dict[str, _Compute] = {}
         self._attempts: dict[str, tuple[float, str]] = {}
         """The time and the error, if any, of the last request per node or instance."""
+        self._tasks: dict[str, float] = {}
+        """When each instance was first seen being evacuated or deleted."""
         self._due = 0.0
         self._is_busy = False
         self.problems: list[str] = []
@@ -123,10 +134,14 @@ class Reconciler:
         computes = list(self._computes.values())
         away = [each for each in computes if each.condition is not Condition.ONLINE]
         for each in computes:
-            if each.condition is Condition.ONLINE and each.name in markers:
+            is_online = each.condition is Condition.ONLINE
+            if each.name in markers and (is_online or each.name in restarted):
                 yield from self._force_up(each)
+            if is_online and each.service.disabled_reason == DISABLED_REASON:
+                self._enable(each)
         if not away:
             self._attempts.clear()
+            self._tasks.clear()
             return
         lost = [each for each in away if not each.member["is_suspended"]]
         if len(lost) > len(computes) - len(away):
@@ -135,11 +150,14 @@ class Reconciler:
                 del self._computes[each.name]  # Restarts its `fence_delay`.
             yield (
                 f"{len(lost)} compute nodes are lost and only"
-                f" {len(computes) - len(away)} online; none is forced down or evacuated"
+                f" {len(computes) - len(away)} online; none is disabled or evacuated"
             )
             return
         for each in away:
-            if not each.service.forced_down:
+            # `forced_down` states that the host is fenced, and permits evacuations.
+            if each.name in restarted or not self._is_off(each):
+                yield from self._disable(each)
+            elif not each.service.forced_down:
                 self._force_down(each)
         if self._policy.evacuate:
             unfenced = sum(each.condition is Condition.UNREACHABLE for each in lost)
@@ -161,10 +179,9 @@ class Reconciler:
             is_watched = old is not None
             if old and old.condition is condition:
                 is_watched = old.is_watched
-                # Setting `forced_down` also changes `updated_at`.
-                if old.service.forced_down != service.forced_down:
-                    is_watched &= not old.has_reported
-                elif old.service.updated_at == service.updated_at:
+                # A changed setting also changes `updated_at`.
+                same_time = replace(service, updated_at=old.service.updated_at)
+                if old.service == service or old.service != same_time:
                     since, heartbeats = old.silent_since, old.heartbeats
                 else:
                     heartbeats = old.heartbeats + 1
@@ -188,10 +205,34 @@ class Reconciler:
             self._cluster.set_marker(Marker.RESTARTED, name, is_set=name in restarted)
         return restarted
 
+    def _is_off(self, compute: _Compute) -> bool:
+        """Tell whether a node was fenced, and cannot have booted unnoticed since."""
+        was_never_heard = compute.is_watched and not compute.has_reported
+        is_fenced = compute.condition is Condition.FENCED
+        return is_fenced and (was_never_heard or self._is_silent(compute))
+
+    def _disable(self, compute: _Compute) -> Iterator[str]:
+        if compute.service.is_disabled or compute.service.forced_down:
+            return
+        try:
+            self._nova.disable(compute.service, DISABLED_REASON)
+        except NovaError as error:
+            # Nova stores the change and then calls the host, which may not answer.
+            self._is_busy = True
+            yield f"the compute service of {compute.name} may not be disabled: {error}"
+        else:
+            self._log(f"{compute.name} is not online; disabled its compute service")
+
+    def _enable(self, compute: _Compute) -> None:
+        self._is_busy = True
+        if compute.has_reported:  # Nova calls nova-compute, which must have started.
+            self._nova.enable(compute.service)
+            self._log(f"{compute.name} is back; enabled its compute service")
+
     def _force_down(self, compute: _Compute) -> None:
         self._cluster.set_marker(Marker.FORCED_DOWN, compute.name, is_set=True)
         self._nova.set_forced_down(compute.service, is_down=True)
-        self._log(f"{compute.name} is not online; forced its compute service down")
+        self._log(f"{compute.name} is fenced; forced its compute service down")
 
     def _force_up(self, compute: _Compute) -> Iterator[str]:
         if compute.service.forced_down:
@@ -244,18 +285,20 @@ class Reconciler:
                 " it rejoin, or power it off and evacuate it with Nova"
             )
             return
-        if instances and not self._is_silent(compute):
-            if compute.has_reported:
+        if not self._is_off(compute):
+            if instances and compute.has_reported:
                 yield (
                     f"{compute.name} is fenced but reports to Nova; it is not evacuated"
                 )
-            if compute.has_reported or not compute.is_watched:
-                return
+            return
         left = []
         for instance in instances:
             # Nova would accept a second evacuation during the first.
-            if instance.task_state.startswith(("rebuild", "deleting")):
+            if self._is_leaving(instance):
+                since = self._tasks.setdefault(instance.id, self._clock())
+                left += [instance] if self._clock() - since > TASK_MAX else []
                 continue
+            self._tasks.pop(instance.id, None)
             if instance.vm_state in _EVACUABLE and self._may_attempt(instance.id):
                 if not self._is_unchanged(compute):
                     return
@@ -269,10 +312,16 @@ class Reconciler:
             left.append(instance)
         if left:
             first = left[0]
+            state = "/".join(filter(None, (first.vm_state, first.task_state)))
             yield (
                 f"instances not evacuated from {compute.name}: {len(left)};"
-                f" {first.id} is in state {first.vm_state}{self._refusal(first.id)}"
+                f" {first.id} is in state {state}{self._refusal(first.id)}"
             )
+
+    def _is_leaving(self, instance: Instance) -> bool:
+        if instance.task_state.startswith("rebuild"):
+            return self._nova.is_evacuating(instance)
+        return instance.task_state == "deleting"
 
     def _is_silent(self, compute: _Compute) -> bool:
         return self._clock() - compute.silent_since >= self._policy.fence_delay

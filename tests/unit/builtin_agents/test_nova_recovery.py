@@ -11,7 +11,7 @@ from clusterd.api.client import LocalClient
 from clusterd.api.protocol import Json
 from clusterd.builtin_agents.nova.api import Account, NovaApi
 from clusterd.builtin_agents.nova.cluster import ClusterApi
-from clusterd.builtin_agents.nova.reconciler import Policy, Reconciler
+from clusterd.builtin_agents.nova.reconciler import TASK_MAX, Policy, Reconciler
 from clusterd.model.fencing import FencingState
 from clusterd.model.membership import Proof
 from clusterd.model.names import NodeName
@@ -123,15 +123,16 @@ def world(tmp_path: Path) -> Iterator[World]:
         yield World(nova, tmp_path)
 
 
-def test_lost_node_is_forced_down_fenced_evacuated_and_forced_up(world: World) -> None:
+def test_lost_node_is_disabled_fenced_forced_down_and_evacuated(world: World) -> None:
     nova = world.nova
     assert not world.poll(0)
     world.lose("c1")
-    world.poll(1, 2, DELAY - 1)
-    assert (nova.forced_down, world.fence_requests) == ({"c1"}, [])
+    world.poll(1, 2, DELAY - 3)
+    assert ([*nova.disabled], world.fence_requests) == (["c1"], [])
 
     assert "wait for its fencing" in world.poll(2)
     assert (world.fence_requests, nova.evacuations) == (["c1"], [])
+    assert not nova.forced_down
     world.finish_fencing()
     assert not world.poll(1)
     assert nova.evacuations == ["vm-c1"]
@@ -144,9 +145,10 @@ def test_lost_node_is_forced_down_fenced_evacuated_and_forced_up(world: World) -
     nova.awaiting_cleanup.clear()
     assert not world.poll(2)
     assert (nova.forced_down, nova.evacuations) == (set(), ["vm-c1"])
+    assert not nova.disabled
 
 
-def test_without_evacuate_a_node_is_only_forced_down(world: World) -> None:
+def test_without_evacuate_only_a_fenced_node_is_forced_down(world: World) -> None:
     world.policy = replace(world.policy, evacuate=False)
     world.restart()
     world.lose("c1", "c2")
@@ -154,7 +156,8 @@ def test_without_evacuate_a_node_is_only_forced_down(world: World) -> None:
 
     assert not world.outlast_delay()
 
-    assert world.nova.forced_down == {"c1", "c2"}
+    assert world.nova.forced_down == {"c2"}
+    assert "c1" in world.nova.disabled
     assert (world.fence_requests, world.nova.evacuations) == ([], [])
 
 
@@ -215,7 +218,7 @@ def test_node_that_reports_to_nova_is_not_fenced(world: World) -> None:
         problems = world.poll(DELAY / 2)
 
     assert "still reports to Nova" in problems
-    assert not world.fence_requests
+    assert (world.fence_requests, world.nova.forced_down) == ([], set())
 
 
 def test_nothing_happens_while_most_compute_nodes_are_lost(world: World) -> None:
@@ -236,7 +239,7 @@ def test_max_lost_stops_fencing(world: World) -> None:
     world.lose("c1", "c2")
 
     assert "`max_lost` is 1" in world.outlast_delay()
-    assert (world.nova.forced_down, world.fence_requests) == ({"c1", "c2"}, [])
+    assert ([*world.nova.disabled], world.fence_requests) == (["c1", "c2"], [])
 
 
 def test_outage_of_quorum_or_nova_restarts_the_delay(world: World) -> None:
@@ -263,7 +266,7 @@ def test_empty_node_and_node_in_standby_are_not_fenced(world: World) -> None:
     world.lose("c1", "c2")
 
     assert not world.outlast_delay()
-    assert (world.nova.forced_down, world.fence_requests) == ({"c1", "c2"}, [])
+    assert ([*world.nova.disabled], world.fence_requests) == (["c1", "c2"], [])
 
 
 def test_cluster_maintenance_stops_fencing(world: World) -> None:
@@ -275,17 +278,34 @@ def test_cluster_maintenance_stops_fencing(world: World) -> None:
     assert not world.fence_requests
 
 
-def test_forced_down_by_an_operator_stays(world: World) -> None:
+def test_settings_of_an_operator_stay(world: World) -> None:
     world.nova.forced_down.add("c1")
-    world.lose("c1")
+    world.nova.disabled["c2"] = "new disks"
+    world.lose("c1", "c2")
     world.poll(1)
-    world.readmit("c1")
+    world.readmit("c1", "c2")
     world.poll(1)
-    world.nova.report("c1")
+    world.nova.report("c1", "c2")
 
     world.poll(DELAY)
 
-    assert world.nova.forced_down == {"c1"}
+    assert (world.nova.forced_down, world.nova.disabled) == (
+        {"c1"},
+        {"c2": "new disks"},
+    )
+
+
+def test_interrupted_rebuild_is_evacuated_and_a_stuck_evacuation_reported(
+    world: World,
+) -> None:
+    world.nova.instances["vm-c1"].task_state = "rebuild_spawning"
+    world.poll(0)
+    world.lose("c1")
+    world.ask("confirm-off", node="c1")
+
+    assert not world.poll(1, 2, TASK_MAX)
+    assert "from c1: 1; vm-c1 is in state active/rebuilding" in world.poll(2)
+    assert world.nova.evacuations == ["vm-c1"]
 
 
 def test_failed_evacuation_is_reported_and_retried_slowly(world: World) -> None:
@@ -310,7 +330,7 @@ def test_qualified_host_name_matches_only_if_unambiguous(world: World) -> None:
 
     world.poll(1)
 
-    assert world.nova.forced_down == {"c1.example.org"}
+    assert [*world.nova.disabled] == ["c1.example.org"]
 
 
 @pytest.mark.parametrize(
@@ -347,7 +367,7 @@ def test_new_process_does_not_evacuate_a_fenced_node_that_runs_again(
         world.nova.report("c1")
         world.poll(DELAY / 2)
 
-    assert not world.nova.evacuations
+    assert (world.nova.evacuations, world.nova.forced_down) == ([], set())
 
 
 def test_fencing_proves_nothing_once_the_node_has_run_again(world: World) -> None:
@@ -362,7 +382,7 @@ def test_fencing_proves_nothing_once_the_node_has_run_again(world: World) -> Non
 
     world.restart()
     assert "has run since it was fenced" in world.outlast_delay()
-    assert not world.nova.evacuations
+    assert (world.nova.evacuations, world.nova.forced_down) == ([], set())
 
     world.readmit("c1")
     world.poll(1)

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, cast
 
 from fastapi import APIRouter, Request, Response
@@ -132,12 +133,16 @@ async def list_floating_ips(_: Caller) -> Response:
     return respond({"floatingips": []})
 
 
-def _refusal(path: str) -> Callable[..., Awaitable[Response]]:
-    async def refuse(_: Caller) -> Response:
-        name = path.rpartition("/")[2]
-        raise WebError(501, "E-UNSUPPORTED", f"{name} are not supported")
+async def refuse(request: Request, _: Caller) -> Response:
+    """Answer for a collection that clusterd lacks."""
+    path = request.url.path.removesuffix(f"/{request.path_params.get('rest', '')}")
+    name = path.rpartition("/")[2]
+    raise WebError(501, "E-UNSUPPORTED", f"{name} are not supported")
 
-    return refuse
+
+async def refuse_change(request: Request, caller: Admin) -> Response:
+    """Answer for a change in a collection that clusterd lacks."""
+    return await refuse(request, caller)
 
 
 def _query(request: Request) -> Json:
@@ -177,6 +182,7 @@ def _is_shallow(value: object, levels: int = _NESTING_MAX) -> bool:
 
 def _build_router() -> APIRouter:
     router = APIRouter()
+    hide = partial(router.add_api_route, include_in_schema=False)
 
     def add(
         line: str,
@@ -196,9 +202,7 @@ def _build_router() -> APIRouter:
         )
         if not path.endswith("}"):  # Octavia's framework accepts these spellings.
             for each in (f"{path}.json", f"{path}/"):
-                router.add_api_route(
-                    each, handler, methods=[method], include_in_schema=False
-                )
+                hide(each, handler, methods=[method])
 
     for each in COLLECTIONS:
         one, kind = f"{each.path}/{{id}}", each.kind
@@ -231,10 +235,8 @@ def _build_router() -> APIRouter:
     )
     for path in _UNSUPPORTED:
         for each_path in (f"/{path}", f"/{path}/{{rest:path}}"):
-            methods = ["GET", "POST", "PUT", "DELETE"]
-            router.add_api_route(
-                each_path, _refusal(path), methods=methods, include_in_schema=False
-            )
+            hide(each_path, refuse)
+            hide(each_path, refuse_change, methods=["POST", "PUT", "DELETE"])
     return router
 
 

@@ -21,7 +21,9 @@ class _DiscoveryRoute(APIRoute):
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         headers = Headers(scope=scope)
         accepted = headers.get("accept", "")
-        has_login = "cookie" in headers or "authorization" in headers
+        has_login = any(
+            e in headers for e in ("cookie", "authorization", "x-auth-token")
+        )
         if "application/json" not in accepted and (has_login or "html" in accepted):
             return Match.NONE, {}
         return super().matches(scope)

@@ -43,6 +43,7 @@ load-balancers:
           server: [id zq5]
         routes:
           - {path: /zq6, redirect: "https://x.example.org/?t=zq7"}
+          - {path: /zqj, redirect-prefix: "https://x.example.org/zqk"}
           - {host: zq8.org, header: "X-A: zq9", cookie: a=zqa, reject: 403}
           - host: {value: zqb.org}
             path: {value: /zqc, test: equals}
@@ -113,7 +114,7 @@ def requests(api, ids):
 
 
 def test_every_private_field_has_a_marker(cluster):
-    api, ids = cluster
+    api, _ = cluster
     configuration = api.backend.replicated.configuration
     found = {
         tuple(each for each in at if isinstance(each, str))[-3:-1]
@@ -124,7 +125,7 @@ def test_every_private_field_has_a_marker(cluster):
     assert found == {each.stored for each in PRIVATE_FIELDS}
     assert len(found) == 3 + len(fields(RawLines))
     for kind, name in (each.octavia for each in PRIVATE_FIELDS if each.octavia):
-        assert MARKER in api.show(kind, ids[kind])[name]
+        assert any(MARKER in (each or "") for each in api.list(kind, key=name))
 
 
 def test_no_method_shows_a_private_field_to_role_read(cluster):

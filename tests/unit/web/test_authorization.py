@@ -10,7 +10,7 @@ from tests.fakes.backend import FakeBackend
 from tests.fakes.web_site import serve_site
 
 PUBLIC = (
-    r"GET /(healthz|readyz|api/v1/openapi.json)",
+    r"GET /(healthz|healthcheck|readyz|api/v1/openapi.json)",
     r"(GET|POST) /login",
     r"GET /v2(\.0)?/?",
     r"GET /static/.*",
@@ -18,7 +18,7 @@ PUBLIC = (
 """The routes that need no token."""
 ROLES = {
     r"GET /api/v1/explain": Role.OPERATE,
-    r"PUT /v2.*/failover": Role.OPERATE,
+    r"PUT /v2.*/failover.*": Role.OPERATE,
     r"(POST|PUT|DELETE) /v2.*": Role.ADMIN,
     r"GET /actions/.*": Role.OPERATE,
     r"POST /logout": Role.READ,
@@ -62,7 +62,8 @@ def _outcomes(site, client):
     outcomes = {}
     for route in _protected_routes(site):
         method, path = route.split()
-        with client.stream(method, re.sub(r"\{.*?\}", "vip", path)) as response:
+        url, headers = re.sub(r"\{.*?\}", "vip", path), {"Accept": "text/html"}
+        with client.stream(method, url, headers=headers) as response:
             is_login = response.headers.get("location", "").startswith("/login")
             is_refused = is_login and route != "POST /logout"
             outcomes[route] = 401 if is_refused else response.status_code

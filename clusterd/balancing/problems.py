@@ -23,7 +23,8 @@ def find_problems(
     """Return the first error for each path in the output of a failed `haproxy -c`."""
     found: dict[KeyPath, str] = {}
     uses = list(secret_uses(balancer))
-    for alert in _ALERT.findall(output):
+    # Newer versions give the cause on an indented line of its own.
+    for alert in _ALERT.findall(re.sub(r"(?<=:) ?\n\s+", " ", output)):
         if _SUMMARY.match(alert):
             continue
         location = _LOCATION.search(alert)
@@ -38,6 +39,7 @@ def find_problems(
             name, path = next((e for e in named if e[1][:2] == path[:2]), named[0])
             copy = re.escape(site.secret(name)) + r"(\.key)?"
             text = re.sub(copy, "secret:" + name.replace("\\", r"\\"), text)
+        text = text.replace(f"{site.certificates}/", "")
         found.setdefault(path, text.strip().rstrip(".")[:_TEXT_MAX])
     if not found:
         found[()] = " ".join(output.split())[-_TEXT_MAX:] or "HAProxy gave no reason"

@@ -101,13 +101,17 @@ class Workers:
         Returns whether HAProxy has accepted it.
         """
         name, payload = _escape(file), pem.strip()
-        responses = []
-        # HAProxy 2.6 takes the last suffix of the name for the part to replace.
-        for kind, suffixes in (("cert", (".crt", ".key")), ("ca-file", ("",))):
-            for each in suffixes:
-                self._query(self._admin, f"set ssl {kind} {name}{each} <<\n{payload}\n")
-            responses.append(self._query(self._admin, f"commit ssl {kind} {name}"))
-        return all("Success" in each for each in responses)
+
+        def stage(target: str) -> bool:
+            response = self._query(self._admin, f"set ssl {target} <<\n{payload}\n")
+            return response.lower().startswith("transaction")
+
+        if not stage(f"cert {name}"):  # HAProxy 2.6 takes `.crt` for a part of a file.
+            stage(f"cert {name}.crt")
+            stage(f"cert {name}.key")
+        stage(f"ca-file {name}")
+        commits = [f"commit ssl {kind} {name}" for kind in ("cert", "ca-file")]
+        return all("Success" in self._query(self._admin, each) for each in commits)
 
     def _query(self, path: str, line: str) -> str:
         """Send one line, again if the connection is dropped.

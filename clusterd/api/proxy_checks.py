@@ -70,7 +70,7 @@ async def check_proxies(
     if context.caller.role.includes(Role.ADMIN):
         command = Configure(text="", configuration=new, adopted=adopted)
         simulated = simulate_commands(state, [command])
-        findings = await check_balancers(context, simulated, changed)
+        findings = await check_balancers(context, simulated, changed, {})
     else:
         # `haproxy -c` runs as root, and raw lines make it read files and run Lua.
         skipped = (
@@ -91,9 +91,15 @@ async def check_proxies(
 
 
 async def check_balancers(
-    context: RequestContext, state: Replicated, balancers: list[LoadBalancer]
+    context: RequestContext,
+    state: Replicated,
+    balancers: list[LoadBalancer],
+    secrets: Mapping[str, str],
 ) -> list[tuple[LoadBalancer, Severity, ProxyProblem]]:
-    """Return HAProxy's findings for these load balancers of a simulated state."""
+    """Return HAProxy's findings for these load balancers of a simulated state.
+
+    `secrets` are values that take the place of the stored ones.
+    """
     transition = None
     with suppress(RequestRefusedError, TimeoutError):
         async with asyncio.timeout(_time_limit(context)):
@@ -101,7 +107,7 @@ async def check_balancers(
     placed = [_placed_nodes(state, each, transition) for each in balancers]
     results = await asyncio.gather(
         *(
-            _check_nodes(context, state, balancer, nodes, {})
+            _check_nodes(context, state, balancer, nodes, secrets)
             for balancer, nodes in zip(balancers, placed, strict=True)
         )
     )

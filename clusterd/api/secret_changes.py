@@ -13,6 +13,7 @@ from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.peers import ask
 from clusterd.model.names import NodeName
+from clusterd.state.command import SetSecret
 from clusterd.wire.peer_calls import (
     AWAIT_SECRETS,
     FETCH_SECRET,
@@ -27,6 +28,30 @@ INSTALL_TIMEOUT = 2.0
 def secret_holders(context: RequestContext) -> list[NodeName]:
     """Return the members that store all secrets."""
     return [e.name for e in context.state().full_members if not e.is_witness]
+
+
+async def commit_secret(
+    context: RequestContext, name: str, value: str | None
+) -> tuple[NodeName, ...]:
+    """Commit a new revision; return the members that have not confirmed it."""
+    context.require_quorum()
+    backend, stamp, missed = context.backend, "", set[NodeName]()
+    nodes = {each.name for each in context.state().full_members}
+    repeats = None
+    if value is not None:
+        repeats = await repeated_stamp(context, name, value)
+        stamp, missed = await context.await_change(stage_secret(context, value))
+        nodes = set(secret_holders(context)) - missed
+    command = SetSecret(
+        name=name,
+        stamp=stamp,
+        node=backend.live().node,
+        author=context.request.author,
+        wall=backend.now_wall(),
+        repeats=repeats,
+    )
+    index = (await context.commit(command)).index
+    return tuple(sorted(missed | await await_secrets(context, index, nodes)))
 
 
 async def stage_secret(

@@ -20,9 +20,7 @@ async def check_secret(
     Raises RequestRefusedError.
     """
     # The planner imports the handlers for its workers, and should not hold OpenSSL.
-    from clusterd.net.pem_checks import check_ca_pem, check_crl_pem, check_server_pem  # noqa: PLC0415
-
-    checks = {"ca": check_ca_pem, "crl": check_crl_pem}
+    from clusterd.net.pem_checks import check_pem  # noqa: PLC0415
 
     state, warnings = context.state(), []
     is_known = name in state.secrets and state.secrets[name].stamp
@@ -41,7 +39,7 @@ async def check_secret(
             f"{abbreviate(users)} will fail until you run: clusterctl secret set {name}"
         )
     uses = {  # One place for each way in which the secret is used.
-        path[-1] if path[-1] in checks else "": (balancer, path)
+        path[-1] if path[-1] in ("ca", "crl") else "": (balancer, path)
         for balancer in state.configuration.load_balancers
         for used, path in secret_uses(balancer)
         if used == name
@@ -54,7 +52,7 @@ async def check_secret(
                 "first remove the references to the secret from the configuration",
             )
         try:
-            validity = checks.get(kind, check_server_pem)(value)
+            validity = check_pem(kind, value)
         except CertificateError as error:
             raise _unusable(where, name, str(error), kind) from None
         is_loadable, rejected = await check_secret_value(context, balancer, name, value)

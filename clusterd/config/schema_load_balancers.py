@@ -657,6 +657,19 @@ BALANCER_API = Shape(
             unset="each range is a network of its own",
         ),
         Field(
+            "neutron-subnets",
+            Kind.TEXTS,
+            "The provider subnets that Octavia's tenants may use, as `ID: CIDR`. They"
+            " must not overlap each other or an address range.",
+            unset="the provider driver cannot create load balancers",
+        ),
+        Field(
+            "member-networks",
+            Kind.TEXT_LIST,
+            "The networks in which members may lie. Leave out the nodes' addresses.",
+            unset="any, but Octavia's tenants cannot add members",
+        ),
+        Field(
             "ports",
             Kind.TEXT_LIST,
             "The ports and ranges, such as `8000-8999`, that listeners may use. Every"

@@ -3,9 +3,12 @@
 They are stored only from Raft log format 2 on.
 """
 
+import re
 from dataclasses import dataclass
 
 from clusterd.model.names import ResourceName
+
+UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,6 +29,10 @@ class BalancerApiSettings:
     secrets: tuple[str, ...] = ()
     ports: tuple[tuple[int, int], ...] = ()
     """The first and last port of each range for listeners; empty: all (format 3)."""
+    member_networks: tuple[str, ...] = ()
+    """Where members may lie; empty: anywhere, but no tenant's (format 3)."""
+    neutron_subnets: tuple[AddressRange, ...] = ()
+    """The subnets for the provider driver, named by their ids (format 3)."""
 
     @property
     def port_texts(self) -> tuple[str, ...]:

@@ -24,6 +24,11 @@ class Validity(NamedTuple):
     expires_wall: float
 
 
+def check_pem(kind: str, text: str) -> Validity:
+    """Check a `ca`, a `crl` or else a server's file. Raises CertificateError."""
+    return {"ca": check_ca_pem, "crl": check_crl_pem}.get(kind, check_server_pem)(text)
+
+
 def check_server_pem(text: str) -> Validity:
     """Check a certificate chain with its key. Raises CertificateError."""
     chain = _certificates(text)

@@ -34,16 +34,13 @@ from clusterd.api.responses import (
     UpgradeAnswer,
 )
 from clusterd.api.secret_changes import (
-    await_secrets,
-    repeated_stamp,
-    secret_holders,
-    stage_secret,
+    commit_secret,
 )
 from clusterd.api.secret_checks import check_secret
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
-from clusterd.state.command import Audit, Finalize, SetSecret
+from clusterd.state.command import Audit, Finalize
 from clusterd.state.destroy import destroy_refusal
 from clusterd.state.formats import FORMAT, FORMAT_2, FORMAT_3
 from clusterd.state.membership import check_remaining_voters
@@ -211,7 +208,8 @@ async def set_secret(
     warnings = await check_secret(context, name, value)
     has_revisions = context.state().format >= FORMAT_3
     if has_revisions:
-        missed = await _commit_secret(context, name, value)
+        await _wait_for_election(context)
+        missed = await commit_secret(context, name, value)
     else:
         await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
         missed = await context.await_change(store_secret(context.backend, name, value))
@@ -221,31 +219,6 @@ async def set_secret(
     if context.state().remotes:
         result["has_remotes"] = True
     return {**result, "warnings": warnings} if warnings else result
-
-
-async def _commit_secret(
-    context: RequestContext, name: str, value: str | None
-) -> tuple[NodeName, ...]:
-    """Commit a new revision; return the members that have not confirmed it."""
-    await _wait_for_election(context)
-    context.require_quorum()
-    backend, stamp, missed = context.backend, "", set[NodeName]()
-    nodes = {each.name for each in context.state().full_members}
-    repeats = None
-    if value is not None:
-        repeats = await repeated_stamp(context, name, value)
-        stamp, missed = await context.await_change(stage_secret(context, value))
-        nodes = set(secret_holders(context)) - missed
-    command = SetSecret(
-        name=name,
-        stamp=stamp,
-        node=backend.live().node,
-        author=context.request.author,
-        wall=backend.now_wall(),
-        repeats=repeats,
-    )
-    index = (await context.commit(command)).index
-    return tuple(sorted(missed | await await_secrets(context, index, nodes)))
 
 
 @methods.add("hand-over", Role.OPERATE, has_dry_run=True)

@@ -1,72 +1,53 @@
-"""API methods behind the Octavia v2 API; `clusterd-web` translates HTTP to them.
-
-A change is built from this node's state and committed with compare-and-set. If another
-node was first, it is built again, so concurrent changes neither collide nor get lost.
-"""
+"""API methods behind the Octavia v2 API; `clusterd-web` translates HTTP to them."""
 
 import asyncio
-import secrets
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Literal, TypeAlias, cast
+from typing import Literal, TypeAlias
 
 from clusterd.api.arguments import Texts
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
 from clusterd.api.change import Author, commit_change
-from clusterd.api.config_checks import cluster_addresses
 from clusterd.api.context import RequestContext, refuse_on_witness
 from clusterd.api.drain_targets import known_balancer
 from clusterd.api.errors import (
-    RequestRefusedError,
     forbidden,
-    no_quorum,
-    not_finalized,
     request_error,
     usage_error,
 )
-from clusterd.api.handlers.load_balancers import describe_from_holder
 from clusterd.api.handlers.resources import move
 from clusterd.api.lbaas import kinds, subnets
-from clusterd.api.lbaas.consistency import conflict, needs_format_3
+from clusterd.api.lbaas.commit import commit_edit
+from clusterd.api.lbaas.consistency import conflict
 from clusterd.api.lbaas.documents import TreeView, document_keys
-from clusterd.api.lbaas.edits import Edit, Editor
-from clusterd.api.lbaas.expansion import configuration_text
+from clusterd.api.lbaas.edits import Edit
 from clusterd.api.lbaas.fields import Attributes, parse_body
 from clusterd.api.lbaas.kinds import KINDS, Kind
+from clusterd.api.lbaas.live import (
+    STATISTICS,
+    current_state,
+    listener_statistics,
+    live_document,
+)
 from clusterd.api.lbaas.lookup import all_trees, find
 from clusterd.api.lbaas.objects import Item, ObjectTree, not_found
 from clusterd.api.lbaas.query import Page, Query
 from clusterd.api.lbaas.statuses import operating_statuses, provisioning_status
-from clusterd.api.preview import simulate_commands
-from clusterd.api.protocol import Exit, Json
-from clusterd.api.proxy_checks import check_balancers
+from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup, Web
-from clusterd.config.diagnostic import Severity
 from clusterd.config.emitter import Block, emit
 from clusterd.config.load_balancers.trees import balancer_tree
 from clusterd.config.schema_load_balancers import SECTION
-from clusterd.model.configuration import Configuration
 from clusterd.model.user import Role
-from clusterd.state.command import SetApiBalancer, SetDrain
-from clusterd.state.formats import FORMAT_2, FORMAT_3
-from clusterd.state.load_balancers.api_records import split, taken_claims
+from clusterd.state.command import SetDrain
 from clusterd.state.load_balancers.documents import ExportAnswer, LoadBalancerDocument
-from clusterd.state.load_balancers.format_2 import format_3_users
 from clusterd.state.load_balancers.servers import find_balancer, iter_servers
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Refusal
 
 methods = MethodGroup("Octavia API")
 _octavia = partial(methods.add, web=Web.LOAD_BALANCERS, is_isolated=True)
 
-_STATISTICS = {
-    "active_connections": "sessions",
-    "total_connections": "total_sessions",
-    "bytes_in": "bytes_in",
-    "bytes_out": "bytes_out",
-    "request_errors": "errors",
-}
 _CATALOG_KEYS = {
     "subnet": ("id", "name", "network_id", "cidr", "ip_version"),
     "network": ("id", "name", "subnets"),
@@ -89,7 +70,7 @@ async def list_objects(
     `query` lists Octavia's query parameters as `NAME=VALUE`. `previous` and `next` are
     markers. All methods of this section need quorum.
     """
-    state = _current_state(context)
+    state = current_state(context)
     if kind in _CATALOG_KEYS:
         return Query.parse(_CATALOG_KEYS[kind], query).page(_catalog(state, kind))
     listed = _kind(kind)
@@ -106,7 +87,9 @@ async def list_objects(
         if any(parsed.matches(view.document(each), _OPERATING) for each in items):
             wanted.append((tree, items))  # Only these proxies need to be asked.
         await asyncio.sleep(0)  # A witness has no workers.
-    lives = await asyncio.gather(*(_live(context, state, tree) for tree, _ in wanted))
+    lives = await asyncio.gather(
+        *(live_document(context, state, tree) for tree, _ in wanted)
+    )
     documents: list[Attributes] = []
     for (tree, items), live in zip(wanted, lives, strict=True):
         documents += map(_view(context, state, tree, live).document, items)
@@ -127,7 +110,7 @@ async def show_object(
     query: Texts = (),
 ) -> _Object:
     """Return one Octavia object, if it passes the filters in `query`."""
-    state = _current_state(context)
+    state = current_state(context)
     if kind in _CATALOG_KEYS:
         parsed = Query.parse(_CATALOG_KEYS[kind], query)
         documents = [each for each in _catalog(state, kind) if each["id"] == id_]
@@ -143,7 +126,7 @@ async def show_object(
 @_octavia("lbaas-status", Role.READ)
 async def show_status(context: RequestContext, *, kind: str, id_: str) -> _Object:
     """Return the statuses of an Octavia object and of its parts, as a tree."""
-    state = _current_state(context)
+    state = current_state(context)
     tree, item = find(state, _kind(kind), id_)
     return {"object": (await _live_view(context, state, tree)).status(item)}
 
@@ -151,20 +134,17 @@ async def show_status(context: RequestContext, *, kind: str, id_: str) -> _Objec
 @_octavia("lbaas-stats", Role.READ)
 async def show_statistics(context: RequestContext, *, kind: str, id_: str) -> _Object:
     """Return the traffic of a load balancer or listener since HAProxy's last reload."""
-    state = _current_state(context)
+    state = current_state(context)
     tree, item = find(state, _kind(kind), id_)
     if item.kind not in (kinds.LOAD_BALANCER, kinds.LISTENER):
         raise usage_error("only load balancers and listeners have statistics")
-    live = await _live(context, state, tree)
+    live = await live_document(context, state, tree)
     if live is None or live["seen_by"] is None:
         text = f"no proxy of load balancer {tree.root.id} reported statistics"
         raise request_error("E-NOT-RUNNING", text, f"clusterctl lb show {tree.name}")
-    traffic = [
-        cast("dict[str, int]", each["traffic"])
-        for each in live["listeners"]
-        if each["traffic"] and (item is tree.root or each["name"] == item.key)
-    ]
-    sums = {key: sum(each[own] for each in traffic) for key, own in _STATISTICS.items()}
+    found = listener_statistics(tree, live)
+    traffic = [each for key, each in found.items() if item.id in (key, tree.root.id)]
+    sums = {key: sum(each[key] for each in traffic) for key in STATISTICS}
     return {"object": sums}
 
 
@@ -178,7 +158,9 @@ async def create_object(
     objects, such as a listener's `default_pool`, are created in the same commit.
     """
     created = _kind(kind)
-    edit = await _commit(context, lambda editor: editor.create(created, body, parent))
+    edit = await commit_edit(
+        context, lambda editor: editor.create(created, body, parent)
+    )
     return await _edited_document(context, edit)
 
 
@@ -196,11 +178,13 @@ async def update_object(
     Of a declared load balancer, only a member's `weight` can change: 0 drains it, and
     its configured weight ends the drain. A witness refuses every other change.
     """
-    tree, item = find(_current_state(context), _kind(kind), id_, parent)
+    tree, item = find(current_state(context), _kind(kind), id_, parent)
     if tree.record is None and await _drain_by_weight(context, tree, item, body):
         return await show_object(context, kind=kind, id_=id_, parent=parent)
     refuse_on_witness(context.backend, _EDIT)
-    edit = await _commit(context, lambda e: e.update(item.kind, item.id, body, None))
+    edit = await commit_edit(
+        context, lambda e: e.update(item.kind, item.id, body, None)
+    )
     return await _edited_document(context, edit)
 
 
@@ -214,8 +198,8 @@ async def delete_object(
     cascade: bool = False,
 ) -> dict[Literal["index"], int]:
     """Delete an Octavia object; a load balancer with parts needs `cascade`."""
-    _, item = find(_current_state(context), _kind(kind), id_, parent)
-    await _commit(
+    _, item = find(current_state(context), _kind(kind), id_, parent)
+    await commit_edit(
         context, lambda e: e.delete(item.kind, item.id, None, cascade=cascade)
     )
     return {"index": context.state().index}
@@ -226,7 +210,7 @@ async def set_members(
     context: RequestContext, *, id_: str, members: Json, additive_only: bool = False
 ) -> dict[Literal["index"], int]:
     """Replace the members of the pool `id` in one commit, or only add and update."""
-    await _commit(
+    await commit_edit(
         context, lambda e: e.set_members(id_, members, is_additive=additive_only)
     )
     return {"index": context.state().index}
@@ -241,7 +225,7 @@ async def fail_over(
     A token for load balancers only cannot move an address that is a resource of its
     own, because other services move with it.
     """
-    state = _current_state(context)
+    state = current_state(context)
     tree, _ = find(state, kinds.LOAD_BALANCER, id_)
     found = find_balancer(state, tree.name)
     top = found and state.configuration.top_of(found[0].addresses[0].resource)
@@ -280,14 +264,6 @@ async def export_load_balancer(
     }
 
 
-def _current_state(context: RequestContext) -> Replicated:
-    """Return the state; Octavia's documents cannot say that they are out of date."""
-    state, live = context.state(), context.backend.live()
-    if not live.has_majority:
-        raise no_quorum(live, is_read=True)
-    return state
-
-
 def _kind(name: str) -> Kind:
     kind = KINDS.get(name)
     if kind is None:
@@ -309,21 +285,10 @@ def _catalog(state: Replicated, kind: str) -> Sequence[Attributes]:
     return [subnets.subnet_document(each) for each in ranges]
 
 
-async def _live(
-    context: RequestContext, state: Replicated, tree: ObjectTree
-) -> LoadBalancerDocument | None:
-    if (found := find_balancer(state, tree.name)) is None:
-        return None
-    # A silent holder must not use up the time of a request that has been committed.
-    left = context.deadline - asyncio.get_running_loop().time()
-    limited = replace(context, request=replace(context.request, timeout=max(0.0, left)))
-    return await describe_from_holder(limited, state, found[0])
-
-
 async def _live_view(
     context: RequestContext, state: Replicated, tree: ObjectTree
 ) -> TreeView:
-    return _view(context, state, tree, await _live(context, state, tree))
+    return _view(context, state, tree, await live_document(context, state, tree))
 
 
 def _view(
@@ -373,89 +338,3 @@ async def _drain_by_weight(
         )
     )
     return True
-
-
-async def _commit(context: RequestContext, change: Callable[[Editor], Edit]) -> Edit:
-    """Apply `change` to the latest state and commit it, again after each conflict."""
-    backend = context.backend
-    if context.state().format < FORMAT_2:
-        raise not_finalized()
-    await context.lock_edits()
-    try:
-        while True:
-            state = _current_state(context)
-            addresses = cluster_addresses(state.members, backend.resolved_hosts())
-            editor = Editor(
-                state=state,
-                wall=backend.now_wall(),
-                nonce=partial(secrets.token_hex, 4),
-                node_addresses=dict(addresses),
-            )
-            edit = change(editor)
-            command = await _checked_command(context, state, edit)
-            try:
-                await context.commit(command)
-            except RequestRefusedError as error:
-                if error.fault.code != Refusal.CONFLICT.value:
-                    raise
-            else:
-                return edit
-    finally:
-        await context.unlock_edits()
-
-
-async def _checked_command(
-    context: RequestContext, state: Replicated, edit: Edit
-) -> SetApiBalancer:
-    tree, item = edit.tree, edit.item
-    assert tree.record is not None, "the API owns it"
-    record = replace(tree.record, objects=tree.stored())
-    label = item.attributes.get("name") or item.id
-    command = SetApiBalancer(
-        record=record,
-        expansion=Configuration(),
-        version=state.version,
-        summary=f"{item.kind.name} {label} {edit.verb}",
-        author=context.request.author,
-        wall=tree.root.updated_wall,
-    )
-    if edit.deletes_balancer:
-        deleted = replace(record, deleted_address=item["vip_address"])
-        return replace(command, record=deleted)
-    command = replace(command, expansion=await _expand(context, state, tree))
-    if state.format < FORMAT_3 and (
-        needs_format_3(tree) or format_3_users(command.expansion)
-    ):
-        raise not_finalized()
-    simulated = simulate_commands(state, [command])
-    old, (new,) = find_balancer(state, tree.name), command.expansion.load_balancers
-    # Nothing else depends on the nodes' ports, secrets or version of HAProxy.
-    if old is None or any(
-        getattr(old[0], each) != getattr(new, each)
-        for each in ("listeners", "secrets", "peers_port")
-    ):
-        had = {each.port for each in old[0].listeners} if old else set()
-        added = {each.port for each in new.listeners} - had
-        for _, severity, problem in await check_balancers(context, simulated, [new]):
-            text = f"load balancer {problem.text}"
-            # The proxies of the other nodes would keep its holder from failing over.
-            if problem.occupied is not None and problem.occupied[1] in added:
-                raise request_error("E-BALANCER", text, status=Exit.CONFLICT)
-            if severity is Severity.ERROR:
-                raise request_error("E-BALANCER", text)
-    return command
-
-
-async def _expand(
-    context: RequestContext, state: Replicated, tree: ObjectTree
-) -> Configuration:
-    taken = taken_claims(state, tree.name)
-    text = configuration_text(tree, state.configuration, taken)
-    loading = context.backend.load_configuration(text, tree.name)
-    loaded = await context.await_read(loading, "the load balancer was not validated")
-    if loaded.configuration is None:
-        errors = (
-            each for each in loaded.diagnostics if each.severity is Severity.ERROR
-        )
-        raise usage_error("; ".join(each.message for each in errors))
-    return split(loaded.configuration, [tree.name])[1]

@@ -6,6 +6,7 @@ and commit.
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
+from ipaddress import ip_address, ip_network
 
 from clusterd.api.errors import request_error, usage_error
 from clusterd.api.lbaas import kinds
@@ -32,6 +33,7 @@ from clusterd.model.api_balancer import ApiBalancer
 from clusterd.model.names import ResourceName
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.api_records import OBJECTS_MAX, taken_claims
+from clusterd.state.load_balancers.servers import canonical_ip
 from clusterd.state.replicated import Replicated
 
 _NESTED = {
@@ -111,7 +113,7 @@ class Editor:
             if any(each.key == item.key for each in tree.children(parent, item.kind)):
                 text = f"the {parent.kind.name} already has this {item.kind.name}"
                 raise conflict(text)
-            self._check_listener(tree, item, dict(item.attributes))
+            self.check_item(tree, item, dict(item.attributes))
         tree = _put(tree, item)
         for key, kind in _NESTED.items():  # Pools come before their users.
             for body in _bodies(key, nested.get(key)):
@@ -135,7 +137,7 @@ class Editor:
         tree, item = self._writable(kind, identifier, parent_id)
         attributes = parse_body(kind.fields, body, is_new=False)
         attributes = _implied(item, attributes) | attributes
-        self._check_listener(tree, item, attributes)
+        self.check_item(tree, item, attributes)
         item = item.changed(self.wall, **attributes)
         return self._finish(_put(tree, item), item, "updated")
 
@@ -143,8 +145,9 @@ class Editor:
         self, kind: Kind, identifier: str, parent_id: str | None, *, cascade: bool
     ) -> Edit:
         """Delete an object and its parts; those of a load balancer with `cascade`."""
-        tree, item = self._writable(kind, identifier, parent_id)
-        if kind is kinds.LOAD_BALANCER:
+        is_whole = kind is kinds.LOAD_BALANCER
+        tree, item = self._writable(kind, identifier, parent_id, is_deleted=is_whole)
+        if is_whole:
             if len(tree.items) > 1 and not cascade:
                 text = "the load balancer has listeners or pools"
                 raise usage_error(text, "delete them first, or pass cascade=true")
@@ -171,13 +174,19 @@ class Editor:
             if item.key in new:
                 raise usage_error(f"member {item.key} is listed twice")
             known = old.get(item.key)
+            self.check_item(tree, item, changed_attributes(known, item))
             new[item.key] = known.changed(self.wall, **attributes) if known else item
         if not is_additive:
             tree = tree.without(each for key, each in old.items() if key not in new)
         return self._finish(tree.put(*new.values()), pool, "got new members")
 
     def _writable(
-        self, kind: Kind, identifier: str, parent_id: str | None = None
+        self,
+        kind: Kind,
+        identifier: str,
+        parent_id: str | None = None,
+        *,
+        is_deleted: bool = False,
     ) -> tuple[ObjectTree, Item]:
         tree, item = find(self.state, kind, identifier, parent_id)
         if tree.record is None:
@@ -186,6 +195,9 @@ class Editor:
             raise request_error("E-CONFIGURED", text, hint, Exit.CONFLICT)
         if tree.record.deleted_address:
             raise conflict(f"load balancer {tree.root.id} is being deleted")
+        if tree.is_provided and not is_deleted:
+            text = f"load balancer {tree.root.id} is managed by OpenStack's Octavia"
+            raise request_error("E-CONFIGURED", text, "change it there", Exit.CONFLICT)
         return tree, item
 
     def _new_tree(self, attributes: Attributes) -> ObjectTree:
@@ -226,14 +238,21 @@ class Editor:
         is_used = derived in tree.by_id or derived[:8] in tree.record.deleted_ids
         return item if is_used else replace(item, id=derived)
 
-    def _check_listener(self, tree: ObjectTree, item: Item, given: Attributes) -> None:
+    def check_item(self, tree: ObjectTree, item: Item, given: Attributes) -> None:
         """Check only what the request sets: a stored value may predate the rule."""
+        settings = self.state.configuration.api_settings
+        networks = settings.member_networks
+        for key in kinds.MEMBER_ADDRESS_KEYS if networks else ():
+            if (ip := given.get(key)) and not any(
+                ip_address(canonical_ip(ip)) in ip_network(each) for each in networks
+            ):
+                listed = ", ".join(networks)
+                raise usage_error(
+                    f"`{key}` {ip} is not in an allowed network: {listed}"
+                )
         if item.kind is not kinds.LISTENER:
             return
-        settings, port = (
-            self.state.configuration.api_settings,
-            given.get("protocol_port"),
-        )
+        port = given.get("protocol_port")
         if (
             port
             and settings.ports
@@ -316,11 +335,22 @@ def _implied(item: Item, given: Attributes) -> Attributes:
     return {"action": action, **found}
 
 
+def changed_attributes(old: Item | None, new: Item) -> Attributes:
+    """Return the attributes that differ from the stored ones; all, if it is new."""
+    return {k: v for k, v in new.attributes.items() if old is None or old[k] != v}
+
+
+def with_defaults(item: Item) -> Item:
+    """Return an object with the defaults that depend on its type."""
+    if item.kind is not kinds.HEALTH_MONITOR or not item["type"].startswith("HTTP"):
+        return item
+    filled = {key: item[key] or each for key, each in HTTP_CHECK_DEFAULTS.items()}
+    return item.changed(item.updated_wall, **filled)
+
+
 def _put(tree: ObjectTree, item: Item) -> ObjectTree:
-    """Store an object, with a monitor's defaults and at a policy's `position`."""
-    if item.kind is kinds.HEALTH_MONITOR and item["type"].startswith("HTTP"):
-        filled = {key: item[key] or each for key, each in HTTP_CHECK_DEFAULTS.items()}
-        item = item.changed(item.updated_wall, **filled)
+    """Store an object, with its defaults and at a policy's `position`."""
+    item = with_defaults(item)
     if item.kind is not kinds.POLICY or item["position"] is None:
         return tree.put(item)
     parent = tree.by_id[item.parent]

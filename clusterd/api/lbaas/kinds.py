@@ -257,6 +257,7 @@ KINDS = {
     for each in (LOAD_BALANCER, LISTENER, POOL, MEMBER, HEALTH_MONITOR, POLICY, RULE)
 }
 
+MEMBER_ADDRESS_KEYS = ("address", "monitor_address")
 SECRET_KEYS = tuple(
     name
     for kind in KINDS.values()

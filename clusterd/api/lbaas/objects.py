@@ -90,6 +90,11 @@ class ObjectTree:
         """The load balancer's name in the configuration."""
         return ResourceName(self.root.key)
 
+    @property
+    def is_provided(self) -> bool:
+        """Whether Octavia manages it through the provider driver."""
+        return bool(self.root["project_id"])
+
     @cached_property
     def by_id(self) -> Mapping[str, Item]:
         """All objects."""

@@ -84,7 +84,7 @@ def allot_address(
                     f"`{key}` {wanted[key]!r} is not a matching address range"
                 )
     if (ip := wanted["vip_address"]) is not None:
-        own = next((each for each in ranges if _is_host(ip, each)), None)
+        own = next((each for each in ranges if is_host(ip, each)), None)
         if own is None:
             listed = ", ".join(each.network for each in ranges)
             raise usage_error(f"`vip_address` {ip} is not a host address of {listed}")
@@ -101,7 +101,7 @@ def allot_address(
     raise request_error("E-EXISTS", text, status=Exit.CONFLICT)
 
 
-def _is_host(text: str, within: AddressRange) -> bool:
+def is_host(text: str, within: AddressRange) -> bool:
     """Tell whether `hosts()` of the range yields this address."""
     ip, network = ip_address(text), ip_network(within.network)
     reserved = (network[0], network[-1]) if network.version == 4 else (network[0],)

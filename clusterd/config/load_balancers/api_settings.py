@@ -1,4 +1,4 @@
-"""Read the `load-balancer-api` section: address ranges, ports and secrets."""
+"""Read the `load-balancer-api` section: addresses, ports and secrets."""
 
 import re
 from ipaddress import ip_network
@@ -9,30 +9,46 @@ from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.schema_load_balancers import BALANCER_API, PORT_MAX
 from clusterd.config.values import InvalidValueError
 from clusterd.config.yaml_tree import MappingNode
-from clusterd.model.api_balancer import AddressRange, BalancerApiSettings
+from clusterd.model.api_balancer import UUID, AddressRange, BalancerApiSettings
 
 
 def read_api_settings(root: MappingReader) -> BalancerApiSettings | None:
     """Return the valid parts of the section; None if there are none."""
     entry = root.mapping("load-balancer-api", BALANCER_API)
+    ranges = _read_ranges(entry, "address-ranges", _read_networks(entry), ())
+    found = BalancerApiSettings(
+        address_ranges=ranges,
+        neutron_subnets=_read_ranges(entry, "neutron-subnets", {}, ranges),
+        member_networks=entry.parsed_list(
+            "member-networks", read_network, "list at least one network, or remove it"
+        ),
+        secrets=entry.parsed_list("secrets", read_secret),
+        ports=entry.parsed_list("ports", _read_ports, "remove `ports` to allow all"),
+    )
+    return None if found == BalancerApiSettings() else found
+
+
+def _read_ranges(
+    entry: MappingReader,
+    key: str,
+    groups: dict[str, str],
+    others: tuple[AddressRange, ...],
+) -> tuple[AddressRange, ...]:
     ranges: list[AddressRange] = []
-    groups = _read_networks(entry)
-    for name, node, _ in entry.children("address-ranges"):
-        network = entry.parsed_item("address-ranges", node, _read_range)
+    for name, node, _ in entry.children(key):
+        network = entry.parsed_item(key, node, _read_range)
+        if key == "neutron-subnets" and not UUID.fullmatch(name.text):
+            message = f"`{name.text}` is not the id of a subnet, a UUID in lower case"
+            entry.report.error(Code.BAD_VALUE, message, name.span)
         if network is None:
             continue
-        for other in ranges:
+        for other in (*others, *ranges):
             if ip_network(network).overlaps(ip_network(other.network)):
                 message = f"{network} overlaps address range `{other.name}`"
                 entry.report.error(Code.NOT_UNIQUE, message, node.span)
         group = groups.get(name.text, "")
         ranges.append(AddressRange(name=name.text, network=network, group=group))
-    secrets = entry.parsed_list("secrets", read_secret)
-    ports = entry.parsed_list("ports", _read_ports, "remove `ports` to allow all")
-    found = BalancerApiSettings(
-        address_ranges=tuple(ranges), secrets=secrets, ports=ports
-    )
-    return None if found == BalancerApiSettings() else found
+    return tuple(ranges)
 
 
 def _read_networks(entry: MappingReader) -> dict[str, str]:

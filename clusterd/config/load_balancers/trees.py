@@ -75,6 +75,7 @@ def balancer_entries(configuration: Configuration, balancer: LoadBalancer) -> En
 def api_entries(settings: BalancerApiSettings) -> Entries:
     """Return the keys of the section `load-balancer-api`."""
     ranges: Entries = [(e.name, quoted(e.network)) for e in settings.address_ranges]
+    subnets: Entries = [(e.name, quoted(e.network)) for e in settings.neutron_subnets]
     secrets = _listed("secrets", settings.secrets, SECRET_PREFIX)
     networks: Entries = [
         (
@@ -90,6 +91,8 @@ def api_entries(settings: BalancerApiSettings) -> Entries:
     return [
         *_nested("address-ranges", ranges),
         *_nested("networks", networks),
+        *_nested("neutron-subnets", subnets),
+        *_listed("member-networks", settings.member_networks),
         *_listed("ports", settings.port_texts),
         *secrets,
     ]

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from clusterd.model.api_balancer import BalancerApiSettings
 from clusterd.model.configuration import Configuration
 from clusterd.model.load_balancer import (
     Listener,
@@ -19,7 +20,7 @@ def in_format_2(configuration: Configuration) -> Configuration:
     """Return the configuration without the settings that format 3 has added."""
     if (api := configuration.balancer_api) is not None:
         ranges = tuple(replace(each, group="") for each in api.address_ranges)
-        api = replace(api, address_ranges=ranges, ports=())
+        api = BalancerApiSettings(address_ranges=ranges, secrets=api.secrets)
     balancers = tuple(map(_balancer, configuration.load_balancers))
     return replace(configuration, load_balancers=balancers, balancer_api=api)
 

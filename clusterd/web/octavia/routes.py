@@ -60,14 +60,14 @@ class Collection:
     async def create(self, request: Request, caller: Admin) -> Response:
         """POST an object."""
         _flags(request)
-        body = await _unwrap(request, self.kind)
+        body = await unwrap(request, self.kind)
         found = await self._call(caller, request, "lbaas-create", body=body)
         return respond({self.kind: found["object"]}, 201)
 
     async def update(self, request: Request, caller: Admin) -> Response:
         """PUT some attributes of an object."""
         _flags(request)
-        body = await _unwrap(request, self.kind)
+        body = await unwrap(request, self.kind)
         found = await self._call(caller, request, "lbaas-update", body=body)
         return respond({self.kind: found["object"]})
 
@@ -116,7 +116,7 @@ COLLECTIONS = (
 async def set_members(request: Request, caller: Admin) -> Response:
     """Replace the members of a pool, or with `additive_only` add and update some."""
     params = {**request.path_params, **_flags(request, "additive_only")}
-    params["members"] = await _unwrap(request, "members")
+    params["members"] = await unwrap(request, "members")
     await caller.call("lbaas-set-members", params, SECONDS)
     return respond(None, 202)
 
@@ -161,7 +161,8 @@ def _flags(request: Request, *allowed: str) -> dict[str, Json]:
     return found
 
 
-async def _unwrap(request: Request, key: str) -> Json:
+async def unwrap(request: Request, key: str) -> Json:
+    """Return the value of the body's only key. Raises WebError."""
     try:
         body = json.loads(await request.body())
         json.dumps(body, allow_nan=False)

@@ -87,6 +87,7 @@ def _build(scratch: Path, wheel: Path | None, output: Path) -> Path:
         prefix / "lib" / PYTHON,
     )
     _relocate(stage)
+    _link_for_octavia(stage)
     _add_documentation(stage)
     version = debian_version(wheel.name.split("-")[1])
     command = ["dpkg", "--print-architecture"]
@@ -114,6 +115,14 @@ def _relocate(stage: Path) -> None:
     (prefix / "pyvenv.cfg").write_text(settings)
     for file in prefix.glob("lib/*/site-packages/*.dist-info/direct_url.json"):
         file.unlink()
+
+
+def _link_for_octavia(stage: Path) -> None:
+    """Let Debian's Octavia, which runs in the system's Python, find the provider."""
+    target = stage / "usr/lib/python3/dist-packages"
+    target.mkdir(parents=True)
+    for each in (stage / PREFIX / "lib" / PYTHON / "site-packages").glob("clusterd*"):
+        (target / each.name).symlink_to(f"/{each.relative_to(stage)}")
 
 
 def _add_documentation(stage: Path) -> None:

@@ -1,0 +1,1 @@
+"""The provider driver and provider agent that run inside OpenStack's Octavia."""

@@ -1,0 +1,267 @@
+"""The provider agent: make the cluster match Octavia's database, and report back.
+
+Octavia takes no request for a load balancer while it is pending, so a provisioning
+status that the agent has read as pending stays so until the agent changes it. It
+changes no other. Only one agent may run.
+"""
+
+import logging
+import time
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import closing, contextmanager
+from multiprocessing.synchronize import Event
+from typing import Any, Protocol
+
+from octavia_lib.api.drivers import driver_lib, exceptions
+from oslo_config import cfg
+
+from clusterd.octavia_provider.cluster import (
+    ClusterClient,
+    ObjectDocument,
+    RefusedError,
+    Report,
+    UnavailableError,
+)
+from clusterd.octavia_provider.records import Record, Records
+from clusterd.octavia_provider.settings import configured_client, database_url
+from clusterd.octavia_provider.translation import PARENTS, document, flatten
+
+POLL_INTERVAL = 1.0
+REPORT_INTERVAL = 5.0
+RESEND_INTERVAL = 600.0
+"""Seconds after which a load balancer is sent again although nothing has changed."""
+RETRY_INTERVAL = 30.0
+"""The same after a refusal; an address may have become free, for example."""
+TIMEOUT = 35.0
+"""Longer than the time that clusterd-web allows a request."""
+READ_ATTEMPTS = 3
+"""Octavia cannot return a load balancer of which a certificate has been deleted."""
+
+_LOG = logging.getLogger(__name__)
+
+
+class Octavia(Protocol):
+    """The part of `DriverLibrary` that the agent uses."""
+
+    def get_loadbalancer(self, loadbalancer_id: str) -> Any:
+        """Return a load balancer with its parts as dictionaries, or None."""
+
+    def update_loadbalancer_status(self, status: dict[str, Any]) -> None:
+        """Store statuses; DELETED removes an object."""
+
+    def update_listener_statistics(self, statistics: dict[str, Any]) -> None:
+        """Store counters."""
+
+
+class Agent:
+    """All that it remembers only saves requests, so it may restart at any time."""
+
+    def __init__(
+        self,
+        cluster: ClusterClient,
+        records: Records,
+        octavia: Octavia,
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._cluster = cluster
+        self._records = records
+        self._octavia = octavia
+        self._clock = clock
+        self._next_report = 0.0
+        self._sent: dict[str, tuple[int | None, float]] = {}
+        """The cluster's revision after the last request, and when the next is due."""
+        self._failed_reads: Counter[str] = Counter()
+        self._warnings: dict[str, str] = {}
+
+    def run_once(self) -> None:
+        """Work on the pending load balancers, and on the others when that is due."""
+        trees = self._records.read()
+        settled = [e for e in trees if not any(each.is_pending for each in e)]
+        for tree in trees:
+            if tree not in settled:
+                with self._logged(f"load balancer {tree[0].id}"):
+                    self._complete(tree)
+        if self._clock() >= self._next_report:
+            self._next_report = self._clock() + REPORT_INTERVAL
+            with self._logged("cannot read the statuses"):
+                self._compare(settled, {each[0].id for each in trees})
+
+    @contextmanager
+    def _logged(self, subject: str) -> Iterator[None]:
+        """Log an error that the next round retries, unless it is a repetition."""
+        try:
+            yield
+        except (
+            UnavailableError,
+            RefusedError,
+            exceptions.DriverError,
+            exceptions.DriverAgentTimeout,
+            exceptions.UpdateStatusError,
+            exceptions.UpdateStatisticsError,
+        ) as error:
+            self._warn(subject, str(error))
+        else:
+            self._warnings.pop(subject, None)
+
+    def _warn(self, subject: str, text: str) -> None:
+        if self._warnings.get(subject) != text:
+            self._warnings[subject] = text
+            _LOG.warning("clusterd: %s: %s", subject, text)
+
+    def _complete(self, tree: list[Record]) -> None:
+        """Send a pending change, and end it in Octavia once the proxies serve it."""
+        root, deleted = tree[0], _deleted_ids(tree)
+        if root.id in deleted:
+            if self._cluster.delete(root.id):
+                self._set_statuses(tree, dict.fromkeys(deleted, "DELETED"), {})
+                self._sent.pop(root.id, None)
+            return
+        pending = [e.id for e in tree if e.is_pending and e.id not in deleted]
+        attributes = self._read(root.id)
+        report, failed = self._send(tree, attributes)
+        status = report["provisioning_status"] if report else "ERROR"
+        if status.startswith("PENDING_"):
+            errors = (each for each in pending if each in failed)
+            self._set_statuses(tree, dict.fromkeys(errors, "ERROR"), {})
+            return
+        if status == "ERROR" or not attributes:
+            # A load balancer in ERROR accepts no change, so avoid that if possible.
+            is_own = root.provisioning == "PENDING_CREATE" or report is None
+            is_own |= not any(each.is_pending for each in tree[1:])
+            failed = {each for each in pending if is_own or each != root.id}
+        statuses = {each: "ERROR" if each in failed else "ACTIVE" for each in pending}
+        statuses |= dict.fromkeys(deleted, "DELETED" if report else "ERROR")
+        self._set_statuses(
+            tree, statuses, report["operating_statuses"] if report else {}
+        )
+
+    def _compare(self, trees: list[list[Record]], known: Collection[str]) -> None:
+        """Report on the settled load balancers, and repair what differs."""
+        reports = {each["id"]: each for each in self._cluster.reports()}
+        for tree in trees:
+            with self._logged(f"load balancer {tree[0].id}"):
+                self._refresh(tree, reports.get(tree[0].id))
+        for each in reports.keys() - set(known):
+            status = self._records.status(each)
+            if status == "DELETED":  # The cluster was restored from a backup.
+                self._cluster.delete(each)
+            elif status is None:  # This may be the wrong database.
+                self._warn(each, "Octavia does not know this load balancer; it stays")
+
+    def _refresh(self, tree: list[Record], report: Report | None) -> None:
+        root = tree[0]
+        revision, due = self._sent.get(root.id, (None, 0.0))
+        is_changed = revision not in (None, report["revision"] if report else 0)
+        if root.provisioning == "ACTIVE" and (is_changed or self._clock() >= due):
+            report = self._send(tree, self._read(root.id))[0] or report
+        if report is None:
+            self._set_statuses(tree, {}, {root.id: "ERROR"})
+            return
+        self._set_statuses(tree, {}, report["operating_statuses"])
+        if listeners := [{"id": k, **v} for k, v in report["statistics"].items()]:
+            self._octavia.update_listener_statistics({"listeners": listeners})
+
+    def _read(self, balancer: str) -> dict[str, dict[str, Any] | None]:
+        """Return the attributes by id; nothing if Octavia keeps failing to."""
+        try:
+            model = self._octavia.get_loadbalancer(balancer)
+        except (exceptions.DriverError, exceptions.DriverAgentTimeout):
+            self._failed_reads[balancer] += 1
+            if self._failed_reads[balancer] < READ_ATTEMPTS:
+                raise
+            _LOG.error("clusterd: Octavia cannot return load balancer %s", balancer)
+            model = None
+        del self._failed_reads[balancer]
+        objects = flatten("loadbalancer", vars(model)) if model else ()
+        return {each["id"]: each["attributes"] for each in objects}
+
+    def _send(
+        self, tree: list[Record], attributes: Mapping[str, dict[str, Any] | None]
+    ) -> tuple[Report | None, set[str]]:
+        """Return the report, unless the load balancer is refused, and the refused ids.
+
+        An object that is refused or in ERROR stays in the cluster as it was.
+        """
+        deleted = _deleted_ids(tree)
+        objects = [
+            document(
+                each.kind,
+                each.id,
+                each.parent,
+                None if each.provisioning == "ERROR" else attributes.get(each.id),
+            )
+            for each in tree
+            if each.id not in deleted
+        ]
+        report: Report | None
+        try:
+            report, failed = self._cluster.put(objects), set[str]()
+        except RefusedError:
+            report, failed = self._send_singly(objects)
+        due = self._clock() + (RETRY_INTERVAL if failed else RESEND_INTERVAL)
+        self._sent[tree[0].id] = (report["revision"] if report else None, due)
+        return report, failed
+
+    def _send_singly(
+        self, objects: list[ObjectDocument]
+    ) -> tuple[Report | None, set[str]]:
+        kept: list[ObjectDocument] = [{**each, "attributes": None} for each in objects]
+        report, failed = None, set()
+        for number, each in enumerate(objects):
+            if number and each["attributes"] is None:
+                continue
+            try:
+                report = self._cluster.put([*kept[:number], each, *kept[number + 1 :]])
+            except RefusedError as error:
+                _LOG.warning(
+                    "clusterd refused %s %s: %s", each["kind"], each["id"], error
+                )
+                failed.add(each["id"])
+                if not number:
+                    break
+        return report, failed
+
+    def _set_statuses(
+        self,
+        tree: list[Record],
+        provisioning: Mapping[str, str],
+        operating: Mapping[str, str],
+    ) -> None:
+        """Go kind by kind: users before what they use, and the load balancer last."""
+        for kind in reversed(PARENTS):
+            changes = []
+            for each in (e for e in tree if e.kind == kind):
+                change = {"id": each.id}
+                if each.id in provisioning:
+                    change["provisioning_status"] = provisioning[each.id]
+                if operating.get(each.id, each.operating) != each.operating:
+                    change["operating_status"] = operating[each.id]
+                if len(change) > 1:
+                    changes.append(change)
+            if changes:
+                plural = "l7policies" if kind == "l7policy" else f"{kind}s"
+                self._octavia.update_loadbalancer_status({plural: changes})
+
+
+def _deleted_ids(tree: list[Record]) -> set[str]:
+    found: set[str] = set()
+    for each in tree:
+        if each.provisioning == "PENDING_DELETE" or each.parent in found:
+            found.add(each.id)
+    return found
+
+
+def run(exit_event: Event) -> None:
+    """Run as the entry point `clusterd` of `octavia.driver_agent.provider_agents`.
+
+    Octavia calls it again after an exception, such as an error of the database.
+    """
+    own = cfg.CONF.driver_agent
+    octavia = driver_lib.DriverLibrary(
+        own.status_socket_path, own.stats_socket_path, own.get_socket_path
+    )
+    with closing(Records(database_url())) as records:
+        agent = Agent(configured_client(TIMEOUT), records, octavia)
+        while not exit_event.wait(POLL_INTERVAL):
+            agent.run_once()

@@ -1,0 +1,321 @@
+"""The provider driver and agent between a fake Octavia and the real web process."""
+
+import socket
+import uuid
+from contextlib import closing
+from dataclasses import replace
+from importlib.metadata import entry_points
+
+import pytest
+from octavia_lib.api.drivers import exceptions
+
+from clusterd.model.user import TokenScope
+from clusterd.octavia_provider import agent as agent_module
+from clusterd.octavia_provider.agent import READ_ATTEMPTS, REPORT_INTERVAL, Agent
+from clusterd.octavia_provider.cluster import ClusterClient
+from clusterd.octavia_provider.driver import Driver
+from clusterd.octavia_provider.records import Records
+from tests.agents.certificates import certificate
+from tests.fakes.lbaas import Lbaas, backend_with
+from tests.fakes.octavia import FakeOctavia
+from tests.fakes.web_site import serve_site
+
+SUBNET = "11111111-1111-4111-8111-111111111111"
+SETTINGS = f"""\
+load-balancer-api:
+  neutron-subnets: {{{SUBNET}: 198.51.100.0/24}}
+  member-networks: [198.51.100.64/26]
+  ports: [80, 443]
+"""
+MEMBER = {"address": "198.51.100.100", "protocol_port": 8080}
+
+
+class Rig:
+    def __init__(self, site, directory) -> None:
+        self.site, self.now = site, 0.0
+        self.token = directory / "token"
+        self.restore_access()
+        self.client = ClusterClient([site.url], self.token, None, 60.0)
+        self.octavia = FakeOctavia(directory / "octavia.db", Driver(self.client))
+        self.records = Records(self.octavia.url)
+        self.agent = Agent(self.client, self.records, self.octavia, lambda: self.now)
+        self.balancer = self.add(
+            "loadbalancer", vip_subnet_id=SUBNET, vip_address="198.51.100.65"
+        )
+        http = {"protocol": "HTTP"}
+        self.pool = self.add("pool", self.balancer, lb_algorithm="ROUND_ROBIN", **http)
+        self.listener = self.add(
+            "listener",
+            self.balancer,
+            protocol_port=80,
+            default_pool_id=self.pool,
+            **http,
+        )
+        self.member = self.add("member", self.pool, **MEMBER)
+
+    def close(self) -> None:
+        self.records.close()
+        self.octavia.database.close()
+
+    def restore_access(self) -> None:
+        self.token.write_text(self.site.token(scope=TokenScope.LOAD_BALANCERS) + "\n")
+
+    def lose_access(self) -> None:
+        self.token.write_text("expired")
+
+    def run(self, rounds: int = 2) -> None:
+        """Run the agent; the cluster applies a change only after its response."""
+        for _ in range(rounds):
+            self.now += REPORT_INTERVAL
+            self.agent.run_once()
+
+    def add(self, kind, parent="", /, **fields) -> str:
+        created = self.octavia.create(kind, parent, **fields)
+        self.run()
+        assert self.provisioning(created) == "ACTIVE"
+        return created
+
+    def provisioning(self, identifier: str) -> str:
+        return self.octavia.statuses(identifier)[0]
+
+    @property
+    def state(self):
+        return self.site.backend.replicated
+
+    @property
+    def haproxy(self) -> str:
+        return Lbaas(self.site.backend).haproxy(self.balancer)
+
+    def restore(self, old) -> None:
+        state = replace(old, index=self.state.index, user_tokens=self.state.user_tokens)
+        self.site.on_loop(lambda: setattr(self.site.backend, "replicated", state))
+
+
+@pytest.fixture
+def rig(tmp_path):
+    with (
+        serve_site(backend_with(SETTINGS), tmp_path) as site,
+        closing(Rig(site, tmp_path)) as built,
+    ):
+        yield built
+
+
+def _container(path) -> dict:
+    """Return a certificate as Octavia passes it on."""
+    blocks = certificate(path, days=1).read_text().split("-----BEGIN")[1:]
+    key, leaf = sorted(blocks, key=lambda each: "CERTIFICATE" in each)
+    return {
+        "certificate": f"-----BEGIN{leaf}".strip().encode(),
+        "private_key": f"-----BEGIN{key}".encode(),
+        "intermediates": [],
+    }
+
+
+def _https(rig, data) -> str:
+    return rig.add(
+        "listener",
+        rig.balancer,
+        protocol="TERMINATED_HTTPS",
+        protocol_port=443,
+        default_tls_container_ref="https://barbican.test/1",
+        default_tls_container_data=data,
+    )
+
+
+def test_octavia_finds_both_entry_points():
+    for group, expected in (
+        ("octavia.api.drivers", Driver),
+        ("octavia.driver_agent.provider_agents", agent_module.run),
+    ):
+        assert entry_points(group=group)["clusterd"].load() is expected
+
+
+def test_objects_reach_haproxy_and_statuses_come_back(rig):
+    rig.add("healthmonitor", rig.pool, type="TCP", delay=2, timeout=1, max_retries=1)
+    for position, path in ((2, "/second"), (1, "/first")):
+        policy = rig.add("l7policy", rig.listener, action="REJECT", position=position)
+        rig.add("l7rule", policy, type="PATH", compare_type="EQUAL_TO", value=path)
+    rig.octavia.update(rig.member, weight=7)
+    rig.run()
+
+    assert "198.51.100.100:8080" in rig.haproxy
+    assert "weight 7" in rig.haproxy
+    assert rig.haproxy.index("/first") < rig.haproxy.index("/second")
+    for each in (rig.balancer, rig.listener, rig.pool, rig.member):
+        assert rig.octavia.statuses(each) == ("ACTIVE", "ONLINE")
+    before = rig.state.index
+    rig.now += agent_module.RESEND_INTERVAL
+    rig.run()
+    assert rig.state.index == before
+    assert rig.octavia.statistics[rig.listener]["bytes_in"] >= 0
+
+
+@pytest.mark.parametrize(
+    ("fields", "reason"),
+    [
+        ({"address": "192.0.2.1"}, "not in an allowed network"),
+        ({"address": "::ffff:192.0.2.1"}, "is an IPv4 address"),
+        ({"monitor_address": "192.0.2.1"}, "not in an allowed network"),
+        ({"address": "198.51.100.65"}, "belongs to a load balancer"),
+        ({"subnet_id": str(uuid.UUID(int=5))}, "tenant networks are not supported"),
+    ],
+)
+def test_driver_refuses_a_member_with_the_reason(rig, fields, reason):
+    with pytest.raises(exceptions.UnsupportedOptionError, match=reason):
+        rig.octavia.create("member", rig.pool, **MEMBER | {"protocol_port": 1} | fields)
+
+
+def test_driver_refuses_what_the_cluster_does_not_offer(rig):
+    refused = exceptions.UnsupportedOptionError
+    create, port = rig.octavia.create, rig.octavia.driver.create_vip_port
+
+    with pytest.raises(refused, match="UDP is not supported"):
+        create("listener", rig.balancer, protocol="UDP", protocol_port=443)
+    with pytest.raises(refused, match="may not use port 22"):
+        create("listener", rig.balancer, protocol="TCP", protocol_port=22)
+    with pytest.raises(refused, match="vip_qos_policy_id"):
+        rig.octavia.update(rig.balancer, vip_qos_policy_id="gold")
+    with pytest.raises(refused, match="is the address of a member"):
+        create("loadbalancer", vip_subnet_id=SUBNET, vip_address=MEMBER["address"])
+    with pytest.raises(refused, match="already in use"):
+        create("loadbalancer", vip_subnet_id=SUBNET, vip_address="198.51.100.65")
+    with pytest.raises(refused, match="tenant networks are not supported"):
+        port(str(uuid.uuid4()), "red", {"vip_subnet_id": str(uuid.uuid4())})
+    with pytest.raises(exceptions.NotImplementedError):  # Octavia creates the port.
+        port(str(uuid.uuid4()), "red", {"vip_subnet_id": SUBNET}, [])
+
+
+def test_changes_during_an_outage_converge_and_only_the_bad_one_fails(rig):
+    rig.lose_access()
+    bad = rig.octavia.create("member", rig.pool, address="192.0.2.1", protocol_port=22)
+    rig.run()
+    assert rig.provisioning(rig.balancer) == "PENDING_UPDATE"
+
+    rig.restore_access()
+    rig.run()
+    assert rig.provisioning(bad) == "ERROR"
+    assert rig.provisioning(rig.pool) == rig.provisioning(rig.balancer) == "ACTIVE"
+
+    rig.add("member", rig.pool, **MEMBER | {"protocol_port": 8081})
+    assert "192.0.2.1:22" not in rig.haproxy
+    rig.octavia.delete(bad)
+    rig.run()
+    assert rig.octavia.statuses(bad) is None
+
+
+def test_refused_update_leaves_the_object_as_it_was(rig):
+    before = rig.haproxy
+    rig.lose_access()
+    rig.octavia.update(rig.pool, lb_algorithm="SOURCE_IP_PORT")
+    rig.restore_access()
+    rig.run()
+
+    assert rig.provisioning(rig.pool) == "ERROR"
+    assert rig.haproxy == before
+    rig.octavia.update(rig.pool, lb_algorithm="LEAST_CONNECTIONS")
+    rig.run()
+    assert rig.provisioning(rig.pool) == "ACTIVE"
+
+
+def test_refused_load_balancer_is_in_error_and_can_be_deleted(rig):
+    rig.lose_access()
+    refused = rig.octavia.create(
+        "loadbalancer", vip_subnet_id=str(uuid.uuid4()), vip_address="10.0.0.5"
+    )
+    rig.restore_access()
+    rig.run()
+    assert rig.octavia.statuses(refused) == ("ERROR", "ERROR")
+
+    rig.octavia.delete(refused)
+    rig.run()
+    assert rig.provisioning(refused) == "DELETED"
+
+
+def test_change_fails_if_a_proxy_cannot_load_it(rig):
+    rig.site.backend.proxy_errors["n2"] = "cannot bind"
+    rig.octavia.update(rig.member, weight=2)
+    rig.run()
+
+    assert rig.provisioning(rig.member) == "ERROR"
+    assert rig.provisioning(rig.balancer) == "ACTIVE"
+
+
+def test_deletion_removes_the_parts_on_both_sides(rig):
+    rig.octavia.delete(rig.pool)
+    rig.run()
+    assert rig.octavia.statuses(rig.member) is None
+    assert MEMBER["address"] not in rig.haproxy
+
+    rig.octavia.delete(rig.balancer)
+    rig.run()
+    assert rig.provisioning(rig.balancer) == "DELETED"
+    assert rig.state.configuration.load_balancers == ()
+
+
+def test_cluster_restored_from_a_backup_catches_up(rig):
+    doomed = rig.add("loadbalancer", vip_subnet_id=SUBNET, vip_address="198.51.100.66")
+    old = rig.state
+    rig.octavia.delete(doomed)
+    rig.run()
+    rig.add("member", rig.pool, **MEMBER | {"protocol_port": 8081})
+    new = rig.add("loadbalancer", vip_subnet_id=SUBNET, vip_address="198.51.100.66")
+
+    rig.restore(old)
+    rig.run()
+    assert rig.octavia.statuses(new) == ("ACTIVE", "ERROR")  # Its address is in use.
+    rig.now += agent_module.RETRY_INTERVAL
+    rig.run()
+
+    assert "198.51.100.100:8081" in rig.haproxy
+    assert {each["id"] for each in rig.client.reports()} == {rig.balancer, new}
+
+
+def test_load_balancer_that_octavia_does_not_know_stays(rig, caplog):
+    rig.octavia.database.execute("DELETE FROM load_balancer")
+    rig.run()
+
+    assert MEMBER["address"] in rig.haproxy
+    assert caplog.text.count("Octavia does not know") == 1
+
+
+def test_certificates_become_secrets_until_they_are_replaced(rig, tmp_path):
+    def secrets():
+        return {name for name, each in rig.state.secrets.items() if each.stamp}
+
+    listener = _https(rig, _container(tmp_path / "one.pem"))
+    (first,) = secrets()
+    assert first in rig.haproxy
+
+    rig.octavia.update(listener, default_tls_container_data=_container(tmp_path / "2"))
+    rig.run()
+    (second,) = secrets()
+    assert second != first
+
+    mixed = _container(tmp_path / "3") | {"private_key": b"secret:" + second.encode()}
+    with pytest.raises(exceptions.UnsupportedOptionError, match="no private key"):
+        rig.octavia.update(listener, default_tls_container_data=mixed)
+    rig.octavia.delete(rig.balancer)
+    rig.run()
+    assert secrets() == set()
+
+
+def test_listener_can_be_deleted_although_octavia_cannot_read_it(rig, tmp_path):
+    listener = _https(rig, _container(tmp_path / "one.pem"))
+    rig.octavia.is_readable = False
+
+    rig.octavia.delete(listener)
+    rig.run(2 * READ_ATTEMPTS)
+
+    assert rig.octavia.statuses(listener) is None
+    assert rig.provisioning(rig.balancer) == "ACTIVE"
+    assert MEMBER["address"] in rig.haproxy
+
+
+def test_client_tries_the_next_address(rig):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        urls = [f"http://127.0.0.1:{closed.getsockname()[1]}", rig.site.url]
+
+        reports = replace(rig.client, urls=urls).reports()
+
+    assert [each["id"] for each in reports] == [rig.balancer]

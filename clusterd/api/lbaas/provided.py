@@ -127,8 +127,8 @@ def build(
     _check_structure(editor.state, tree)
     for item in tree.items:
         changed = changed_attributes(known.get(item.id), item)
-        _check_addresses(editor, tree, item, changed)
         editor.check_item(tree, item, changed)
+        _check_addresses(editor, tree, item, changed)
     check_tree(tree)
     if old is None or tree.stored() != old.stored():
         tree = tree.put(replace(tree.root, updated_wall=editor.wall))

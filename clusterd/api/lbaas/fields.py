@@ -10,7 +10,7 @@ from ipaddress import ip_address
 from typing import Any, TypeAlias
 
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
-from clusterd.config.load_balancers.values import read_ip, read_token
+from clusterd.config.load_balancers.values import read_ip, read_network, read_token
 from clusterd.config.values import InvalidValueError
 from clusterd.model.load_balancer import Header
 
@@ -162,6 +162,13 @@ def read_member_address(value: str) -> str:
     if ip.is_loopback or ip.is_link_local:
         raise InvalidValueError("a member cannot have a loopback or link-local address")
     return value
+
+
+def read_cidr(value: str) -> str:
+    """Read a network. As in Octavia, `198.51.100/24` may omit the last octets."""
+    if short := re.fullmatch(r"([0-9]+(?:\.[0-9]+){0,2})(/[0-9]+)", value):
+        value = short[1] + ".0" * (3 - short[1].count(".")) + short[2]
+    return read_network(value)
 
 
 def read_reference(value: str) -> str:

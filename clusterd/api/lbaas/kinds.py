@@ -138,7 +138,7 @@ LISTENER = Kind(
         "default_pool_id": Field(text()),
         "default_tls_container_ref": _SECRET,
         "sni_container_refs": Field(list_of(text(_secret)), []),
-        "allowed_cidrs": Field(list_of(text(values.read_network))),
+        "allowed_cidrs": Field(list_of(text(fields.read_cidr))),
         "insert_headers": Field(fields.insert_headers, {}),
         "timeout_client_data": _TIMEOUT,
         "timeout_member_data": _TIMEOUT,

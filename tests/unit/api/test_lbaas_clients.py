@@ -208,3 +208,12 @@ def test_new_attribute_waits_for_finalize(api, ids, kind, body):
     assert (
         "finalize" in api.fault("lbaas-update", kind=kind, id=ids[kind], body=body).hint
     )
+
+
+def test_allowed_network_may_omit_its_last_octets():
+    api = Lbaas()
+    listener = api.build()["listener"]
+
+    changed = api.update("listener", listener, allowed_cidrs=["198.51.100/24", "10/8"])
+
+    assert changed["allowed_cidrs"] == ["198.51.100.0/24", "10.0.0.0/8"]
